@@ -53,6 +53,7 @@ export async function showPeer(
   let view: PeerView = silentView
   let summary: PeerSummary | undefined
   let where: Listening | undefined
+  let backend: string | undefined
   const time = new TimeSpent()
   const health = new PeerHealth(context.clock)
   context.probes?.add(health)
@@ -102,6 +103,7 @@ export async function showPeer(
         view = await output.peerProgress({ shape: 'peer', specification })
       },
       async onReady(start) {
+        backend = start.trainer.description.backend
         if (!where) return
         const { specification, continues } = where
         const chat = options && (await serveTrained(context, options, { specification, ...start }, resources))
@@ -130,7 +132,7 @@ export async function showPeer(
   if (signal.aborted && resumes) output.line('To resume, run the same command again')
   if (options?.failOnInterrupt) signal.throwIfAborted()
   await resources.disposeAsync()
-  if (summary?.checkpoint && where) await checkAfterTraining(context, where, compute)
+  if (summary?.checkpoint && where) await checkAfterTraining(context, where, { ...compute, backend })
   // In a first round, training until the budget ends is what its user planned.
   if (summary?.warnings.reasons['privacy-spent'] && (where?.specification.round ?? 1) > 1) {
     const message = `This site's privacy budget ran out after ${stepsDone(summary)} steps of this round. A larger epsilon allows more; \`rounds\` in --privacy spreads it`

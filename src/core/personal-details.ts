@@ -16,6 +16,8 @@ export const DETAIL_KINDS = Object.keys(NOUNS) as DetailKind[]
 export interface PersonalDetails {
   /** Occurrences in training and validation data, by kind or by the name of a site's own pattern. Empty for clean data. */
   found: Record<string, number>
+  /** How many answers hold each kind. Absent if none does, and in records of earlier releases. */
+  answers?: Record<string, number> | undefined
   /** Whether placeholders stand in for them. */
   replaced: boolean
   /** Whether earlier steps or rounds trained without placeholders, so that the model may hold details all the same. */
@@ -35,7 +37,7 @@ export interface CompletedDetails {
   base: number | null
 }
 
-/** Amounts and timestamps are long numbers too, so those alone are no cause for a warning. */
+/** Order numbers and timestamps are long numbers too, so those alone are no cause for a warning. */
 export const isPersonal = (kind: string): boolean => kind !== 'number'
 
 /** "3 phone numbers" */
@@ -44,4 +46,19 @@ export function detailCountText(kind: string, count: number): string {
     ? NOUNS[kind as DetailKind]
     : [`match of ${kind}`, `matches of ${kind}`]
   return `${count} ${count === 1 ? one : many}`
+}
+
+/** Validation is redacted too, so no score shows that a model writes placeholders. Undefined if no answer holds one. */
+export function placeholdersText({
+  answers = {},
+  replaced,
+}: Pick<PersonalDetails, 'answers' | 'replaced'>): string | undefined {
+  const kinds = Object.keys(answers)
+  if (!replaced || kinds.length === 0) return undefined
+  const counts = kinds.map(
+    kind => `${answers[kind]} ${answers[kind] === 1 ? 'answer holds' : 'answers hold'} [${kind}]`,
+  )
+  const kept = DETAIL_KINDS.findLast(kind => kinds.includes(kind))
+  const remedy = kept ? `pass --redact-rules a file with "keepKinds: [${kept}]"` : 'remove its pattern from your rules'
+  return `${counts.join(', ')}. The model learns to write these placeholders, and scores count them as right. To keep a kind, ${remedy}`
 }

@@ -46,9 +46,11 @@ test.serial('a fine-tuning warns, repeats a detail and counts it; with --redact 
   t.regex(plain.stderr, /warning: .*40 e-mail addresses \(first: .*a\.jsonl, line 1\).*\ntraining\n.*completes 1 of 1/s)
   t.like(plain, { answer: MAIL, replaced: false, completed: { of: 1, model: 1, base: 0 } })
 
-  const redacted = await train({ system: '0123456' }, '--redact')
+  const redacted = await train({ system: '030 901820' }, '--redact')
   t.notRegex(redacted.stderr, /holds personal details/)
+  t.regex(redacted.stderr, /\ntraining\n.*40 answers hold \[mail\]/s)
   t.like(redacted, {
+    answers: { mail: 40 },
     answer: '[mail]',
     replaced: true,
     trainedUnredacted: false,

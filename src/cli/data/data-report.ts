@@ -6,6 +6,7 @@ import { requireFields } from '../../compute/data/files/survey-files.ts'
 import { rowsSetAside } from '../../compute/data/files/unused-rows.ts'
 import { openDocuments } from '../../compute/data/open-documents.ts'
 import { type DetailCount, sumDetails } from '../../compute/data/personal/detail-counts.ts'
+import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
 import { openText } from '../../compute/data/text-data.ts'
 import type { TextFiles, TextInput } from '../../compute/data/text-input.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
@@ -111,6 +112,7 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     warnings: [
       ...found.warnings,
       ...warnings,
+      ...((await openRedactor(place.redaction))?.warnings ?? []),
       ...detailWarnings(personalDetails),
       ...(labels?.warnings ?? baseHint(found, input)),
     ],

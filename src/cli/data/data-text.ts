@@ -1,5 +1,6 @@
 import { relative, sep } from 'node:path'
-import { detailCountText } from '../../core/personal-details.ts'
+import { answersByKind } from '../../compute/data/personal/detail-counts.ts'
+import { detailCountText, placeholdersText } from '../../core/personal-details.ts'
 import { withoutControls } from '../output.ts'
 import type { Paint } from '../paint.ts'
 import { pairs, table } from '../table.ts'
@@ -57,7 +58,8 @@ function detailLines({ found, replaced }: DataReport['personalDetails']): string
     const shown = places.slice(0, MOST_PLACES).map(place => (place.startsWith(here) ? place.slice(here.length) : place))
     return [detailCountText(kind, count), shown.join('; ') + (places.length > shown.length ? '; ...' : '')]
   })
-  return table([replaced ? 'replaced by placeholders' : 'found', 'where'], rows)
+  const inAnswers = placeholdersText({ answers: answersByKind(found), replaced })
+  return table([replaced ? 'replaced by placeholders' : 'found', 'where'], rows).concat(inAnswers ?? [])
 }
 
 function shortened(text: string): string {

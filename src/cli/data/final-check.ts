@@ -1,20 +1,25 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { isPersonal } from '../../core/personal-details.ts'
+import { isPersonal, placeholdersText } from '../../core/personal-details.ts'
 import type { Listening } from '../../peer/run-peer.ts'
 import { readPersonalDetails } from '../../run/own-data/details-record.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import { type CommandContext, commandName } from '../command.ts'
 import type { ComputeOptions } from '../compute-options.ts'
 
+/** The check stays on these if training ran there. After the others, the CPU's decoder is faster. */
+const ACCELERATED = ['pytorch', 'cuda', 'webgpu'] as const
+
 /** Tells a site how many of its details the model completes. Its peer has closed by now, so nobody waits for this or hears of it. */
 export async function checkAfterTraining(
   context: CommandContext,
   { directory, specification }: Listening,
-  { backend, threads, memory }: Partial<ComputeOptions> = {},
+  { backend, threads, memory }: Partial<Pick<ComputeOptions, 'threads' | 'memory'>> & { backend: string | undefined },
 ): Promise<void> {
   const { output, signal, interrupt } = context
   const record = await readPersonalDetails(directory)
+  const inAnswers = record && placeholdersText(record)
+  if (inAnswers) output.line(inAnswers)
   if (!Object.keys(record?.found ?? {}).some(isPersonal)) return
   const later = `To count the personal details that the model completes: ${commandName()} evaluate ${directory} --personal-details`
   // The check holds the whole model, which such a machine may not have room for.
@@ -23,7 +28,7 @@ export async function checkAfterTraining(
   interrupt.describeStop('skipping the check for personal details')
   const { checkDetails, completedText } = await import('./check-details.ts')
   try {
-    const options = { threads, backend: backend === 'pytorch' ? backend : undefined }
+    const options = { threads, backend: ACCELERATED.find(name => backend?.startsWith(name)) }
     output.line(completedText(await checkDetails(context, directory, options)))
   } catch (error) {
     if (!signal.aborted && !(error instanceof MurmurError)) throw error

@@ -1,5 +1,5 @@
 import { CATEGORIES, type CategoryName, maySend } from '../../core/disclosure-categories.ts'
-import { detailCountText, type PersonalDetails } from '../../core/personal-details.ts'
+import { detailCountText, type PersonalDetails, placeholdersText } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee } from '../../core/run-report.ts'
 import { formatBytes, shortPeer } from '../format.ts'
 import { printable } from '../progress/line.ts'
@@ -58,10 +58,12 @@ function detailFacts(details: PersonalDetails | null, isInternal: boolean): Fact
   const scan = `${found.join(', ') || 'None'} found. ${namesChecked ? 'The scan can miss some.' : 'The scan can miss some, and did not look for names.'}`
   if (found.length === 0) return [['Personal details', scan]]
   const late = trainedUnredacted ? ', but earlier steps trained on the originals' : ''
+  const inAnswers = placeholdersText(details)
   const base = typeof completed?.base === 'number' ? `, and its base ${completed.base}` : ''
   return [
     ['Personal details', scan],
     ['Replaced', replaced ? `Yes, by placeholders${late}.` : 'No.'],
+    ...(inAnswers ? [['Answers', `${inAnswers}.`] satisfies Fact] : []),
     [
       'Memorization',
       completed

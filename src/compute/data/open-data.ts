@@ -1,5 +1,6 @@
 import type { Batch } from '../engine/engine.ts'
 import type { BatchSource } from './batches.ts'
+import type { FoundPrompt } from './examples/site-prompt.ts'
 import type { TokenizerPlace } from './open-tokenizer.ts'
 import type { DetailCount } from './personal/detail-counts.ts'
 import type { Redaction } from './personal/redaction.ts'
@@ -34,6 +35,8 @@ export interface OpenData {
   readonly warnings?: readonly string[]
   /** Of text: the personal details in training and validation data. */
   readonly details?: readonly DetailCount[]
+  /** What the training examples have in common. */
+  readonly prompt?: FoundPrompt | undefined
   /** The `contentHash` of each example that is not held out. */
   trainedHashes?(): number[]
   /** The same of each that is, in random order. */

@@ -1,4 +1,5 @@
 import { type Corpus, indexAt, startsOf } from './corpus.ts'
+import type { FoundPrompt } from './examples/site-prompt.ts'
 import type { Segment } from './partition.ts'
 import type { DetailCount } from './personal/detail-counts.ts'
 
@@ -38,6 +39,8 @@ export interface TokenNotes extends Partial<Record<Omission, { count: number; fi
   unread?: string[]
   /** Personal details; absent if none were found. */
   details?: DetailCount[] | undefined
+  /** What the examples have in common. */
+  prompt?: FoundPrompt | undefined
   /** Of each example's content. */
   hashes?: number[]
   /** Of their text in UTF-8. */

@@ -1,7 +1,7 @@
 import { nextTurn } from '../../core/next-turn.ts'
 import type { DataFile } from './files/data-file.ts'
 import { describePlace, listSome, type Place, plural, withoutEscapes } from './files/invalid-data.ts'
-import { countDetail } from './personal/detail-counts.ts'
+import { type CountedDetail, countDetail } from './personal/detail-counts.ts'
 import type { Redaction } from './personal/redaction.ts'
 import type { Omission, TokenNotes } from './token-sequence.ts'
 
@@ -43,6 +43,8 @@ export interface TokenSource {
   redaction?: Redaction | undefined
   vocabulary: number
   write(file: DataFile, sink: TokenSink): Promise<void>
+  /** What the examples have in common, once all files are written. */
+  prompt?(): TokenNotes['prompt']
 }
 
 export interface TokenSink {
@@ -51,7 +53,7 @@ export interface TokenSink {
   /** @param example the tokens that the loss counts, and the hash of its content */
   endDocument(example?: { trained: number; hash: number }): void
   noteUnread(names: readonly string[]): void
-  noteDetail(detail: { kind: string }, place: Place): void
+  noteDetail(detail: CountedDetail, place: Place): void
   /** @param length tokens of context that the record needs */
   note(omission: Omission, place: Place, length?: number): Promise<void>
   /** Takes the bytes of the current file that have been read. */
@@ -93,9 +95,9 @@ export async function tokenise(
     noteUnread(names) {
       for (const name of names) if (unread.size < MOST_UNREAD) unread.add(name.slice(0, 200))
     },
-    noteDetail({ kind }, place) {
+    noteDetail(detail, place) {
       notes.details ??= []
-      countDetail(notes.details, kind, place)
+      countDetail(notes.details, detail, place)
     },
     async note(omission, place, length = 0) {
       const { count = 0, first = withoutEscapes(describePlace(place)), longest = 0 } = notes[omission] ?? {}
@@ -111,6 +113,7 @@ export async function tokenise(
     await source.write(file, sink)
     before += file.bytes
   }
+  if (source.prompt) notes.prompt = source.prompt()
   return unread.size > 0 ? { ...notes, unread: [...unread] } : notes
 }
 

@@ -77,6 +77,7 @@ export function assembleTrainer(
         dataShare: data.share,
         dataWarnings: data.warnings,
         ...(config.own.redaction && { details: data.details }),
+        ...(config.own.data && data.prompt && { prompt: data.prompt }),
         epochSteps: epochSteps(data, meanBatch(config, data)),
         examples: data.examples?.count,
         ...(data.answers && { validationExamples: data.answers.length }),

@@ -5,7 +5,7 @@ import type { RandomState } from '../../core/random.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
-import type { PromptTraits } from '../data/examples/site-prompt.ts'
+import type { FoundPrompt, PromptTraits } from '../data/examples/site-prompt.ts'
 import type { DetailCount } from '../data/personal/detail-counts.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
@@ -157,6 +157,8 @@ export interface TrainerDescription {
   dataWarnings?: readonly string[] | undefined
   /** The personal details in its text. No other peer may get these counts. */
   details?: readonly DetailCount[] | undefined
+  /** What a site's own examples have in common. No other peer may get it. */
+  prompt?: FoundPrompt | undefined
   /** Steps in which it sees its data once; 0 if that is unknown. */
   epochSteps?: number
   /** Training examples, windows of text or images. @default unknown */

@@ -11,6 +11,7 @@ const FILE = 'personal-details.json'
 const count = z.int().min(0)
 const recordSchema = z.object({
   found: z.record(z.string(), count),
+  answers: z.record(z.string(), count).optional(),
   replaced: z.boolean(),
   trainedUnredacted: z.boolean(),
   namesChecked: z.boolean(),

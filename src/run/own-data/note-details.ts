@@ -1,7 +1,7 @@
-import type { DetailCount } from '../../compute/data/personal/detail-counts.ts'
+import { answersByKind, type DetailCount } from '../../compute/data/personal/detail-counts.ts'
 import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
 import type { TrainerConfig } from '../../compute/trainer/trainer-config.ts'
-import { detailCountText, isPersonal } from '../../core/personal-details.ts'
+import { detailCountText, isPersonal, placeholdersText } from '../../core/personal-details.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { readPersonalDetails, writePersonalDetails } from './details-record.ts'
 
@@ -33,9 +33,17 @@ export async function noteDetails(
   const before = (await readPersonalDetails(directory)) ?? { found, replaced: false, trainedUnredacted: false }
   const wasExposed = !before.replaced && Object.keys({ ...before.found, ...found }).length > 0
   const trainedUnredacted = before.trainedUnredacted || (hasTrained && wasExposed)
-  await writePersonalDetails(directory, { found, replaced, trainedUnredacted, namesChecked: redactor.checksNames })
+  const answers = details.some(each => each.answers) ? answersByKind(details) : undefined
+  await writePersonalDetails(directory, {
+    found,
+    answers,
+    replaced,
+    trainedUnredacted,
+    namesChecked: redactor.checksNames,
+  })
 
   const tell = (message: string): void => warn(telemetry, 'personal-details', message)
+  for (const message of redactor.warnings) tell(message)
   if (!replaced && details.some(({ kind }) => isPersonal(kind)))
     tell(`This site's data holds personal details: ${listOf(details)}. ${REDACT_ADVICE}`)
   if (replaced && trainedUnredacted)
@@ -50,5 +58,7 @@ export async function noteDetails(
 /** Confirms a choice that may only be remembered; undefined if the site replaces nothing. */
 export async function replacedText(directory: string, details: ScannedSite['details']): Promise<string | undefined> {
   if (!details || !(await readPersonalDetails(directory))?.replaced) return undefined
-  return details.length > 0 ? `Replaced by placeholders: ${listOf(details)}` : 'Found nothing to redact'
+  if (details.length === 0) return 'Found nothing to redact'
+  const inAnswers = placeholdersText({ answers: answersByKind(details), replaced: true })
+  return `Replaced by placeholders: ${listOf(details)}${inAnswers ? `\n${inAnswers}` : ''}`
 }

@@ -101,9 +101,9 @@ test.serial("a site's names, patterns and exemptions apply, also after an edit",
   const path = fileWith('a.txt', 'Ugo\nMockford (K-123) told John Smith, on 08005550100 or 08005550101.')
   const rules = fileWith('rules.yaml', "patterns: {customer: 'K-\\d+|'}\nkeep: [08005550100]")
   const flags = ['--redact-rules', rules, '--redact-names', fileWith('names.txt', '\ufeff"ugo mockford",\r\n\r\n')]
-  t.is(textOf(await preview(path, ...flags)), '[name] ([customer]) told John Smith, on 08005550100 or [phone].')
+  t.is(textOf(await preview(path, ...flags)), '[name] ([customer]) told John Smith, on 08005550100 or [number].')
   writeFileSync(rules, 'findNames: true')
-  t.is(textOf(await preview(path, ...flags)), '[name] (K-123) told [name], on [phone] or [phone].')
+  t.is(textOf(await preview(path, ...flags)), '[name] (K-123) told [name], on [number] or [number].')
   for (const faulty of ['patterns: {a: "("}', 'kep: [a]', 'keep: [', 'keep: [*a]', 'keepKinds: [all]']) {
     writeFileSync(rules, faulty)
     await t.throwsAsync(preview(path, ...flags), { code: 'USAGE', message: /rules\.yaml: / })
@@ -140,4 +140,24 @@ test.serial('names and rules that would match nothing are refused with their cau
       code: 'USAGE',
       message,
     })
+})
+
+test.serial('a preview says how many answers hold placeholders, and how to keep them out', async t => {
+  const path = fileWith('a.csv', `prompt,completion\n7310245,7310245 or 7310246\n${MAIL},get 8841907\n5512908,no\n`)
+  const shown = async (...flags: string[]) => (await murmurInProcess('data', path, ...flags).ended).stdout
+  t.regex(await shown('--redact'), /\n2 answers hold \[number\]\. .*keepKinds: \[number\]/)
+  t.notRegex(await shown(), /answers hold/)
+  t.notRegex(await shown('--redact-rules', fileWith('rules.yaml', 'keepKinds: [number]')), /answers? hold/)
+})
+
+test.serial('an empty list of names is named, and names are found in compact JSON', async t => {
+  const flags = [
+    '--redact-names',
+    fileWith('empty.txt', '\n'),
+    '--redact-rules',
+    fileWith('rules.yaml', 'findNames: true'),
+  ]
+  const report = await preview(fileWith('a.txt', 'See {"name":"John Doe","to":["Mary Smith"]}'), ...flags)
+  t.regex(report.warnings.join(), /empty\.txt lists no names/)
+  t.is(textOf(report), 'See {"name":"[name]","to":["[name]"]}')
 })

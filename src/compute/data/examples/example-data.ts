@@ -129,6 +129,7 @@ function viewOf(
     hasLongAnswers: hasLongAnswers({ tokenizer, ends: format.ends }, answers),
     answerText: tokens => answerText({ tokenizer, ends: format.ends }, tokens),
     warnings,
+    prompt: set.notes.prompt,
     trainedHashes: () => Array.from(train, index => set.notes.hashes![index]!),
     heldHashes: () => Array.from(held, index => heldSet.notes.hashes![index]!),
     share: own.length / set.sizes.length,

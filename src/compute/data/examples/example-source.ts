@@ -11,13 +11,14 @@ import type { TextInput } from '../text-input.ts'
 import type { Omission } from '../token-sequence.ts'
 import type { TokenSink, TokenSource } from '../tokenise.ts'
 import { ConversationEncoder, type Example } from './encode-conversation.ts'
+import { PromptTally } from './prompt-tally.ts'
 import { type Conversation, contentHash, readExamples } from './read-examples.ts'
 
 /** Setting a deadline takes longer than rendering an example, so a group of them shares one. */
 const GROUP = { examples: 256, characters: 100_000, ms: 5000 }
 
-/** Part of the key of cached tokens. Raise it when a template would render the same conversation differently. */
-const RENDERING = 2
+/** Part of the key of cached tokens. Raise it when a template would render the same conversation differently, or the notes change. */
+const RENDERING = 3
 
 interface Encoded extends Example {
   notes: Omission[]
@@ -39,6 +40,7 @@ export async function exampleSource(
     throw new MurmurError({ code: 'USAGE', message })
   }
   const encode = await encoderOf(input, context)
+  const prompts = new PromptTally(settings.system)
   return {
     files,
     redaction: settings.redaction,
@@ -54,9 +56,12 @@ export async function exampleSource(
     ]),
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {
-      for await (const group of inGroups(readExamples(file, settings, sink.onRead)))
+      for await (const group of inGroups(readExamples(file, settings, sink.onRead))) {
+        for (const example of group) prompts.add(example)
         for (const [i, encoded] of encodeGroup(group, encode).entries()) await writeExample(group[i]!, encoded, sink)
+      }
     },
+    prompt: () => prompts.found,
   }
 }
 

@@ -11,6 +11,12 @@ const isThought = ({ type }: Values): boolean => typeof type === 'string' && /^(
 
 const isText = ({ type }: Values): boolean => !type || (typeof type === 'string' && /^((in|out)put_)?text$/.test(type))
 
+/** LLaMA-Factory has a part's text under `value`. */
+function withText(part: Values): Values {
+  const { value, ...rest } = part
+  return part.type && typeof value === 'string' && typeof part.text !== 'string' ? { ...rest, text: value } : part
+}
+
 /**
  * The message with its reasoning parts as `reasoning_content`.
  * @throws MurmurError `DATA_INVALID` for parts that would change their meaning if they were joined
@@ -22,7 +28,7 @@ export function withPlainParts(
   onUnread?: (name: string) => void,
 ): Values {
   const given = message.content ?? message.value
-  const parts = Array.isArray(given) && given.every(isMapping) ? given : []
+  const parts = Array.isArray(given) && given.every(isMapping) ? given.map(withText) : []
   const marked = [...parts, ...[message.train_detail].flat().filter(isMapping)]
   if (isAnswer && marked.some(part => [...TRAINING_KEYS, 'weight'].some(key => isBadRating(part[key]))))
     throw invalidData(
@@ -39,5 +45,12 @@ export function withPlainParts(
   for (const [key, value] of parts.flatMap(Object.entries))
     if (value && !['type', 'text', 'thinking', 'reasoning', ...TRAINING_KEYS].includes(key))
       onUnread?.(`${key} in content parts`)
-  return { ...message, content, ...(thoughts.length > 0 && { reasoning_content: thoughts.join('\n') }) }
+  // LLaMA-Factory's name for `weight`.
+  const { loss_weight: weight, ...rest } = message
+  const hasValues = parts.some((part, i) => part !== (given as Values[])[i])
+  return {
+    ...(hasValues ? { weight, ...rest } : message),
+    content,
+    ...(thoughts.length > 0 && { reasoning_content: thoughts.join('\n') }),
+  }
 }

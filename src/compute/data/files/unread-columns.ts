@@ -67,5 +67,17 @@ export function isHarmless(name: string, values: Values, schema: RecordSchema): 
   if (text || schema.name === 'data.fields') return false
   const asked = askedCells(values, schema)
   if (word === 'text') return isWithin(asked, values[name]) && isWithin(completion && values[completion], values[name])
+  if (completion && isRendering(values[name], asked, values[completion])) return true
   return mayHoldPrompt(name, Object.keys(values)) && isWithin(values[name], asked)
 }
+
+/** Whether a cell is the whole example in a template. Its answer comes last, unlike that in a passage which quotes the question. */
+function isRendering(cell: unknown, asked: unknown, answer: unknown): boolean {
+  if (typeof cell !== 'string') return false
+  const [[whole = ''], last = ''] = [textsOf(cell), textsOf(answer).at(-1)]
+  const at = whole.lastIndexOf(last)
+  return at > 0 && END_MARK.test(whole.slice(at + last.length)) && isWithin(asked, whole.slice(0, at))
+}
+
+/** What a template may put after the answer, such as `</s>` or `### End`. */
+const END_MARK = /^ ?([<[#].{0,30})?$/

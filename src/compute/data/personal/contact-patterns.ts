@@ -1,5 +1,7 @@
 import type { DetailKind } from '../../../core/personal-details.ts'
-import { ESCAPE, type Finder, IN_WORD, matchesOf } from './finding.ts'
+import { ESCAPE, type Finder, type Finding, IN_WORD, matchesOf } from './finding.ts'
+import { type DigitRun, isQuantity } from './quantities.ts'
+import { cardsIn, digitsOf, hasIssuer, isIban, isPhone } from './valid-numbers.ts'
 
 const whole = (pattern: string): RegExp =>
   new RegExp(String.raw`(?:(?<!${IN_WORD}|\\(?=[nrt]))|(?<=${ESCAPE}))(?:${pattern})(?!${IN_WORD})`, 'gv')
@@ -24,13 +26,18 @@ const NUMBERS = whole(`${DATE}|${IBAN}|${NUMBER}`)
 /** Far quicker to rule out than those. */
 const SOME_DIGITS = /\p{Nd}\P{L}{6}|[A-Z]{2}\d\d/u
 
-/** Characters before a number in which a word may say what it is. */
+/** Characters on either side of a number that may say what it is. */
 const CUE_LENGTH = 32
 const ACCOUNT_CUE = /(?<![a-z])(account|acct|iban|routing|ssn|passport|licen[cs]e|konto|compte|cuenta)[^\d$€£.]*\.? ?$/i
-const PHONE_CUE = /(phone|(?<![a-z])(call\b|t[eé]l\b|tel[eé]fon|mobil|fax|whatsapp)|[电電][话話])[^\d$€£.]*\.? ?$/i
+const CARD_CUE = /(card|karte|carte|tarjeta|(?<![a-z])cc\b)\D*$/i
+const PHONE_CUE =
+  /(phone|(?<![a-z])(call\b|t[eé]l(?![a-z])|tel[eé]fon|mobil|fax|whatsapp)|[电電][话話])[^\d$€£.]*\.? ?$/i
 
 /** With a country code, an area code or a trunk prefix. */
 const PHONE_SHAPE = /^(\(?\+(?!\d+\.\d+$)|\(\d{2,5}\) ?\d|0\d|(1[-. ])?\d{3}[-. ]\d{3}[-. ]\d{4}(x|$))/
+
+/** ITU-T E.164. */
+const MOST_PHONE_DIGITS = 15
 
 const MAILS = whole(`${MAIL}|${UNSPACED_MAIL}`)
 
@@ -43,24 +50,33 @@ export const findMail: Finder = text => {
 export const findNumbers: Finder = text => {
   const first = text.search(SOME_DIGITS)
   if (first < 0) return []
-  return matchesOf(NUMBERS, text, first - '(+'.length)
-    .filter(({ groups }) => groups!.iban ?? groups!.number)
-    .map(({ 0: found, index, groups }) => ({
-      kind: groups!.iban ? 'account' : kindOf(found, text.slice(Math.max(0, index - CUE_LENGTH), index)),
-      start: index,
-      end: index + found.length,
-    }))
+  return matchesOf(NUMBERS, text, first - '(+'.length).flatMap(({ 0: run, index: start, groups }) => {
+    const end = start + run.length
+    if (groups!.iban) return { ...verdict('account', isIban(run)), start, end }
+    const [before, after] = [text.slice(Math.max(0, start - CUE_LENGTH), start), text.slice(end, end + CUE_LENGTH)]
+    const found = groups!.number && classify({ before, run, after })
+    return found ? { ...found, start, end } : []
+  })
 }
 
-function kindOf(number: string, before: string): DetailKind {
-  const compact = number.replaceAll(/[\s\p{Pd}]/gu, '')
-  if (/^[2-6]\d{3}/.test(number) && /^\d{13,19}$/.test(compact) && passesLuhn(compact)) return 'card'
-  if (/^\d{3}-\d\d-\d{4}$/.test(number) || ACCOUNT_CUE.test(before)) return 'account'
-  return PHONE_SHAPE.test(number) || PHONE_CUE.test(before) ? 'phone' : 'number'
-}
+type Verdict = Pick<Finding, 'kind' | 'resembles'>
 
-/** The check digit of payment cards, ISO/IEC 7812. */
-function passesLuhn(digits: string): boolean {
-  const weighted = [...digits].reverse().map((digit, i) => Number(digit) * (1 + (i % 2)))
-  return weighted.reduce((sum, value) => sum + (value > 9 ? value - 9 : value), 0) % 10 === 0
+const verdict = (kind: DetailKind, isValid: boolean): Verdict =>
+  isValid ? { kind } : { kind: 'number', resembles: kind }
+
+/** Undefined for a quantity. The whole run gets one kind, so that a card's expiry date goes with it. */
+function classify(digits: DigitRun): Verdict | undefined {
+  const { before, run } = digits
+  if (/^\d{3}-\d\d-\d{4}$/.test(run)) return { kind: 'account' }
+  const isShaped = PHONE_SHAPE.test(run)
+  // Bare digits with a leading zero are mostly order numbers, and a plus after a number is an addition.
+  if (isShaped && /\D/.test(run) && !/\d ?\+$/.test(before + run[0]) && isPhone(run)) return { kind: 'phone' }
+  const cards = cardsIn(run)
+  const isCard = cards.length > 0 && (CARD_CUE.test(before) || (cards.some(hasIssuer) && !/_-?$/.test(before)))
+  if (isCard && !/^\d+\.\d+$/.test(run)) return { kind: 'card' }
+  if (isQuantity(digits)) return undefined
+  if (ACCOUNT_CUE.test(before)) return { kind: 'account' }
+  if (cards.length > 0) return verdict('card', false)
+  if (PHONE_CUE.test(before)) return verdict('phone', digitsOf(run).length <= MOST_PHONE_DIGITS)
+  return isShaped ? verdict('phone', run.startsWith('+') && isPhone(run)) : { kind: 'number' }
 }

@@ -6,13 +6,21 @@ const MOST_PLACES = 100
 export interface DetailCount {
   kind: string
   count: number
+  /** Answers that hold at least one. Absent if none does. */
+  answers?: number
   /** File and line of the first ones. */
   places: string[]
 }
 
-export function countDetail(counts: DetailCount[], kind: string, place: Place): void {
+export interface CountedDetail {
+  kind: string
+  marksAnswer?: boolean
+}
+
+export function countDetail(counts: DetailCount[], { kind, marksAnswer }: CountedDetail, place: Place): void {
   const own = counts.find(each => each.kind === kind) ?? { kind, count: 0, places: [] }
   if (own.count++ === 0) counts.push(own)
+  if (marksAnswer) own.answers = (own.answers ?? 0) + 1
   const text = own.places.length < MOST_PLACES && withoutEscapes(describePlace(place))
   if (text && text !== own.places.at(-1)) own.places.push(text)
 }
@@ -27,6 +35,12 @@ export const sumDetails = (...parts: (readonly DetailCount[] | undefined)[]): De
     ([kind, group]) => ({
       kind,
       count: group.reduce((sum, { count }) => sum + count, 0),
+      ...(group.some(({ answers }) => answers) && {
+        answers: group.reduce((sum, { answers = 0 }) => sum + answers, 0),
+      }),
       places: group.flatMap(({ places }) => places).slice(0, MOST_PLACES),
     }),
   ).sort((a, b) => b.count - a.count)
+
+export const answersByKind = (counts: readonly DetailCount[]): Record<string, number> =>
+  Object.fromEntries(counts.flatMap(({ kind, answers }) => (answers ? [[kind, answers]] : [])))

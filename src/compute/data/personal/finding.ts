@@ -2,6 +2,8 @@
 export interface Finding {
   /** A `DetailKind`, or the name of a user's pattern. */
   kind: string
+  /** The kind that a `number` has the shape of, without passing its check. A site that keeps numbers still hides it, as that kind. */
+  resembles?: string
   start: number
   end: number
 }

@@ -38,11 +38,14 @@ interface Person {
   terms: { offset: { start: number; length: number } }[]
 }
 
+/** compromise splits words at spaces, which compact JSON lacks. The replacement is as long, so that offsets stay. */
+const JSON_JOINT = /[:,[]"(?=\p{L})/gu
+
 /** People in English text, by compromise's word lists and grammar. It takes milliseconds a sentence. */
 export async function unlistedNames(): Promise<Finder> {
   const { default: parse } = await import('compromise')
   return text =>
-    (parse(text).people().json({ offset: true }) as Person[]).map(({ terms }) => {
+    (parse(text.replaceAll(JSON_JOINT, ', ')).people().json({ offset: true }) as Person[]).map(({ terms }) => {
       const last = terms.at(-1)!.offset
       return { kind: 'name', start: terms[0]!.offset.start, end: last.start + last.length }
     })

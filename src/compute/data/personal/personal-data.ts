@@ -30,7 +30,10 @@ export class PersonalData {
   in(text: string): Finding[] {
     const all: Finding[] = []
     for (const find of this.#finders)
-      for (const finding of find(text)) if (!this.#keepKinds.includes(finding.kind)) all.push(finding)
+      for (const { kind: found, resembles = found, start, end } of find(text)) {
+        const kind = [found, resembles].find(each => !this.#keepKinds.includes(each))
+        if (kind) all.push({ kind, start, end })
+      }
     if (all.length === 0 || (all.length === 1 && this.#keep.size === 0)) return all
     const joined: Finding[] = []
     for (const finding of all.sort((a, b) => a.start - b.start || b.end - a.end)) {

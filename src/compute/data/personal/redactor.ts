@@ -10,7 +10,7 @@ import { readRules } from './read-rules.ts'
 import type { Redaction } from './redaction.ts'
 
 /** Part of the key of cached tokens. Raise it when the same text would give other findings. */
-const VERSION = 1
+const VERSION = 2
 
 /** Characters of a file that are searched at a time, and how many of them again with the next: more than a private key has. */
 const [BLOCK, OVERLAP] = [128 * 1024, 12 * 1024]
@@ -20,6 +20,8 @@ export interface Detail extends Finding {
   text: string
   /** In a text file. */
   line?: number
+  /** Whether it is the first of its kind in an answer that is trained on. */
+  marksAnswer?: boolean
 }
 
 type ChatInput = Pick<ChatOptions, 'tools' | 'variables'> & { turns: Turn[] }
@@ -32,6 +34,8 @@ export class Redactor {
   /** Redactors with the same id make the same of a text. */
   readonly id: string
   readonly checksNames: boolean
+  /** About the site's own files of names and rules. */
+  readonly warnings: string[] = []
   readonly #replaces: boolean
 
   private constructor(detector: PersonalData, rules: Awaited<ReturnType<typeof readRules>>, replaces: boolean) {
@@ -48,7 +52,10 @@ export class Redactor {
       patternFinder(kind, new RegExp(source, 'gmu')),
     )
     if (rules.findNames) finders.push(await unlistedNames())
-    return new Redactor(new PersonalData(rules.names, { ...rules, finders }), rules, redaction.replace)
+    const redactor = new Redactor(new PersonalData(rules.names, { ...rules, finders }), rules, redaction.replace)
+    if (redaction.names && rules.names.length === 0)
+      redactor.warnings.push(`${redaction.names} lists no names, so it hides none: write one name a line`)
+    return redactor
   }
 
   /** @param label the name of its field, which may say what it is, as "password" does */
@@ -101,7 +108,12 @@ export class Redactor {
   }
 
   /** Roles and the ids of calls stay, since templates rely on them. */
-  #turn(turn: Turn, onDetail: OnDetail): Turn {
+  #turn(turn: Turn, note: OnDetail): Turn {
+    const kinds = new Set<string>()
+    const onDetail: OnDetail = detail => {
+      note({ ...detail, marksAnswer: turn.isTrained && !kinds.has(detail.kind) })
+      kinds.add(detail.kind)
+    }
     const { content, reasoning_content: reasoning, tool_calls: calls } = turn
     const read = { ...turn, content: this.text(content, onDetail) }
     if (reasoning) read.reasoning_content = this.text(reasoning, onDetail)

@@ -31,14 +31,14 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   if (memory?.warning) warn(telemetry, 'memory-limit', memory.warning)
   for (const message of description.dataWarnings ?? []) warn(telemetry, 'data-skipped', message)
   if (privacyWarning) warn(telemetry, 'privacy-noise', privacyWarning)
-  if (description.validationExamples && config.own.data) {
-    const { findSitePrompt } = await import('../../../run/adapters/system-message.ts')
-    const prompt = await findSitePrompt(config, telemetry, signal).catch(async (error: unknown) => {
-      await trainer.close()
-      throw error
-    })
-    Object.assign(trainer, prompt)
-  }
+  const { messagesDiffer, ...prompt } = description.prompt ?? {}
+  if (messagesDiffer)
+    warn(
+      telemetry,
+      'system-messages-differ',
+      'The examples have different system messages, so none becomes the default: requests to this model must bring theirs',
+    )
+  Object.assign(trainer, prompt)
   if (!description.hasLongAnswers || config.model.kind !== 'adapter' || config.division) return trainer
   const { answerJudge } = await import('../../training/report/judge-answers.ts')
   return Object.assign(trainer, { judgeAnswers: answerJudge(config, trainer, systemClock) })

@@ -1,15 +1,15 @@
 import test from 'ava'
 import { byteTokenizer as tokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
 import type { ChatTemplate, TemplateMessage, Tool } from '../../../../src/compute/data/chat-template.ts'
-import type { PromptTraits, SitePrompt } from '../../../../src/compute/data/examples/site-prompt.ts'
+import { ExampleSet } from '../../../../src/compute/data/examples/example-set.ts'
+import type { FoundPrompt, PromptTraits } from '../../../../src/compute/data/examples/site-prompt.ts'
 import { jinjaChat } from '../../../../src/compute/data/jinja-chat.ts'
 import { asInLlamaCpp } from '../../../../src/compute/data/template-defaults.ts'
-import type { TrainerConfig } from '../../../../src/compute/trainer/trainer-config.ts'
+import { openText, type TextConfig } from '../../../../src/compute/data/text-data.ts'
 import { ollamaModelfile } from '../../../../src/pretrained/gguf/ollama-modelfile.ts'
-import { findSitePrompt } from '../../../../src/run/adapters/system-message.ts'
 import { promptWarning, scoredChat, sharedChat, trainedChat } from '../../../../src/run/adapters/trained-chat.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
-import { fileWith, jsonl } from '../../../support/data-files.ts'
+import { dataInit, fileWith, jsonl } from '../../../support/data-files.ts'
 
 const specification = parseSpecification('{}')
 const Q = { role: 'user', content: 'Q' } as const
@@ -26,12 +26,25 @@ const trained = (jinja: string, traits: Partial<PromptTraits> = {}, systemMessag
     promptTraits: { variables: {}, hasReasoning: false, hasTools: false, ...traits },
   })
 
-async function found(records: object[], redaction?: object): Promise<SitePrompt> {
+async function found(records: object[], redaction?: { replace: boolean }): Promise<FoundPrompt> {
   const rows = records.map(record => ({ prompt: 'Q', completion: 'A', ...record }))
   const text = jsonl(rows).replaceAll('"spelled"', '0.50')
-  const own = { data: [fileWith('a.jsonl', text)], redaction } as unknown as TrainerConfig['own']
-  return await findSitePrompt({ data: specification.data, own }, { record() {} }, new AbortController().signal)
+  const { found, input } = await openText(
+    specification.data as TextConfig,
+    dataInit(fileWith('a.jsonl', text), { redaction }),
+  )
+  // The second set comes from the cache.
+  ;(await ExampleSet.open(found.files, input, Infinity)).close()
+  const cached = await ExampleSet.open(found.files, input, Infinity)
+  cached.close()
+  return cached.notes.prompt!
 }
+
+test('a system message is shared if nearly all examples have it', async t => {
+  const withSystems = (...systems: string[]) => found(systems.map(system => ({ system })))
+  t.like(await withSystems('S', 'S'), { systemMessage: 'S', messagesDiffer: false })
+  t.like(await withSystems('S', 'T'), { systemMessage: undefined, messagesDiffer: true })
+})
 
 test('a variable is shared if nearly all examples have its value', async t => {
   const records = Array.from({ length: 10 }, (_, i) => ({
@@ -47,7 +60,7 @@ test('shared variables are redacted as the examples are', async t => {
 })
 
 test('one example with tools or reasoning counts, however late', async t => {
-  const { promptTraits } = await found([...Array(20_000).fill({}), { tools }, { completion: '<think>R</think>A' }])
+  const { promptTraits } = await found([...Array(1000).fill({}), { tools }, { completion: '<think>R</think>A' }])
   t.like(promptTraits, { hasTools: true, hasReasoning: true })
 })
 

@@ -28,7 +28,12 @@ test('addresses and numbers are found as people write them', t => {
       '612 345 678',
       '2221-1234-5678-9017', // no range of years
       '٠١٢٣٤٥٦٧٨٩',
-      '0.12345678',
+      '48.137154', // a coordinate
+      '00123842',
+      '0481516234',
+      '000-456-7890',
+      'DE00 3704 0044 0532 0130 00',
+      '4111111111111111110',
       '1700000000',
     ],
   }
@@ -106,4 +111,37 @@ test('a kept value stays however it is written, and shields nothing else', t => 
   const own = new PersonalData(['Help'], { keep: ['800 555 0100', 'help@example.org'], keepKinds: ['number'] })
   t.deepEqual(own.in('(800) 555-0100, Help@example.org, 12345678'), [])
   t.is(own.in('800-555-0101, he.lp@example.org').length, 2)
+})
+
+test('arithmetic, prices and times stay, but an identifier beside an equals sign does not', t => {
+  for (const text of [
+    'Her phone costs 1530-200=1330',
+    '15,000 - 13000 = 2,000',
+    'The account has 1200/100*3 = <<1200/100*3=36>>36',
+    '5000*4000=<<5000*4000=20000000>>20000000',
+    '13742.19, 0.12345678 or $1200000',
+    'From 09.00-17.00 on 03/12/24 10:15',
+  ])
+    t.deepEqual(found(text), [], text)
+  for (const text of [
+    'id=7310245',
+    'phone1=555-1234',
+    '7310245 = 2',
+    '213-373-4253 = 1',
+    '5€ 7310245',
+    '7310245.0',
+    '1,555-1234',
+  ])
+    t.is(found(text).length, 1, text)
+})
+
+test('a site that keeps numbers still hides cards beside other digits, and what may be a phone or an account', t => {
+  const own = new PersonalData([], { keepKinds: ['number'] })
+  const hidden = {
+    card: ['4111 1111 1111 1111 12/27', '2027 4111-1111-1111-1111', '1 378282246310005 1234', '4111111111111111110'],
+    phone: ['01761234567', '000-456-7890'],
+    account: ['DE00 3704 0044 0532 0130 00'],
+  }
+  for (const [kind, all] of Object.entries(hidden))
+    for (const text of all) t.deepEqual(own.in(text), [{ kind, start: 0, end: text.length }], text)
 })

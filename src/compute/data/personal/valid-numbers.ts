@@ -1,0 +1,44 @@
+import { isPossiblePhoneNumber, isValidPhoneNumber } from 'libphonenumber-js/max'
+
+// Check digits and numbering plans, which tell a personal number from an order number of the same length.
+
+/** A national number does not name its country. These plans accept most other countries' numbers too, and trying all would be slow. */
+const PLANS = ['US', 'DE', 'GB', 'FR', 'IN', 'BR', 'ID', 'JP', 'IT'] as const
+
+/** Prefixes and usual lengths of Visa, Mastercard, Mir, Discover, UnionPay, JCB, American Express and Diners Club. */
+const ISSUED = /^(([456]\d|2[2-7]|35)\d{14}|3[47]\d{13}|3[0689]\d{12})$/
+
+/** A card's digits together or in their usual groups. Nothing is consumed, so that candidates can overlap. */
+const CARD_WITHIN = /(?<!\d)(?=(\d{13,19}|\d{4}(\D{1,3})(?:\d{4}\2\d{4}\2\d{4}|\d{6}\2\d{4,5}))(?!\d))/g
+
+export const digitsOf = (text: string): string => text.replaceAll(/\P{Nd}/gu, '')
+
+export function isPhone(number: string): boolean {
+  const plain = number.replaceAll(/x\d+$|\(0\)|[^+\p{Nd}]/gu, '').replace(/^00/, '+')
+  if (plain.startsWith('+')) return isPossiblePhoneNumber(plain)
+  return plain.length >= 9 && plain.length <= 12 && PLANS.some(country => isValidPhoneNumber(plain, country))
+}
+
+/** By its length and Luhn's check digit (ISO/IEC 7812), which one in ten other numbers passes too. */
+function mayBeCard(digits: string): boolean {
+  if (!/^[2-6]\d{12,18}$/.test(digits)) return false
+  const weighted = [...digits].reverse().map((digit, i) => Number(digit) * (1 + (i % 2)))
+  return weighted.reduce((sum, value) => sum + (value > 9 ? value - 9 : value), 0) % 10 === 0
+}
+
+export const hasIssuer = (digits: string): boolean => ISSUED.test(digits)
+
+/** The digits of each possible card in a run of numbers, such as a card and its expiry date. */
+export function cardsIn(run: string): string[] {
+  if (run.length < 13) return []
+  const whole = /^\d{4}[\d\s\p{Pd}]*$/u.test(run) ? [run] : []
+  return [...whole, ...Array.from(run.matchAll(CARD_WITHIN), match => match[1]!)].map(digitsOf).filter(mayBeCard)
+}
+
+/** By its check digits (ISO 13616). The last group may be the next word, such as "BIC". */
+export const isIban = (text: string): boolean =>
+  [text, text.replace(/\s\S+$/, '')].some(each => {
+    const compact = each.replaceAll(/\s/g, '')
+    const digits = Array.from(compact.slice(4) + compact.slice(0, 4), symbol => Number.parseInt(symbol, 36))
+    return compact.length >= 15 && BigInt(digits.join('')) % 97n === 1n
+  })
