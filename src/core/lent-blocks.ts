@@ -12,6 +12,16 @@ export interface BlockStep {
 export interface LentBlocks {
   /** @returns the hidden states after the blocks, in memory of the caller's */
   run(step: BlockStep): Promise<Float32Array>
+  /** Absent where the keys and values are out of reach. */
+  copy?: ((prefix: SharedPrefix) => void) | undefined
+}
+
+/** The keys and values of the tokens in [start, end), which one sequence takes over from another. */
+export interface SharedPrefix {
+  from: number
+  to: number
+  start: number
+  end: number
 }
 
 /** Consecutive blocks of a model, counted from 0. */

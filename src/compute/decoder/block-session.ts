@@ -1,4 +1,4 @@
-import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
+import type { BlockStep, LentBlocks, SharedPrefix } from '../../core/lent-blocks.ts'
 import { ModelSession, type Placed } from '../engine/model-session.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
@@ -116,6 +116,10 @@ export class BlockSession implements LentBlocks {
   /** Gives a sequence an adapter, or none. Its keys and values are those of the earlier one until they are computed anew. */
   adapt(sequence: number, changes: AdapterChanges | undefined): void {
     this.#adapters?.set(sequence, changes)
+  }
+
+  copy(prefix: SharedPrefix): void {
+    this.#past.copy(prefix)
   }
 
   async close(): Promise<void> {

@@ -9,8 +9,8 @@ import type { Decoder } from './decoder.ts'
 import type { PairedPasses } from './paired-passes.ts'
 import { promptedReader } from './prompted-reader.ts'
 
-/** Tokens of a prompt that are computed at once: fewer while other sequences wait for their next token. */
-const PIECE = { alone: 512, shared: 64 }
+/** Tokens of a prompt that are computed at once. A new request and an abort wait for up to two such pieces. */
+const PIECE = 64
 
 /** Room for one sequence in the decoder's memory. */
 interface Place {
@@ -24,6 +24,8 @@ interface Place {
   user?: Request | undefined
   /** Number of its latest user. */
   served: number
+  /** Tokens of that user's prompt. */
+  asked: number
 }
 
 interface Request {
@@ -57,7 +59,7 @@ export class CachedGenerator implements TokenGenerator {
     this.#decoder = decoder
     this.#limits = { context: decoder.textContext, symbols }
     this.#places = Array.from({ length: decoder.sequences }, (_, index) => ({
-      ...{ index, kept: [], version: 0, adapter: undefined, served: 0 },
+      ...{ index, kept: [], version: 0, adapter: undefined, served: 0, asked: 0 },
     }))
   }
 
@@ -136,6 +138,7 @@ export class CachedGenerator implements TokenGenerator {
       if (!place) return
       place.kept.length = Math.min(this.#known(place, request), request.reader.wanted) // logits are not kept
       place.version = this.#version
+      place.asked = request.reader.wanted + 1
       place.served = ++this.#served
       if (place.adapter !== request.adapter) this.#decoder.adapt(place.index, request.adapter)
       place.adapter = request.adapter
@@ -145,18 +148,29 @@ export class CachedGenerator implements TokenGenerator {
   }
 
   /**
-   * The free place with the most gain: what it keeps of the prompt, less what a later request may miss there. If there is none, the one whose user
-   * is gone for the longest time.
+   * The free place whose conversation the request continues, or else the one that has been unused for longest. A common system prompt is no
+   * reason to overwrite another conversation, unless it cannot be copied and is most of that.
    */
   #placeFor(request: Request): Place | undefined {
     const free = this.#places.filter(({ user }) => !user).toSorted((a, b) => a.served - b.served)
-    const gains = free.map(place => {
-      const kept = place.version === this.#version ? place.kept.length : 0
-      const sameAdapter = place.adapter === request.adapter ? 1 : 0 // it takes some milliseconds to replace
-      return 2 * this.#known(place, request) - kept + sameAdapter
-    })
-    const most = Math.max(...gains)
-    return most >= 0 ? free[gains.indexOf(most)] : free[0]
+    const needed = ({ asked, kept }: Place): number =>
+      this.#decoder.canCopy ? asked : Math.min(asked, kept.length / 2)
+    const continued = free.filter(place => this.#known(place, request) >= Math.max(1, needed(place)))
+    return this.#knowingMost(continued, request) ?? free[0]
+  }
+
+  #knowingMost(places: readonly Place[], request: Request): Place | undefined {
+    const lengths = places.map(place => this.#known(place, request))
+    return places[lengths.indexOf(Math.max(...lengths))]
+  }
+
+  /** Copies what another place has computed of this prompt. Requests that arrive together thus share each piece. */
+  #sharePrefix({ index, kept, user }: Place & { user: Request }): void {
+    const source = this.#knowingMost(this.#places, user)!
+    const end = Math.min(this.#known(source, user), user.reader.wanted)
+    if (end <= kept.length || !this.#decoder.canCopy) return
+    this.#decoder.copy({ from: source.index, to: index, start: kept.length, end })
+    while (kept.length < end) kept.push(source.kept[kept.length]!)
   }
 
   /** Tokens of the prompt whose keys and values the place keeps. */
@@ -166,15 +180,12 @@ export class CachedGenerator implements TokenGenerator {
 
   /** Computes a piece of the next prompt. */
   async #computePiece(): Promise<void> {
-    const users = this.#users
-    const unread = users.filter(place => missing(place).length > 1)
+    const unread = this.#users.filter(place => missing(place).length > 1)
     const place = unread.find(({ index }) => index > this.#last) ?? unread[0]
     if (!place) return
     this.#last = place.index
-    const { tokens, wanted } = place.user.reader
-    const isShared = users.length > unread.length || wanted < tokens.length - 1
-    const piece = missing(place).slice(0, isShared ? PIECE.shared : PIECE.alone)
-    await this.#compute([place], [piece], wanted - place.kept.length)
+    this.#sharePrefix(place)
+    await this.#compute([place], [missing(place).slice(0, PIECE)], place.user.reader.wanted - place.kept.length)
   }
 
   /** Computes the next token of all sequences whose prompt is known. */

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { LentBlocks } from '../../core/lent-blocks.ts'
+import type { LentBlocks, SharedPrefix } from '../../core/lent-blocks.ts'
 import { type Adapter, type AdapterChanges, isSoftPrompt } from '../models/adapter-changes.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import type { SoftPrompt } from '../models/soft-prompt.ts'
@@ -124,6 +124,17 @@ export class Decoder {
     const adapter = name === undefined ? this.#lora : this.requireAdapter(name)
     for (const session of this.#sessions) session.adapt(sequence, isSoftPrompt(adapter) ? undefined : adapter)
     this.#adapted[sequence] = name
+  }
+
+  /** False if another peer holds the keys and values of some blocks. */
+  get canCopy(): boolean {
+    return !this.#before || this.#before.copy !== undefined
+  }
+
+  /** Only between two passes, and if `canCopy`. */
+  copy(prefix: SharedPrefix): void {
+    this.#before?.copy?.(prefix)
+    for (const session of this.#sessions) session.copy(prefix)
   }
 
   /** Reads `lora` again, whose values a trainer may have changed. */

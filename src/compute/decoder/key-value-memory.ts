@@ -1,5 +1,6 @@
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
+import type { SharedPrefix } from '../../core/lent-blocks.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import type { Network } from './network.ts'
 
@@ -23,6 +24,16 @@ export class KeyValueMemory {
         return { kind, block, shape, memory: all.subarray(begin, end) }
       }),
     )
+  }
+
+  copy({ from, to, start, end }: SharedPrefix): void {
+    for (const { shape, memory } of this.#parts) {
+      const [perSequence, perHead, perToken] = [sizeOf(shape), sizeOf(shape.slice(1)), shape[2]!]
+      for (let at = start * perToken; at < perSequence; at += perHead) {
+        const source = from * perSequence + at
+        memory.copyWithin(to * perSequence + at, source, source + (end - start) * perToken)
+      }
+    }
   }
 
   /** The memory of adjacent sequences. */

@@ -8,6 +8,13 @@ export class BlockRow implements LentBlocks {
     this.#parts.push(blocks)
   }
 
+  get copy(): LentBlocks['copy'] {
+    if (!this.#parts.every(blocks => blocks.copy)) return undefined
+    return prefix => {
+      for (const blocks of this.#parts) blocks.copy!(prefix)
+    }
+  }
+
   async run(step: BlockStep): Promise<Float32Array> {
     let { states } = step
     for (const blocks of this.#parts) states = await blocks.run({ ...step, states })

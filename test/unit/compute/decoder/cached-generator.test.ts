@@ -1,34 +1,86 @@
-import test from 'ava'
+import test, { type ExecutionContext } from 'ava'
+import { BlockSession } from '../../../../src/compute/decoder/block-session.ts'
 import { CachedGenerator } from '../../../../src/compute/decoder/cached-generator.ts'
-import { Decoder } from '../../../../src/compute/decoder/decoder.ts'
+import { Decoder, type DecoderInit } from '../../../../src/compute/decoder/decoder.ts'
 import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
+import { BlockRow } from '../../../../src/compute/lending/block-row.ts'
 import type { ModelConfig } from '../../../../src/compute/models/registry.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
 
 const VOCABULARY = 48
-const settings: ModelConfig = { kind: 'gpt', layers: 1, width: 16, heads: 2, context: 128 }
+const settings: ModelConfig = { kind: 'gpt', layers: 2, width: 32, heads: 2, context: 512 }
+const network = networkOf(settings, VOCABULARY)!
+const { memory } = await randomLanguageModel(settings, VOCABULARY)
 
-test('conversations that take turns keep what was computed of them, though they begin alike', async t => {
-  const { memory } = await randomLanguageModel(settings, VOCABULARY)
-  const decoder = await Decoder.open({ network: networkOf(settings, VOCABULARY)!, memory, sequences: 3 })
-  let computed = 0
+const text = (seed: number, length: number): number[] => Array.from({ length }, (_, i) => (seed + i * i) % 47)
+const SYSTEM = text(0, 150)
+
+async function open(t: ExecutionContext, init: Partial<DecoderInit> = {}) {
+  const decoder = await Decoder.open({ network, memory, sequences: 3, ...init })
+  const generator = new CachedGenerator(decoder, VOCABULARY)
+  t.teardown(() => generator.close())
+  const served = {
+    generator,
+    computed: 0,
+    ask: (prompt: number[], count = 1, signal = new AbortController().signal) =>
+      Array.fromAsync(generator.generate({ prompt, count, temperature: 0, seed: 0 }, signal)),
+  }
   const run = decoder.run.bind(decoder)
   decoder.run = step => {
-    computed += step.tokens.length
+    served.computed += step.tokens.length
     return run(step)
   }
-  const generator = new CachedGenerator(decoder, VOCABULARY)
-  const beginning = [1, 2, 3]
-  const conversations = [4, 5].map(own => [...beginning, ...Array<number>(20).fill(own)])
-  for (let turn = 0; turn < 3; turn++) {
-    for (const conversation of conversations) {
-      const known = turn === 0 ? 0 : conversation.length
-      conversation.push(...Array<number>(10).fill(6))
-      computed = 0
-      const init = { prompt: conversation, count: 1, temperature: 0, seed: 0 }
-      for await (const _ of generator.generate(init, new AbortController().signal));
-      t.is(computed, conversation.length - known)
-    }
+  return served
+}
+
+test('conversations that take turns compute only their new tokens, and their system prompt once', async t => {
+  const served = await open(t)
+  const chats = [[...SYSTEM], [...SYSTEM]]
+  for (const [turn, chat] of [0, 1, 0, 0, 0, 0, 1].entries()) {
+    chats[chat]!.push(...text(turn, 10))
+    await served.ask(chats[chat]!)
+    t.is(served.computed, SYSTEM.length + 10 * (turn + 1))
   }
-  await generator.close()
+})
+
+test('requests that arrive together share their prefix, but not one of earlier parameters', async t => {
+  const served = await open(t)
+  for (const round of [1, 2]) {
+    await Promise.all([1, 2, 3].map(seed => served.ask([...SYSTEM, ...text(seed, 10)])))
+    t.is(served.computed, round * (SYSTEM.length + 30))
+    served.generator.forget()
+  }
+})
+
+for (const weights of ['float32', 'int8'] as const)
+  for (const isLent of [false, true])
+    test(`a shared prefix gives the tokens of a fresh one: ${weights}${isLent ? ', with a lent block' : ''}`, async t => {
+      const [first, rest] = network.blocks.map(block => ({ ...network, blocks: [block] }))
+      const sizes = { threads: 1, sequences: 3, context: 512 }
+      const session = await BlockSession.open({ network: first!, memory, weights, ...sizes, result: 'states' })
+      t.teardown(() => session.close())
+      const before = new BlockRow()
+      before.add(isLent ? { run: step => session.run(step) } : session)
+      const shared = await open(t, { weights, network: rest!, before })
+      const prompts = [1, 2, 3].map(seed => [...SYSTEM, ...text(seed, 10)])
+      const answers = await Promise.all(prompts.map(prompt => shared.ask(prompt, 8)))
+      const fresh = await open(t, { weights })
+      for (const [i, prompt] of prompts.entries()) {
+        fresh.generator.forget()
+        for (const [at, { token, logProbability }] of (await fresh.ask(prompt, 8)).entries()) {
+          t.is(answers[i]![at]!.token, token)
+          t.true(Math.abs(answers[i]![at]!.logProbability - logProbability) < (weights === 'int8' ? 0.02 : 1e-4))
+        }
+      }
+    })
+
+test('a short request overtakes a long prompt, which stops when it is aborted', async t => {
+  const served = await open(t)
+  const stop = new AbortController()
+  const long = t.throwsAsync(served.ask(text(1, 500), 1, stop.signal))
+  await served.ask(text(2, 5))
+  stop.abort(new Error('The client has left'))
+  await long
+  await served.ask(text(3, 5), 10)
+  t.true(served.computed < 160, `${served.computed} tokens`)
 })
