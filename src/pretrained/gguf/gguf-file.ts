@@ -1,6 +1,7 @@
 import { open, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { ReadableFile } from '../../core/readable-file.ts'
+import { rememberedHash } from '../../core/remembered-hash.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
@@ -15,7 +16,7 @@ import {
   shardedGguf,
   shardIn,
 } from './gguf-shards.ts'
-import { mergedGguf } from './split-gguf.ts'
+import { isSplit, mergedGguf } from './split-gguf.ts'
 
 const CHUNK = 1 << 20
 
@@ -57,8 +58,9 @@ export async function* fileChunks(file: ReadableFile, path: string, signal?: Abo
 
 /** The hash and size by which runs and peers know a GGUF model. */
 export async function hashGguf(path: string, signal?: AbortSignal): Promise<{ sha256: string; bytes: number }> {
+  const isOneFile = !isSplit(path) && !path.endsWith(INDEX_EXTENSION)
   return await withGgufFile(path, async file => ({
-    sha256: await hashOf(file, path, signal),
+    sha256: await (isOneFile ? rememberedHash(path, signal) : hashOf(file, path, signal)),
     bytes: (await file.stat()).size,
   }))
 }

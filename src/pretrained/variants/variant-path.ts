@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
+import { rememberedHash } from '../../core/remembered-hash.ts'
 import { ggufMetadata } from '../gguf/open-gguf.ts'
 import { type Family, invalidFamily, type Variant } from './family-file.ts'
 
@@ -24,7 +24,7 @@ export async function variantPath(
     const message = `The variant ${name} is missing at ${path}: ${remedy}`
     throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path } })
   }
-  const found = await hashFile(path, signal)
+  const found = await rememberedHash(path, signal)
   if (found !== sha256) {
     const message = `The variant ${name} at ${path} is damaged: expected SHA-256 ${sha256}, found ${found}; ${remedy}`
     throw new MurmurError({ code: 'MODEL_MISMATCH', message, details: { path, expected: sha256, found } })

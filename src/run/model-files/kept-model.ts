@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
-import { hashFile } from '../../core/hash-file.ts'
+import { rememberedHash } from '../../core/remembered-hash.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { parseHubName } from '../../pretrained/hub/hub-name.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
@@ -39,5 +39,5 @@ export async function describeBase(base: BaseFile, cache = new ModelCache()): Pr
 /** The size first: a path that another peer has named may be no file. */
 async function isSame(path: string, { sha256, bytes }: ModelFile): Promise<boolean> {
   const stats = await stat(path).catch(() => undefined)
-  return stats?.isFile() === true && stats.size === bytes && (await hashFile(path)) === sha256
+  return stats?.isFile() === true && stats.size === bytes && (await rememberedHash(path)) === sha256
 }

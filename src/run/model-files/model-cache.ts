@@ -4,6 +4,7 @@ import { cacheDirectory } from '../../core/cache-directory.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
+import { rememberedHash, rememberHash } from '../../core/remembered-hash.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
@@ -55,7 +56,8 @@ export class ModelCache {
       stats => stats.size,
       () => undefined,
     )
-    const isWhole = size !== undefined && (bytes === 0 || size === bytes) && (await hashFile(path, signal)) === sha256
+    const isWhole =
+      size !== undefined && (bytes === 0 || size === bytes) && (await rememberedHash(path, signal)) === sha256
     return isWhole ? path : undefined
   }
 
@@ -94,6 +96,7 @@ export class ModelCache {
   async adopt(file: string, signal: AbortSignal): Promise<FileContent> {
     const content = { sha256: await hashFile(file, signal), bytes: (await stat(file)).size }
     await renameFile(file, this.#pathOf(content.sha256))
+    await rememberHash(this.#pathOf(content.sha256), content.sha256)
     return content
   }
 

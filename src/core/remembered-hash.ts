@@ -1,0 +1,62 @@
+import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { cacheDirectory } from './cache-directory.ts'
+import { systemClock } from './clock.ts'
+import { hashFile } from './hash-file.ts'
+import { sha256Of } from './sha256.ts'
+import { makeDirectory } from './storage.ts'
+
+/** A smaller file is read about as fast as its note. */
+const LEAST_BYTES = 2 ** 20
+
+/** Milliseconds within which two writes may get the same time, where a file system counts in seconds and where it is finer. */
+const TICK = { coarse: 2000, fine: 20 }
+
+/**
+ * A local file's SHA-256, which is computed again only if its inode, size or times have changed. No program can set the time of the last
+ * change back. Bytes that arrive from a peer are checked with `hashFile` instead.
+ */
+export async function rememberedHash(path: string, signal?: AbortSignal): Promise<string> {
+  const note = await noteOn(path)
+  if (!note) return await hashFile(path, signal)
+  const text = await readFile(note.path, 'utf8').catch(() => '')
+  if (text.slice(64) === note.stamp) return text.slice(0, 64)
+  const hash = await hashFile(path, signal)
+  // A write during the hash changes the stamp, so this note then never matches.
+  if (note.isSettled) await write(note, hash)
+  return hash
+}
+
+/** For a file that this process has just verified and moved into place. */
+export async function rememberHash(path: string, sha256: string): Promise<void> {
+  const note = await noteOn(path)
+  if (note) await write(note, sha256)
+}
+
+interface Note {
+  path: string
+  stamp: string
+  /** Whether any further write would change the stamp. */
+  isSettled: boolean
+}
+
+/** Notes lie in the user's cache, because a cluster's models are often read-only. Undefined if this file gets none. */
+async function noteOn(file: string): Promise<Note | undefined> {
+  try {
+    const { ino, size, mtimeNs, ctimeNs, ctimeMs } = await stat(file, { bigint: true })
+    if (size < LEAST_BYTES) return undefined
+    return {
+      path: join(cacheDirectory(process.env), 'verified', `${sha256Of(await realpath(file))}.sha256`),
+      stamp: ` ${ino} ${size} ${mtimeNs} ${ctimeNs}\n`,
+      isSettled: systemClock.date() - Number(ctimeMs) > (ctimeNs % 10n ** 9n === 0n ? TICK.coarse : TICK.fine),
+    }
+  } catch {
+    return undefined // reading the file reports what is wrong with it
+  }
+}
+
+async function write({ path, stamp }: Note, hash: string): Promise<void> {
+  await makeDirectory(dirname(path))
+    .then(() => writeFile(path, hash + stamp))
+    .catch(() => {}) // the file is hashed again next time
+}
