@@ -774,7 +774,11 @@ export function selectAbove(values: usize, count: i32, threshold: f32, places: u
     let hits = 0
     let i = 0
     const end = min(32, count - first)
-    for (; i + 4 <= end; i += 4) hits |= i32x4.bitmask(f32x4.ge(v128.and(v128.load(at + 4 * i), mask), thresholds)) << i
+    for (; i + 16 <= end; i += 16) {
+      const front = inline.always(eightAbove(at + 4 * i, mask, thresholds))
+      const back = inline.always(eightAbove(at + 4 * i + 32, mask, thresholds))
+      hits |= i8x16.bitmask(i8x16.narrow_i16x8_s(front, back)) << i
+    }
     for (; i < end; i++) hits |= i32(abs<f32>(load<f32>(at + 4 * i)) >= threshold) << i
     for (; hits; hits &= hits - 1) {
       store<i32>(places + 4 * found, first + ctz(hits))
@@ -783,6 +787,11 @@ export function selectAbove(values: usize, count: i32, threshold: f32, places: u
     }
   }
   return found
+}
+
+function eightAbove(at: usize, mask: v128, thresholds: v128): v128 {
+  const front = f32x4.ge(v128.and(v128.load(at), mask), thresholds)
+  return i16x8.narrow_i32x4_s(front, f32x4.ge(v128.and(v128.load(at, 16), mask), thresholds))
 }
 
 /** See src/exchange/sparse/selection.ts. `count` is a multiple of 4. */
@@ -829,7 +838,8 @@ export function multiplyBothSides(matrix: usize, rows: i32, columns: i32, pair: 
 }
 
 /** See src/exchange/sparse/directions.ts. */
-export function addOuterProducts(matrix: usize, rows: i32, columns: i32, a: usize, b: usize): void {
+export function addOuterProducts(matrix: usize, rows: i32, columns: i32, a: usize, b: usize, keep: f32): void {
+  const keeps = f32x4.splat(keep)
   const width = <usize>columns * 4
   for (let row = width; rows > 0; rows--) {
     const ofA = load<f32>(a + row)
@@ -839,10 +849,10 @@ export function addOuterProducts(matrix: usize, rows: i32, columns: i32, a: usiz
     let at: usize = 0
     for (; at + 16 <= width; at += 16) {
       const both = f32x4.add(f32x4.mul(allOfA, v128.load(b + at)), f32x4.mul(allOfB, v128.load(a + at)))
-      v128.store(matrix + at, f32x4.add(v128.load(matrix + at), both))
+      v128.store(matrix + at, f32x4.add(f32x4.mul(keeps, v128.load(matrix + at)), both))
     }
     for (; at < width; at += 4)
-      store<f32>(matrix + at, load<f32>(matrix + at) + (ofA * load<f32>(b + at) + ofB * load<f32>(a + at)))
+      store<f32>(matrix + at, keep * load<f32>(matrix + at) + (ofA * load<f32>(b + at) + ofB * load<f32>(a + at)))
     matrix += width
     row += 4
   }
@@ -1103,5 +1113,145 @@ export function addSecondMoment(
     const m = v128.load(first + at)
     const least = f32x4.pmax(f32x4.mul(keeps, v), f32x4.mul(f32x4.mul(covers, m), m))
     v128.store(own + at, f32x4.pmax(least, f32x4.add(v, f32x4.mul(biases, v128.load(second + at)))))
+  }
+}
+
+/**
+ * See `decodePlaces` in src/exchange/compression/elias-fano.ts; `lower` is at most 7. Needs 256 bytes at `table`, and room for 12 more
+ * places. Returns whether the code is valid.
+ */
+export function unpackPlaces(bytes: usize, length: i32, k: i32, n: i32, lower: i32, places: usize, table: usize): bool {
+  // A place's upper part is the number of zeros before its bit. The table has these for each group of four bits.
+  for (let nibble = 0; nibble < 16; nibble++)
+    for (let bits = nibble, i = 0; bits; bits &= bits - 1, i++) store<i32>(table + 16 * nibble + 4 * i, ctz(bits) - i)
+  let found = 0
+  for (let at = (k * lower + 7) >> 3, passed = 0; at < length && found <= k; at++, passed += 8) {
+    const bits = <i32>load<u8>(bytes + at)
+    const middle = found + popcnt(bits & 15)
+    v128.store(places + 4 * found, i32x4.add(v128.load(table + 16 * (bits & 15)), i32x4.splat(passed - found)))
+    v128.store(places + 4 * middle, i32x4.add(v128.load(table + (bits & 240)), i32x4.splat(passed + 4 - middle)))
+    found += popcnt(bits)
+  }
+  if (found !== k) return false
+  v128.store(places + 4 * k, i32x4(n, n + 1, n + 2, n + 3)) // so that the last group ascends too
+  const masks = i32x4.splat((1 << lower) - 1)
+  // SIMD has no shift that differs by lane, but a product does the same.
+  const shifts = i32x4(1 << (3 * lower), 1 << (2 * lower), 1 << lower, 1)
+  let before = i32x4.splat(-1)
+  let areAscending = before
+  for (let i = 0, first = 0; i < k; i += 4, first += 4 * lower) {
+    const lows = i32x4.shr_u(i32x4.mul(i32x4.splat(load<i32>(bytes + (first >> 3)) >> (first & 7)), shifts), 3 * lower)
+    const four = v128.or(i32x4.shl(v128.load(places + 4 * i), lower), v128.and(lows, masks))
+    areAscending = v128.and(areAscending, i32x4.gt_s(four, v128.shuffle<i32>(before, four, 3, 4, 5, 6)))
+    v128.store(places + 4 * i, four)
+    before = four
+  }
+  return i32x4.all_true(areAscending) && load<i32>(places + 4 * (k - 1)) < n
+}
+
+/** See `entriesOf` in src/exchange/sparse/entries.ts. Writes whole groups of four. */
+export function unpackChanges(codes: usize, count: i32, low: f32, high: f32, changes: usize): void {
+  const lows = f32x4.splat(low)
+  const highs = f32x4.splat(high)
+  const signBits = i32x4.splat(signs)
+  for (let i = 0; i < count; i += 4) {
+    // Moves each lane's own magnitude bit to the top.
+    const bits = i32x4.mul(i32x4.splat(load<u8>(codes++)), i32x4(1 << 27, 1 << 26, 1 << 25, 1 << 24))
+    const sizes = v128.bitselect(highs, lows, i32x4.shr_s(bits, 31))
+    v128.store(changes + 4 * i, v128.xor(sizes, v128.and(i32x4.shl(bits, 4), signBits)))
+  }
+}
+
+// The next three loops take two entries at a time, in double precision. An odd last entry is there twice. With scalars, each conversion
+// would wait for the one before it, and so for each cache miss.
+
+/** See `addExactly` there. */
+export function addOnGrid(values: usize, places: usize, changes: usize, count: i32, grid: f64): void {
+  const grids = f64x2.splat(grid)
+  const inverses = f64x2.splat(1 / grid)
+  const halves = f64x2.splat(half)
+  for (let at = 0; at < 4 * count; at += 8) {
+    const a = values + 4 * load<u32>(places + at)
+    const b = values + 4 * load<u32>(places + at, 4)
+    const own = f64x2.promote_low_f32x4(v128.load32_lane(b, v128.load32_zero(a), 1))
+    const rounded = f64x2.mul(f64x2.floor(f64x2.add(f64x2.mul(own, inverses), halves)), grids)
+    const sums = f32x4.demote_f64x2_zero(f64x2.add(rounded, f64x2.promote_low_f32x4(v128.load64_zero(changes + at))))
+    v128.store32_lane(a, sums, 0)
+    v128.store32_lane(b, sums, 1)
+  }
+}
+
+/** See `subtract` there. */
+export function subtractEntries(values: usize, places: usize, changes: usize, count: i32, scale: f64): void {
+  const scales = f64x2.splat(scale)
+  for (let at = 0; at < 4 * count; at += 8) {
+    const a = values + 4 * load<u32>(places + at)
+    const b = values + 4 * load<u32>(places + at, 4)
+    const own = f64x2.promote_low_f32x4(v128.load32_lane(b, v128.load32_zero(a), 1))
+    const change = f64x2.mul(scales, f64x2.promote_low_f32x4(v128.load64_zero(changes + at)))
+    const left = f32x4.demote_f64x2_zero(f64x2.sub(own, change))
+    v128.store32_lane(a, left, 0)
+    v128.store32_lane(b, left, 1)
+  }
+}
+
+/** See `discount` there. */
+export function discountEntries(unsent: usize, places: usize, changes: usize, count: i32, scale: f64): void {
+  const scales = f64x2.splat(scale)
+  const halves = f64x2.splat(half)
+  const rounding = i32x4.splat(halfMagnitudes + 1)
+  for (let at = 0; at < 4 * count; at += 8) {
+    const a = unsent + 2 * load<u32>(places + at)
+    const b = unsent + 2 * load<u32>(places + at, 4)
+    const owed = f64x2.promote_low_f32x4(v128.load16_lane(b, v128.load16_lane(a, i32x4.splat(0), 1), 3))
+    const middle = f64x2.mul(owed, halves)
+    const centred = f64x2.sub(middle, f64x2.mul(scales, f64x2.promote_low_f32x4(v128.load64_zero(changes + at))))
+    const radius = f64x2.abs(middle)
+    const twice = f64x2.sub(
+      f64x2.add(owed, f64x2.abs(f64x2.add(centred, radius))),
+      f64x2.abs(f64x2.sub(centred, radius)),
+    )
+    const left = i32x4.add(f32x4.demote_f64x2_zero(f64x2.mul(twice, halves)), rounding)
+    v128.store16_lane(a, left, 1)
+    v128.store16_lane(b, left, 3)
+  }
+}
+
+/** See `addUnsent` in src/exchange/sparse/unsent.ts. The count is a multiple of four. */
+export function addUnsent(target: usize, unsent: usize, count: i32, share: f32): void {
+  const shares = f32x4.splat(share)
+  for (; count > 0; count -= 4) {
+    v128.store(target, f32x4.add(v128.load(target), f32x4.mul(shares, i32x4.shl(v128.load16x4_u(unsent), 16))))
+    target += 16
+    unsent += 8
+  }
+}
+
+/** See `replaceMeans` in src/exchange/sparse/moment-sums.ts. The count is a multiple of four. */
+export function rescaleRow(
+  row: usize,
+  count: i32,
+  ratios: usize,
+  means: usize,
+  ratio: f32,
+  mean: f32,
+  most: f32,
+): void {
+  const rowRatios = f32x4.splat(ratio)
+  const rowMeans = f32x4.splat(mean)
+  const limits = f32x4.splat(most)
+  for (let at = 0; at < 4 * count; at += 16) {
+    const scaled = f32x4.mul(v128.load(row + at), f32x4.pmin(limits, f32x4.mul(rowRatios, v128.load(ratios + at))))
+    v128.store(row + at, f32x4.add(scaled, f32x4.mul(rowMeans, v128.load(means + at))))
+  }
+}
+
+/** See src/peer/starting/external/rounding.ts. The count is a multiple of four. */
+export function roundToBfloat16(values: usize, count: i32): void {
+  const belowHalf = i32x4.splat(halfMagnitudes)
+  for (let at = 0; at < 4 * count; at += 16) {
+    const bits = v128.load(values + at)
+    const raised = i32x4.add(i32x4.add(bits, belowHalf), i32x4.shr_u(i32x4.shl(bits, 15), 31))
+    v128.store(values + at, i32x4.shl(i32x4.shr_u(raised, 16), 16))
   }
 }

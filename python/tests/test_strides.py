@@ -32,7 +32,7 @@ def exchange(values):
     moments, gradients = Moments(parameters, lambda: [optimizer]), Gradients(parameters, Site(torch.device("cpu")))
     gradients.stage({weight}, 1)
     ramp = np.arange(weight.numel() - 2, dtype=np.float32)
-    read = [parameters.read(1, len(ramp)), gradients.read(1, len(ramp)), moments.read("first", 1, len(ramp))]
+    read = [parameters.read(1, len(ramp)), gradients.read(1, ramp.copy()), moments.read("first", 1, len(ramp))]
     for change in parameters.write, parameters.add:
         change(1, ramp.copy())
         parameters.commit()

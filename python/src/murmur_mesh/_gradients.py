@@ -34,8 +34,9 @@ class Gradients:
             for piece, values in download({piece: _gradient(piece) for piece in batch}).items():
                 self._part(piece).copy_(values).div_(scale)
 
-    def read(self, offset: int, length: int) -> Floats:
-        return self._values[offset : offset + length].copy()
+    def read(self, offset: int, into: Floats) -> Floats:
+        into[:] = self._values[offset : offset + len(into)]
+        return into
 
     def write(self, offset: int, values: Floats) -> None:
         for index, span, part in self._parameters.split(offset, values):

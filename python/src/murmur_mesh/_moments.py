@@ -61,8 +61,8 @@ class Moments:
         self._groups: dict[tuple[int, int], int] = {}
         self._lock = threading.Lock()
 
-    def read(self, moment: str, offset: int, length: int) -> Floats:
-        values = np.zeros(length, np.float32)
+    def read(self, moment: str, offset: int, length: int, into: Floats | None = None) -> Floats:
+        values = np.empty(length, np.float32) if into is None else into
         parts = self._own_parts(moment, offset, values)
         with self._lock:
             direct = []
@@ -73,25 +73,36 @@ class Moments:
                 self._wanted.add(place.key)
                 if place.key in self._copies:
                     torch.from_numpy(part).copy_(self._copies[place.key][place.start : place.stop])
-            for place, found in self._corrected(direct).items():
-                torch.from_numpy(parts[place]).copy_(found)
+                else:
+                    part.fill(0)
+            found = self._downloaded(direct)
+            for place in direct:
+                if place in found:
+                    torch.div(*found[place], out=torch.from_numpy(parts[place]))
+                else:
+                    parts[place].fill(0)
             # Else a second exchange before the next step would correct the same difference again.
             for place in parts.keys() & self._shares.keys():
                 if not self._shares[place]:
                     parts[place] += self._stash.get(place)
-        return values.clip(min=0, out=values) if moment == "second" else values
+        if moment == "second":
+            torch.from_numpy(values).clamp_(min=0)
+        return values
 
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:
-        self.add(moment, offset, values * np.float32(share), replacing=share)
+        if share > 0:
+            self.add(moment, offset, values, replacing=share)
 
     def add(self, moment: str, offset: int, values: Floats, *, replacing: float = 0) -> None:
-        """`replacing` is the share of the moment that gives way to the values."""
+        """`replacing` is the share of the moment that gives way to that share of the values."""
         with self._lock:
             self.is_held |= replacing == 1
             for place, part in self._own_parts(moment, offset, values).items():
-                if place in self._shares:
-                    part = part + self._stash.get(place) * np.float32(1 - replacing)
-                self._stash.put(place, part)
+                earlier = self._stash.get(place) * np.float32(1 - replacing) if place in self._shares else None
+                waiting = np.multiply(part, np.float32(replacing or 1), out=self._stash.room(place, len(part)))
+                if earlier is not None:
+                    waiting += earlier
+                self._stash.put(place, waiting)
                 self._shares[place] = replacing + (1 - replacing) * self._shares.get(place, 0)
 
     def commit(self) -> list[Key]:
@@ -112,7 +123,9 @@ class Moments:
             wanted |= found.keys() & self._copies.keys()
             for batch in batches((_Place(key, 0, self._parameters.pieces[key[0]].length) for key in wanted), _length):
                 # Moments travel in a byte each, so 16 bits lose nothing.
-                self._copies |= {place.key: copy.bfloat16() for place, copy in self._corrected(batch).items()}
+                self._copies |= {
+                    place.key: (own / bias).bfloat16() for place, (own, bias) in self._downloaded(batch).items()
+                }
         return list(found)
 
     def tensor(self, key: Key) -> Tensor:
@@ -129,8 +142,8 @@ class Moments:
         parts = self._parameters.split(offset, values)
         return {_Place((i, moment), at.start, at.stop): part for i, at, part in parts if self.ranks[i] == self._rank}
 
-    def _corrected(self, places: list[_Place]) -> dict[_Place, Tensor]:
-        """On the host."""
+    def _downloaded(self, places: list[_Place]) -> dict[_Place, tuple[Tensor, float]]:
+        """Moments on the host, with their biases."""
         found = self._with_biases(place.key for place in places)
         found |= self._with_biases((place.key[0], "first") for place in places if place.key not in found)
         tensors, biases = {}, {}
@@ -139,7 +152,7 @@ class Moments:
                 tensors[place], biases[place] = own[0].flatten()[place.start : place.stop], own[1]
             elif first := found.get((place.key[0], "first")):  # momentum alone travels as a multiple of its own size
                 tensors[place], biases[place] = first[0].float().square().mean(), first[1] ** 2
-        return {at: (value.float() / biases[at]).expand(_length(at)) for at, value in download(tensors).items()}
+        return {at: (value.float().expand(_length(at)), biases[at]) for at, value in download(tensors).items()}
 
     def _with_biases(self, keys: Iterable[Key]) -> dict[Key, tuple[Tensor, float]]:
         found = {key: each for key in keys if (each := self._find(key))}

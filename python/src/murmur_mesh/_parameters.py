@@ -107,17 +107,19 @@ class Parameters:
         entries = (piece.entry for piece in self.pieces if piece.is_rounded)
         return {entry.name: str(entry.get().dtype).removeprefix("torch.") for entry in entries}
 
-    def read(self, offset: int, length: int) -> Floats:
+    def read(self, offset: int, length: int, into: Floats | None = None) -> Floats:
         with self._lock:
-            return self._read(offset, length)
+            return self._read(offset, length, into)
 
     def add(self, offset: int, delta: Floats) -> None:
         with self._lock:
             for index, span, part in self._own_parts(offset, delta):
-                whole, length = part, self.pieces[index].length
-                if index in self._pending or len(part) < length:
-                    whole = self._stash.get(index) if index in self._pending else np.zeros(length, np.float32)
+                if index in self._pending:
+                    whole = self._stash.get(index)
                     whole[span] += part
+                else:
+                    whole = self._stash.room(index, self.pieces[index].length)
+                    whole[: span.start], whole[span], whole[span.stop :] = 0, part, 0
                 self._stash.put(index, whole)
                 self._pending.setdefault(index, False)
 
@@ -183,8 +185,8 @@ class Parameters:
     def _own_parts(self, offset: int, values: Floats) -> list[tuple[int, slice, Floats]]:
         return [part for part in self.split(offset, values) if self.ranks[part[0]] == self._rank]
 
-    def _read(self, offset: int, length: int) -> Floats:
-        values = np.empty(length, np.float32)
+    def _read(self, offset: int, length: int, into: Floats | None = None) -> Floats:
+        values = np.empty(length, np.float32) if into is None else into
         parts = self._own_parts(offset, values)
         held = download({i: _readable(self.pieces[i])[span] for i, span, _ in parts if not self._pending.get(i)})
         for index, span, part in parts:

@@ -22,9 +22,11 @@ from ._errors import MurmurError
 from ._node import murmur_command
 from ._requests import KINDS, Request, Requests, StateRequest
 from ._transfer import Floats
+from ._worker.shared_memory import SharedMemory
 
 PROTOCOL_VERSION = 1
 PREFIX = struct.Struct("<II")
+MOST_VALUES = 2**20
 # A live peer sends its status twice a second. This also bounds the queue of unsent steps.
 SILENCE_SECONDS = 120.0
 
@@ -92,6 +94,11 @@ class Peer:
                 start_new_session=True,  # Ctrl-C is for the loop, which then stops the peer in order
                 creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),  # the same on Windows: a console of its own
             )
+        self._memory = SharedMemory()
+        with suppress(OSError):  # without it, all values cross the socket
+            if self._memory.address:
+                self._memory.view(4 * MOST_VALUES)
+                hello = {**hello, "memory": self._memory.address}
         self.send({"type": "hello", "version": PROTOCOL_VERSION, "pid": os.getpid(), **hello})
         tasks = (self._receive, self._transmit, lambda: self._print(quiet=quiet))
         self._threads = [threading.Thread(target=task, name="murmur", daemon=True) for task in tasks]
@@ -122,6 +129,7 @@ class Peer:
         for thread in self._threads:
             thread.join(5)
         self._socket.close()
+        self._memory.close()
         return MurmurError(self._cause or (f"killed by signal {-code}" if code < 0 else f"exit code {code}"), code)
 
     def _fail(self, cause: str) -> None:
@@ -144,13 +152,14 @@ class Peer:
     def _handle(self, message: dict[str, Any], values: Floats) -> None:
         match message["type"]:
             case kind if kind in KINDS and self._requests:
-                if kind == "add":
+                if shared := message.get("shared"):
+                    values = np.frombuffer(self._memory.view(4 * shared), np.float32)
+                if kind == "add" and message["scale"] != 1:
                     values *= message["scale"]
                 fields: dict[str, Any] = {"length": len(values)}
                 fields |= {key: message[key] for key in Request._fields if key in message}
-                self.send(
-                    {"type": "reply", "id": message["id"]}, self._requests.answer(Request(kind, **fields), values)
-                )
+                read = self._requests.answer(Request(kind, **fields), values)
+                self.send({"type": "reply", "id": message["id"]}, None if shared else read)
             case "save-state" | "load-state" as kind if self._requests:
                 request = StateRequest(kind == "load-state", Path(message["folder"]))
                 self._requests.states.append((request, lambda: self.send({"type": "reply", "id": message["id"]})))

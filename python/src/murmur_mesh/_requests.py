@@ -75,7 +75,7 @@ class Requests:
             self._thread.start()
 
     def answer(self, request: Request, values: Floats) -> Floats | None:
-        """For the leader. Returns what was read."""
+        """For the leader. Returns what was read, in `values` if those have its length."""
         if request.kind == "read":
             return self._reloads.when_restored(lambda: self._answer_all(request, values))
         return self._answer_all(request, values)
@@ -114,13 +114,14 @@ class Requests:
         self._moments.close()
 
     def _answer_own(self, request: Request, values: Floats) -> Floats | None:
+        into = values if len(values) == request.length else np.empty(request.length, np.float32)
         match request.kind:
             case "read":
-                return self.parameters.read(request.offset, request.length)
+                return self.parameters.read(request.offset, request.length, into)
             case "read-moment":
-                return self._moments.read(request.moment, request.offset, request.length)
+                return self._moments.read(request.moment, request.offset, request.length, into)
             case "read-gradient":
-                return self._gradients.read(request.offset, request.length)
+                return self._gradients.read(request.offset, into)
             case "write-gradient":
                 self._gradients.write(request.offset, values)
             case "add":

@@ -33,10 +33,14 @@ class Stash(Generic[K]):
             return self._memory[place]
         return np.fromfile(self._seek(place), np.float32, place.stop - place.start)
 
+    def room(self, key: K, length: int) -> Floats:
+        """An array to fill and then `put`, which copies nothing while there is memory."""
+        place = self._place(key, length)
+        return self._memory[place] if place.stop <= len(self._memory) else np.empty(length, np.float32)
+
     def put(self, key: K, values: Floats) -> None:
         """All arrays of one key have the same length."""
-        place = self._places.setdefault(key, slice(self._end, self._end + len(values)))
-        self._end = max(self._end, place.stop)
+        place = self._place(key, len(values))
         if place.stop <= len(self._memory):
             self._memory[place] = values
         else:
@@ -51,6 +55,11 @@ class Stash(Generic[K]):
     def close(self) -> None:
         self.clear()
         self._memory = np.empty(0, np.float32)
+
+    def _place(self, key: K, length: int) -> slice:
+        place = self._places.setdefault(key, slice(self._end, self._end + length))
+        self._end = max(self._end, place.stop)
+        return place
 
     def _seek(self, place: slice) -> IO[bytes]:
         if self._file is None:

@@ -51,6 +51,7 @@ export const helloSchema = z.object({
   invitation: z.string().optional(),
   settings: z.record(z.string(), z.unknown()).optional(),
   trainer: trainerSchema.optional(),
+  memory: z.object({ path: z.string(), name: z.string() }).nullish(),
 })
 
 const sumName = z.object({ place: count.max(2 ** 16), tensors: z.uint32(), overflows: z.boolean().optional() })
@@ -109,7 +110,7 @@ export interface OptimizerNews {
 }
 
 export type PeerMessage =
-  | (PeerRequest & { id: number })
+  | (PeerRequest & { id: number; shared?: number })
   | { type: 'specification'; specification: RunSpecification }
   | { type: 'listening'; run: string; directory: string; invitation: string | null; deadline?: true }
   | { type: 'fixed'; data: Record<string, string> }

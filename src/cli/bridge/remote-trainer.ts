@@ -1,5 +1,8 @@
+import type { FileHandle } from 'node:fs/promises'
+import { readShared, writeShared } from '../../compute/pytorch/shared-memory.ts'
 import { abortable } from '../../core/abortable.ts'
 import type { Moments, SumName, SumOutcome } from '../../core/parameters.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
 import type {
   ExternalEvaluation,
   ExternalStep,
@@ -16,6 +19,14 @@ import {
   type OptimizerNews,
   type PeerRequest,
 } from './protocol.ts'
+
+/** Fewer values cross the socket as fast as they do shared memory. */
+const LEAST_SHARED = 2 ** 14
+
+interface Values {
+  into?: Float32Array
+  sent?: Float32Array
+}
 
 type Steps = Parameters<ExternalTrainer['run']>[0]
 
@@ -61,13 +72,16 @@ export class RemoteTrainer implements ExternalTrainer {
   /** The loop's, as far as is known; undefined until it is ready. */
   #step: number | undefined
   #isSecure = false
+  /** The client's shared memory, while no request uses it. */
+  #memory: FileHandle | undefined
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
   #gradient: Float32Array | undefined
 
   /** @param onStop the program asks the peer to leave without the final mean */
-  constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void) {
+  constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void, memory?: FileHandle) {
+    this.#memory = memory
     this.#frames = frames
     this.tensors = announced.tensors
     this.constants = announced.constants
@@ -238,10 +252,20 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#peer?.note(notes)
   }
 
-  #ask(
-    request: PeerRequest,
-    { into, sent }: { into?: Float32Array; sent?: Float32Array } = {},
-  ): Promise<ExternalEvaluation> {
+  /** Shared memory takes one copy of the values, and the socket three. */
+  async #ask(request: PeerRequest, { into, sent }: Values = {}): Promise<ExternalEvaluation> {
+    const memory = this.#memory
+    const shared = (into ?? sent)?.length ?? 0
+    if (!memory || shared < LEAST_SHARED || this.lost.aborted) return await this.#send(request, { into, sent })
+    this.#memory = undefined
+    if (sent) await writeShared(memory, rawBytes(sent))
+    const reply = await this.#send({ ...request, shared }, {})
+    if (into) await readShared(memory, rawBytes(into), 0)
+    this.#memory = memory
+    return reply
+  }
+
+  #send(request: PeerRequest & { shared?: number }, { into, sent }: Values): Promise<ExternalEvaluation> {
     const id = this.#nextId++
     const reply = new Promise<ExternalEvaluation>(resolve => this.#awaited.set(id, { into, resolve }))
     this.#frames.send({ ...request, id }, sent)

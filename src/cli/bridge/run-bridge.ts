@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { openShared } from '../../compute/pytorch/shared-memory.ts'
 import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { markLeft } from '../../peer/ending/steering/left-file.ts'
@@ -48,7 +49,8 @@ export async function runBridge(
 
   const directory = options.directory ?? DEFAULT_DIRECTORY
   const announced = hello.invitation === undefined ? await asFounded(hello.trainer, directory) : hello.trainer
-  const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'))
+  await using memory = hello.memory ? await openShared(hello.memory) : undefined
+  const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'), memory)
   const over = AbortSignal.any([signal, external.lost])
   const admission = await openGate(options, over)
   const role = hello.invitation === undefined ? 'founder' : 'joiner'

@@ -83,7 +83,7 @@ export interface Loops {
   selectAbove(values: number, count: number, threshold: number, places: number, picked: number): number
   splitMagnitudes(values: number, count: number, middle: number, codes: number): number
   multiplyBothSides(matrix: number, rows: number, columns: number, pair: number, products: number): void
-  addOuterProducts(matrix: number, rows: number, columns: number, a: number, b: number): void
+  addOuterProducts(matrix: number, rows: number, columns: number, a: number, b: number, keep: number): void
   accumulateUnsent(unsent: number, change: number, count: number, kept: number, faint: number): void
   narrowUnsent(values: number, into: number, count: number, added: number): void
   packRounded(
@@ -109,6 +109,22 @@ export interface Loops {
   ): void
   scaleRowsAndColumns(matrix: number, rows: number, columns: number, factors: number): void
   addSquares(matrix: number, rows: number, columns: number, sums: number): void
+  unpackPlaces(
+    bytes: number,
+    length: number,
+    k: number,
+    n: number,
+    lower: number,
+    places: number,
+    table: number,
+  ): number
+  unpackChanges(codes: number, count: number, low: number, high: number, changes: number): void
+  addOnGrid(values: number, places: number, changes: number, count: number, grid: number): void
+  subtractEntries(values: number, places: number, changes: number, count: number, scale: number): void
+  discountEntries(unsent: number, places: number, changes: number, count: number, scale: number): void
+  addUnsent(target: number, unsent: number, count: number, share: number): void
+  rescaleRow(row: number, count: number, ratios: number, means: number, ratio: number, mean: number, most: number): void
+  roundToBfloat16(values: number, count: number): void
   expandHalves(bytes: number, into: number, count: number, isBrain: boolean): void
   expandBytes(bytes: number, into: number, count: number): void
   expandNibbles(bytes: number, into: number, count: number, fifth: boolean, minimum: boolean): void

@@ -61,9 +61,9 @@ export function decodePlaces(bytes: Uint8Array, k: number, n: number): Uint32Arr
  */
 const wordsFor = (bytes: number): Int32Array<ArrayBuffer> => new Int32Array(Math.ceil(bytes / 4) + 1)
 
-function lowerBits(k: number, n: number): number {
+export function lowerBits(k: number, n: number): number {
   let bits = 0
-  while (k > 0 && k * 2 ** (bits + 1) <= n) bits += 1
+  for (let doubled = 2 * k; k > 0 && doubled <= n; doubled *= 2) bits += 1
   return bits
 }
 
@@ -71,6 +71,6 @@ function upperLength(k: number, n: number, lower: number): number {
   return Math.floor((n - 1) / 2 ** lower) + k
 }
 
-function invalidPlaces(k: number, n: number): MurmurError {
+export function invalidPlaces(k: number, n: number): MurmurError {
   return new MurmurError({ code: 'MESSAGE_INVALID', message: `Expected ${k} ascending places below ${n}` })
 }

@@ -1,5 +1,6 @@
 import { dotProduct, sumOfSquares } from '../../core/vector.ts'
 import type { Part, Range } from './parts.ts'
+import { widened } from './unsent.ts'
 
 export const SKETCH_BYTES = 32
 
@@ -73,9 +74,10 @@ export class ChangeSample {
   }
 
   /** @param credit share of what has left the part's unsent change since the last call that counts as delivered */
-  onUnsent(unsent: Float32Array, credit: number): void {
+  onUnsent(unsent: Float32Array | Uint16Array, credit: number): void {
     for (let i = 0; i < SAMPLED; i++) {
-      const owed = unsent[this.#places[i]!]!
+      const stored = unsent[this.#places[i]!]!
+      const owed = unsent instanceof Uint16Array ? widened(stored) : stored
       this.#sent[i]! += credit * (this.#owed[i]! - owed)
       this.#owed[i] = owed
     }

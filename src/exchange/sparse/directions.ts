@@ -43,14 +43,14 @@ export class Directions {
    * Takes the leading directions out of a block's values, on both sides: frameworks differ in which has the inputs.
    * @param heard each site's latest `Update.directions` of the part, this one's included
    * @param proposed receives this site's next ones
-   * @returns a function that adds a multiple of them back, valid until the next call; undefined for a vector
+   * @returns a function that adds a multiple of them to `keep` times the rest, valid until the next call; undefined for a vector
    */
   takeOut(
     block: Block,
     values: Float32Array,
     heard: readonly Int8Array[],
     proposed?: Int8Array,
-  ): ((scale: number) => void) | undefined {
+  ): ((scale: number, keep?: number) => void) | undefined {
     const at = this.#offsets.get(block)
     if (at === undefined) return undefined
     const { columns } = block
@@ -64,7 +64,7 @@ export class Directions {
     }
     pair.fill(0)
     for (const codes of heard) {
-      products.set(codes.subarray(at, at + length))
+      for (let i = 0; i < length; i++) products[i] = codes[at + i]! // `set` converts slowly into shared memory
       for (const [side, vector] of sides(products).entries()) addAligned(sides(pair)[side]!, vector)
     }
     if (!sides(pair).every(normalize)) {
@@ -82,9 +82,11 @@ export class Directions {
     // What lies along both vectors must not count twice.
     const [right, alongLeft] = [sides(pair)[0]!, sides(products)[0]!]
     addScaled(alongLeft, right, -dotProduct(alongLeft, right))
-    const flip = (scale: number): void => {
+    const flip = (scale: number, keep = 1): void => {
       blend(products, -scale, products, 0)
-      addOuterProducts(change, columns, pair, products)
+      addOuterProducts(change, columns, pair, products, Math.fround(keep))
+      const incomplete = values.subarray(change.length)
+      blend(incomplete, keep, incomplete, 0)
     }
     flip(1)
     return flip
@@ -106,12 +108,19 @@ function addAligned(sum: Float32Array, vector: Float32Array): void {
 }
 
 function encode(vector: Float32Array, codes: Int8Array): void {
-  const scale = LARGEST_CODE / vector.reduce((most, value) => Math.max(most, Math.abs(value)), Number.EPSILON)
+  let largest = Number.EPSILON
+  for (let i = 0; i < vector.length; i++) largest = Math.max(largest, Math.abs(vector[i]!))
+  const scale = LARGEST_CODE / largest
   for (let i = 0; i < vector.length; i++) codes[i] = Math.round(scale * vector[i]!)
 }
 
 /** For a pair (v, u): products = (Mᵀu, Mv), in one pass over M. */
-function multiplyBothSides(matrix: Float32Array, columns: number, pair: Float32Array, products: Float32Array): void {
+export function multiplyBothSides(
+  matrix: Float32Array,
+  columns: number,
+  pair: Float32Array,
+  products: Float32Array,
+): void {
   const rows = matrix.length / columns
   const simd = simdFor(0, matrix, pair, products)
   products.fill(0)
@@ -130,12 +139,15 @@ function multiplyBothSides(matrix: Float32Array, columns: number, pair: Float32A
   }
 }
 
-/** For pairs (v, u) and (y, x): M += uyᵀ + xvᵀ. */
-function addOuterProducts(matrix: Float32Array, columns: number, a: Float32Array, b: Float32Array): void {
+/** For pairs (v, u) and (y, x): M = keep M + uyᵀ + xvᵀ. */
+function addOuterProducts(matrix: Float32Array, columns: number, a: Float32Array, b: Float32Array, keep: number): void {
   const simd = simdFor(0, matrix, a, b)
-  if (simd) simd.loops.addOuterProducts(matrix.byteOffset, matrix.length / columns, columns, a.byteOffset, b.byteOffset)
+  if (simd)
+    simd.loops.addOuterProducts(matrix.byteOffset, matrix.length / columns, columns, a.byteOffset, b.byteOffset, keep)
   else
     for (let row = columns, at = 0; at < matrix.length; row++)
       for (let column = 0; column < columns; column++, at++)
-        matrix[at]! += Math.fround(Math.fround(a[row]! * b[column]!) + Math.fround(b[row]! * a[column]!))
+        matrix[at] =
+          Math.fround(keep * matrix[at]!) +
+          Math.fround(Math.fround(a[row]! * b[column]!) + Math.fround(b[row]! * a[column]!))
 }

@@ -88,7 +88,7 @@ export class Inbox {
         code: 'MESSAGE_INVALID',
         message: `Peer ${sender} sent an update that its author did not sign`,
       })
-    const update = await decodeUpdate(signed.body, parts, clock)
+    const update = await decodeUpdate(signed.body, parts, clock, sum.simd)
     update.scale = Math.min(update.scale, influence.largestFactor * growthOver(schedule.longestPeriod))
     const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
     for (const end = clock.now() + DOUBT_MS; ; await sum.changed.wait(DOUBT_MS, signal)) {

@@ -1,8 +1,9 @@
 import type { LogCounts } from '../../core/log-counts.ts'
 import { type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
+import { addExactly, onGrid } from './entries.ts'
 import { inTurns } from './parts.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
-import { addExactly, decodeUpdate, onGrid, type Update } from './update.ts'
+import { decodeUpdate, type Update } from './update.ts'
 
 /** Milliseconds for updates that another site has, and that are still on their way here. */
 const ARRIVAL_MS = 60_000
@@ -24,14 +25,16 @@ export async function copyModelAt(
     for (let count = version.counts[log]!; count > (wanted?.counts[log] ?? 0); version.counts[log] = --count) {
       const stored = sum.store.get(log, count - 1)
       if (!stored) break
-      later.push(await decodeUpdate(stored.body, parts, clock))
+      later.push(await decodeUpdate(stored.body, parts, clock, sum.simd))
     }
   const buffer = new Float32Array(Math.max(...parts.map(({ length }) => length)))
   for (const part of parts) {
     const values = buffer.subarray(0, part.length)
     await readRange(into, part.offset, values)
     const undone = later.flatMap(update => (update.part === part ? update.chunks : []))
-    await inTurns(clock, undone, chunk => addExactly(values, { ...chunk, low: -chunk.low, high: -chunk.high }))
+    await inTurns(clock, undone, chunk =>
+      addExactly(values, { ...chunk, low: -chunk.low, high: -chunk.high }, sum.simd),
+    )
     // A value that only a later update touched has moved onto the grid here, but not at other sites.
     await inTurns(clock, part.chunks, ({ start, end }) => {
       for (let i = start; i < end; i++) values[i] = onGrid(values[i]!)

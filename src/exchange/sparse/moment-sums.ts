@@ -1,4 +1,7 @@
+import { simdFor } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
+import { copyVector } from '../../core/vector.ts'
+import { multiplyBothSides } from './directions.ts'
 import { type Block, edgesOf, inTurns, type Part, rowsOf } from './parts.ts'
 
 // Adam scales a faint gradient, such as that against a class which a site lacks, up to a full step. So sites share their second moments,
@@ -13,77 +16,122 @@ export const MOMENT_SHARE = 7 / 8
 /** A site's own detail is scaled up by at most this: where its gradients are faint, it says little. */
 const MOST_SCALED = 4
 
+/** Keeps a ratio finite in float32, where infinity times zero would give NaN. */
+const LARGEST_RATIO = 1e38
+
 export const sumsLength = ({ blocks }: Part): number => blocks.reduce((sum, block) => sum + edgesOf(block), 0)
 
-/** @param second the part's second moments */
-export async function encodeSums(part: Part, second: Float32Array, clock: Pick<Clock, 'turn'>): Promise<Uint8Array> {
-  const codes = new Uint8ClampedArray(sumsLength(part))
-  let at = 0
-  await inTurns(clock, part.blocks, block => {
-    for (const mean of meansOf(block, second)) codes[at++] = CODES.ofOne + CODES.perOctave * Math.log2(mean)
-  })
-  return new Uint8Array(codes.buffer)
+/** For each block of a part, the means of its columns and then of its rows. */
+export interface OwnSums {
+  means: Float32Array
+  /** As they travel. */
+  codes: Uint8Array
 }
 
-/** Turns a site's second moments into the target for `MOMENT_SHARE`: the swarm's row and column means, with half of its own detail. */
-export async function aimAtSwarm(
-  part: Part,
-  second: Float32Array,
-  sums: { own: Uint8Array; others: readonly Uint8Array[] },
-  clock: Pick<Clock, 'turn'>,
-): Promise<void> {
-  let at = 0
-  await inTurns(clock, part.blocks, block => {
-    const length = edgesOf(block)
-    const sites = [sums.own, ...sums.others].map(codes =>
-      new Float64Array(codes.subarray(at, at + length)).map(code => MEANS[code]!),
-    )
-    at += length
-    const totals = sites.map(sumOf)
-    // Huge moments would stop all training, and any slack in this bound would compound.
-    const bound = Math.max(totals[0]!, totals.toSorted((a, b) => b - a)[1] ?? 0)
-    const shares = totals.map(total => Math.min(1, bound / (total || 1)) / sites.length)
-    const exact = meansOf(block, second)
-    const swarm = sites[0]!.map((coded, i) => {
-      // Moments change by less than a code between two updates, and rounding would hold them still.
-      const unrounded = coded > 0 ? exact[i]! / coded : 1
-      return unrounded * sites.reduce((sum, means, site) => sum + shares[site]! * means[i]!, 0)
+/** Reduces second moments to their means, and gives them those of the swarm, in one sweep each. */
+export class MomentSums {
+  readonly #clock: Pick<Clock, 'turn'>
+  /** A value for each column and row of a block. Never in use across a turn of the event loop. */
+  readonly #factors: Float32Array
+  readonly #means: Float32Array
+
+  constructor(parts: readonly Part[], allocate: (length: number) => Float32Array, clock: Pick<Clock, 'turn'>) {
+    const longest = parts.flatMap(({ blocks }) => blocks).reduce((most, block) => Math.max(most, edgesOf(block)), 1)
+    this.#clock = clock
+    this.#factors = allocate(longest)
+    this.#means = allocate(longest)
+  }
+
+  /** @param second the part's second moments */
+  async measure(part: Part, second: Float32Array): Promise<OwnSums> {
+    const means = new Float32Array(sumsLength(part))
+    const codes = new Uint8ClampedArray(means.length)
+    let at = 0
+    await inTurns(this.#clock, part.blocks, block => {
+      copyVector(means.subarray(at), this.#meansOf(block, second))
+      for (const end = at + edgesOf(block); at < end; at++)
+        codes[at] = CODES.ofOne + CODES.perOctave * Math.log2(means[at]!)
     })
-    replaceMeans(block, second, exact, swarm)
-  })
-}
+    return { means, codes: new Uint8Array(codes.buffer) }
+  }
 
-/** Of the columns, then of the rows. */
-function meansOf(block: Block, values: Float32Array): Float64Array {
-  const { start, end, columns } = block
-  const rows = rowsOf(block)
-  const sums = new Float64Array(columns + rows)
-  for (let row = 0, at = start; row < rows; row++) {
-    let sum = 0
-    for (let column = 0; column < columns && at < end; column++, at++) {
-      const value = values[at]!
-      sum += value
-      sums[column]! += value
+  /** Turns a site's second moments into the target for `MOMENT_SHARE`: the swarm's row and column means, with half of its own detail. */
+  async aimAtSwarm(part: Part, second: Float32Array, own: OwnSums, others: readonly Uint8Array[]): Promise<void> {
+    let end = 0
+    await inTurns(this.#clock, part.blocks, block => {
+      const start = end
+      end += edgesOf(block)
+      const exact = own.means.subarray(start, end)
+      const sites = [own.codes, ...others].map(codes => codes.subarray(start, end))
+      this.#replaceMeans(block, second, exact, swarmMeans(exact, sites))
+    })
+  }
+
+  #meansOf(block: Block, values: Float32Array): Float32Array {
+    const { start, end, columns } = block
+    const rows = rowsOf(block)
+    const means = this.#means.subarray(0, columns + rows)
+    const whole = end - ((end - start) % columns)
+    this.#factors.fill(1 / columns, 0, columns).fill(1 / rows, columns, means.length)
+    multiplyBothSides(values.subarray(start, whole), columns, this.#factors, means)
+    for (let at = whole; at < end; at++) {
+      means[at - whole]! += values[at]! / rows
+      means[means.length - 1]! += values[at]! / columns
     }
-    sums[columns + row] = sum
+    return means
   }
-  return sums.map((sum, i) => sum / (i < columns ? rows : columns))
+
+  #replaceMeans({ start, end, columns }: Block, values: Float32Array, own: Float32Array, swarm: Float64Array): void {
+    const [ratios, means] = [this.#factors, this.#means]
+    let [ownSum, swarmSum] = [0, 0]
+    for (let i = 0; i < own.length; i++) {
+      ownSum += own[i]!
+      swarmSum += swarm[i]!
+      ratios[i] = Math.min(LARGEST_RATIO, swarm[i]! / (own[i] || 1))
+      means[i] = swarm[i]!
+    }
+    const [ownMean, swarmMean] = [ownSum / own.length || 1, swarmSum / own.length || 1]
+    const simd = simdFor(0, values, ratios, means)
+    const { fround } = Math
+    for (let row = columns, at = start; at < end; row++, at += columns) {
+      const ratio = fround(Math.min(LARGEST_RATIO, (ratios[row]! * ownMean) / swarmMean / 2))
+      const mean = fround(swarm[row]! / swarmMean / 2)
+      const length = Math.min(columns, end - at)
+      const whole = simd ? length & ~3 : 0
+      simd?.loops.rescaleRow(
+        values.byteOffset + 4 * at,
+        whole,
+        ratios.byteOffset,
+        means.byteOffset,
+        ratio,
+        mean,
+        MOST_SCALED / 2,
+      )
+      for (let i = whole; i < length; i++)
+        values[at + i] =
+          fround(values[at + i]! * Math.min(MOST_SCALED / 2, fround(ratio * ratios[i]!))) + fround(mean * means[i]!)
+    }
+  }
 }
 
-function replaceMeans(
-  { start, end, columns }: Block,
-  values: Float32Array,
-  own: Float64Array,
-  swarm: Float64Array,
-): void {
-  const [ownMean, swarmMean] = [sumOf(own) / own.length || 1, sumOf(swarm) / swarm.length || 1]
-  const ratios = swarm.map((mean, i) => mean / (own[i] || 1))
-  for (let row = columns, at = start; at < end; row++) {
-    const rowRatio = (ratios[row]! * ownMean) / swarmMean
-    const swarmRow = swarm[row]! / swarmMean
-    for (let column = 0; column < columns && at < end; column++, at++)
-      values[at] = (values[at]! * Math.min(MOST_SCALED, rowRatio * ratios[column]!) + swarmRow * swarm[column]!) / 2
+/** @param exact this site's means of a block @param sites each one's codes, this site's first */
+function swarmMeans(exact: Float32Array, sites: readonly Uint8Array[]): Float64Array {
+  const totals = sites.map(totalOf)
+  // Huge moments would stop all training, and any slack in this bound would compound.
+  const bound = Math.max(totals[0]!, totals.toSorted((a, b) => b - a)[1] ?? 0)
+  const swarm = new Float64Array(exact.length)
+  for (const [site, codes] of sites.entries()) {
+    const share = Math.min(1, bound / (totals[site] || 1)) / sites.length
+    for (let i = 0; i < swarm.length; i++) swarm[i]! += share * MEANS[codes[i]!]!
   }
+  // Moments change by less than a code between two updates, and rounding would hold them still.
+  const own = sites[0]!
+  for (let i = 0; i < swarm.length; i++) if (own[i]! > 0) swarm[i]! *= exact[i]! / MEANS[own[i]!]!
+  return swarm
 }
 
-const sumOf = (values: Float64Array): number => values.reduce((sum, value) => sum + value, 0)
+function totalOf(codes: Uint8Array): number {
+  let total = 0
+  for (let i = 0; i < codes.length; i++) total += MEANS[codes[i]!]!
+  return total
+}

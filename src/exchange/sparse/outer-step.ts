@@ -80,8 +80,7 @@ export class OuterStep {
     const putBack = influence.isAutomatic && directions.takeOut(block, change, this.#heard, proposed)
     if (putBack) {
       sample.onCompared(block.start, change)
-      blend(change, rate, change, 0)
-      putBack(leading)
+      putBack(leading, rate)
     }
     sample.onChange(block.start, change)
   }
@@ -98,7 +97,7 @@ export class OuterStep {
   }
 
   /** See `ChangeSample.onUnsent`. */
-  onUnsent(unsent: Float32Array, credit: number): void {
+  onUnsent(unsent: Float32Array | Uint16Array, credit: number): void {
     for (const { sample } of this.tensors) sample.onUnsent(unsent, credit)
   }
 }

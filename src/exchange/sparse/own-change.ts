@@ -4,6 +4,7 @@ import { warn } from '../../core/telemetry.ts'
 import { addScaled, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { Directions, directionsLength } from './directions.ts'
+import { type CodedChunk, discount, GRID, onGrid, subtract } from './entries.ts'
 import type { SparseState } from './inbox.ts'
 import { meanOver, OuterStep } from './outer-step.ts'
 import { CHUNK, cutRange, inTurns, type Part, type Range } from './parts.ts'
@@ -11,8 +12,8 @@ import { signedBytes } from './protocol.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
-import { accumulate, discount, narrow, widen } from './unsent.ts'
-import { type CodedChunk, encodeUpdate, entriesOf, GRID, onGrid, type Update } from './update.ts'
+import { accumulate, addUnsent, narrow, widen } from './unsent.ts'
+import { encodeUpdate, type Update } from './update.ts'
 import { growthOver } from './update-bound.ts'
 import type { SignedUpdate } from './update-store.ts'
 
@@ -37,7 +38,7 @@ const ODD_PASSES = 5
 type Vector = Float32Array<SharedArrayBuffer>
 
 interface Account {
-  /** Error feedback. */
+  /** Error feedback. Only the trained values mean anything. */
   unsent: Uint16Array
   /** The share of it that the last rebase left in the trainer, by tensor. */
   kept: (Range & { share: number })[]
@@ -57,7 +58,6 @@ export class OwnChange {
   readonly #selector: Selector
   readonly #change: Vector
   readonly #baseChunk: Vector
-  readonly #keptChunk: Vector
   readonly #directions: Directions
   /** A site that trains alone needs none. */
   readonly #accounts = new Map<Part, Account>()
@@ -79,7 +79,6 @@ export class OwnChange {
     this.#change = allocate(blocks.reduce((most, { start, end }) => Math.max(most, end - start), 1))
     this.#directions = new Directions(components.parts, allocate)
     this.#baseChunk = allocate(CHUNK)
-    this.#keptChunk = allocate(CHUNK)
   }
 
   /** See `Delivery.delivered`. */
@@ -147,6 +146,7 @@ export class OwnChange {
   extractRest(part: Part, density: number): Promise<Extracted> {
     const { influence, clock } = this.#c
     return this.#withUnsent(part, async (unsent, account) => {
+      await inTurns(clock, part.chunks, chunk => this.#widen(part, chunk))
       if (account.phase === 'training') {
         await inTurns(clock, part.blocks, block =>
           account.outer.shorten(block, unsent.subarray(block.start, block.end)),
@@ -191,7 +191,7 @@ export class OwnChange {
         others.flatMap(({ chunks }) => chunks),
         chunk => {
           const scale = account.outer.discountAt(chunk)
-          if (scale > 0) discount(account.unsent, chunk, scale)
+          if (scale > 0) discount(account.unsent, chunk, scale, sum.simd)
         },
       )
     // Where the unsent change waits for long, a site that kept it would train a model of its own.
@@ -224,33 +224,29 @@ export class OwnChange {
     for (const kept of account?.kept ?? []) {
       const [start, end] = [Math.max(kept.start, range.start), Math.min(kept.end, range.end)]
       if (start >= end || kept.share === 0) continue
-      const unsent = this.#keptChunk.subarray(0, end - start)
-      widen(account!.unsent.subarray(start, end), unsent)
-      addScaled(base.subarray(start - range.start, end - range.start), unsent, kept.share)
+      addUnsent(base.subarray(start - range.start, end - range.start), account!.unsent.subarray(start, end), kept.share)
     }
     // Published as a site's own change, a trainer's rounding to 16 bits would undo every update below that resolution.
     parameters.round?.(part.offset + range.start, base)
     return base
   }
 
+  /** The task widens each chunk into `unsent` when it first needs it, and `#subtract` narrows it again: both while it is in the cache. */
   #withUnsent(part: Part, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
-    const { clock, parameters, parts, random } = this.#c
+    const { parameters, parts } = this.#c
     return this.#widening.run(async () => {
       const account = this.#accounts.get(part) ?? newAccount(part, this.#newOuterStep(part))
       this.#accounts.set(part, account)
       this.#widened ??= parameters.allocate(Math.max(...parts.map(({ length }) => length)))
-      const unsent = this.#widened.subarray(0, part.length)
-      const ranges = cutRange({ start: 0, end: part.length }, CHUNK)
-      await inTurns(clock, ranges, ({ start, end }) =>
-        widen(account.unsent.subarray(start, end), unsent.subarray(start, end)),
-      )
-      account.outer.onUnsent(unsent, 1) // what was discounted, other sites have delivered
-      const update = await task(unsent, account)
-      await inTurns(clock, ranges, ({ start, end }) =>
-        narrow(unsent.subarray(start, end), account.unsent.subarray(start, end), random.next()),
-      )
-      return update
+      account.outer.onUnsent(account.unsent, 1) // what was discounted, other sites have delivered
+      return await task(this.#widened.subarray(0, part.length), account)
     })
+  }
+
+  #widen(part: Part, { start, end }: Range): Vector {
+    const into = this.#widened!.subarray(start, end)
+    widen(this.#accounts.get(part)!.unsent.subarray(start, end), into)
+    return into
   }
 
   /** @returns the norm of the change as the trainer made it */
@@ -261,16 +257,21 @@ export class OwnChange {
     let squares = 0
     await inTurns(clock, part.blocks, block => {
       const change = this.#change.subarray(0, block.end - block.start)
-      for (const { start, end } of cutRange(block, CHUNK)) {
+      const chunks = cutRange(block, CHUNK)
+      for (const { start, end } of chunks) {
         const into = change.subarray(start - block.start, end - block.start)
         triad(into, own.subarray(start, end), this.#base(part, { start, end }), -1)
       }
       const added = roughSumOfSquares(change)
       // The trainer reports its own divergence, and the others must not get it.
-      if (!(added < MOST_SQUARES)) return
+      if (!(added < MOST_SQUARES)) {
+        for (const chunk of chunks) this.#widen(part, chunk)
+        return
+      }
       outer.lengthen(block, change, proposed)
       const faint = FAINT * Math.sqrt(roughSumOfSquares(change) / change.length)
-      accumulate(this.#widened!.subarray(block.start, block.end), change, decay, faint)
+      for (const chunk of chunks)
+        accumulate(this.#widen(part, chunk), change.subarray(chunk.start - block.start), decay, faint)
       squares += added
     })
     traffic.latest.distance = Math.sqrt(squares / part.length)
@@ -308,10 +309,16 @@ export class OwnChange {
     return { part, chunks, size: selected.norm / growth, scale: factor * growth, ...claims, ...notes }
   }
 
-  /** @returns whether the update has entries */
-  async #subtract({ chunks }: Extracted, unsent: Vector, gain: number): Promise<boolean> {
+  /** Stores what the update leaves unsent. @returns whether it has entries */
+  async #subtract({ part, chunks }: Extracted, unsent: Vector, gain: number): Promise<boolean> {
     const filled = chunks.filter(({ count }) => count > 0)
-    await inTurns(this.#c.clock, filled, chunk => subtract(unsent, chunk, 1 / gain))
+    const { clock, random } = this.#c
+    const stored = this.#accounts.get(part)!.unsent
+    let next = 0
+    await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), ({ start, end }) => {
+      while (next < filled.length && filled[next]!.start < end) subtract(unsent, filled[next++]!, 1 / gain)
+      narrow(unsent.subarray(start, end), stored.subarray(start, end), random.next())
+    })
     return filled.length > 0
   }
 
@@ -356,9 +363,3 @@ const newAccount = (part: Part, outer: OuterStep): Account => ({
   statistics: new Float32Array(),
   phase: 'training',
 })
-
-function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void {
-  const [places, changes] = entriesOf(chunk)
-  const values = unsent.subarray(chunk.start)
-  for (let i = 0; i < places.length; i++) values[places[i]!]! -= scale * changes[i]!
-}

@@ -4,7 +4,7 @@ import type { PeerId } from '../../network/transport.ts'
 import { directionsLength } from './directions.ts'
 import type { Feeds } from './feeds.ts'
 import type { SparseState } from './inbox.ts'
-import { aimAtSwarm, encodeSums, MOMENT_SHARE, sumsLength } from './moment-sums.ts'
+import { MOMENT_SHARE, MomentSums, type OwnSums, sumsLength } from './moment-sums.ts'
 import { OwnChange } from './own-change.ts'
 import type { Part } from './parts.ts'
 import type { SparseComponents } from './shared-sum.ts'
@@ -34,6 +34,7 @@ export class Publisher {
   step = 0
   readonly #c: SparseComponents & SparseState & { feeds: Feeds }
   readonly #change: OwnChange
+  readonly #moments: MomentSums
   /** With the step at which each became due. */
   readonly #due = new Map<Part, number>()
   readonly #busy = new Map<Part, Promise<void>>()
@@ -53,6 +54,7 @@ export class Publisher {
   constructor(components: SparseComponents & SparseState & { feeds: Feeds }) {
     this.#c = components
     this.#change = new OwnChange(components)
+    this.#moments = new MomentSums(components.parts, length => components.parameters.allocate(length), components.clock)
     this.#longest = Math.max(...components.parts.map(({ length }) => length))
     this.#history = components.parts.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
   }
@@ -184,7 +186,7 @@ export class Publisher {
   }
 
   async #publishAndRebase(part: Part, buffers: Buffers): Promise<void> {
-    const { parameters, clock, feeds, traffic, schedule, influence } = this.#c
+    const { parameters, feeds, traffic, schedule, influence } = this.#c
     const values = buffers.values.subarray(0, part.length)
     const bytes = schedule.nextBytes() * this.#c.sum.store.sparing(this.#c.joining?.() ?? false)
     const hasNotes = this.#areNotesDue(part, bytes)
@@ -195,17 +197,15 @@ export class Publisher {
     const history = this.#history[part.index]!
     const steps = history.step > 0 ? Math.max(1, step - history.step) : Math.max(1, Math.min(step, schedule.period))
     history.step = step
-    const sums = second ? await encodeSums(part, second, clock) : new Uint8Array()
+    const own = second && (await this.#moments.measure(part, second))
+    const sums = own?.codes ?? new Uint8Array()
     const proposes = hasNotes && influence.isAutomatic
     const left = bytes - sums.length - (proposes ? directionsLength(part) : 0)
     const density = schedule.density(part, Math.max(bytes / 2, left))
     const update = await this.#change.extract(part, values, { density, steps, proposes })
     await this.#change.publish({ ...update, sums }, signed => feeds.onPublished(signed, schedule.spreadMs))
     await this.#awaitOthers(part, step)
-    const [rebased] = await Promise.all([
-      this.#change.rebase(part, values),
-      second && this.#mixMoments(part, second, sums),
-    ])
+    const [rebased] = await Promise.all([this.#change.rebase(part, values), own && this.#mixMoments(part, second, own)])
     traffic.latest.staleness = rebased - step
   }
 
@@ -244,11 +244,11 @@ export class Publisher {
     return (await parameters.readMoments(part.offset, { first: second.subarray(0, 0), second })) ? second : undefined
   }
 
-  async #mixMoments(part: Part, second: Vector, own: Uint8Array): Promise<void> {
-    const { sum, sites, clock, parameters } = this.#c
+  async #mixMoments(part: Part, second: Vector, own: OwnSums): Promise<void> {
+    const { sum, sites, parameters } = this.#c
     const others = sum.notesOf(part, sites()).flatMap(({ sums }) => (sums.length > 0 ? [sums] : []))
     if (others.length === 0) return
-    await aimAtSwarm(part, second, { own, others }, clock)
+    await this.#moments.aimAtSwarm(part, second, own, others)
     await parameters.mixMoments?.(
       part.offset,
       { first: second.subarray(0, 0), second },

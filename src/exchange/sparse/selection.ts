@@ -4,8 +4,9 @@ import type { Random } from '../../core/random.ts'
 import { topK } from '../../core/top-k.ts'
 import { sumOfSquares } from '../../core/vector.ts'
 import { encodePlaces } from '../compression/elias-fano.ts'
+import { type CodedChunk, GRID } from './entries.ts'
 import { CHUNK, inTurns, type Part } from './parts.ts'
-import { type CodedChunk, countHigh, GRID } from './update.ts'
+import { countHigh } from './update.ts'
 
 /** The threshold comes from a sample that has about `hits` values above it. */
 const SAMPLE = { hits: 256, most: 2 ** 17 }

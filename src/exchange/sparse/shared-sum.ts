@@ -1,3 +1,4 @@
+import { type Simd, simdFor } from '../../core/arena.ts'
 import { Condition } from '../../core/condition.ts'
 import { freeBytes } from '../../core/free-bytes.ts'
 import { LOGS, type LogCounts, retireLogs } from '../../core/log-counts.ts'
@@ -10,8 +11,9 @@ import { startSha256 } from '../../core/sha256.ts'
 import { copyVector, sumOfSquares } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
+import { addExactly } from './entries.ts'
 import { cutRange, inTurns, type Part, TURN } from './parts.ts'
-import { addExactly, type Update } from './update.ts'
+import type { Update } from './update.ts'
 import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
 
 /** Bytes of stored updates. A site that lacks many more gets the model sooner by fetching it. */
@@ -35,6 +37,8 @@ type Claims = Pick<Update, 'weight' | 'affordable'>
 export class SharedSum {
   /** Without the updates in `pending`. Outside the host's arena, whose 4 GiB a large model would fill. */
   readonly values: Float32Array<SharedArrayBuffer>
+  /** The loops of the host's arena, if it has one. */
+  readonly simd: Simd | undefined
   readonly pending: (Update & { author: PeerId })[][]
   /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
   readonly changed: Condition
@@ -54,6 +58,7 @@ export class SharedSum {
     const { parts, clock } = components
     this.#c = components
     this.values = sharedFloats(parts.reduce((sum, { length }) => sum + length, 0))
+    this.simd = simdFor(0, components.parameters.allocate(1))
     this.pending = parts.map(() => [])
     this.#notes = parts.map(() => new Map())
     this.changed = new Condition(clock)
@@ -150,8 +155,8 @@ export class SharedSum {
     const { clock, transport, sites } = this.#c
     await inTurns(
       clock,
-      updates.flatMap(({ chunks }) => chunks),
-      chunk => addExactly(values, chunk),
+      updates.flatMap(({ chunks }) => chunks).sort((a, b) => a.start - b.start), // each is fetched from memory once
+      chunk => addExactly(values, chunk, this.simd),
     )
     // Statistics get the plain mean: a sum of late changes could make a variance negative.
     const notes = this.notesOf(part, [transport.id, ...sites()])

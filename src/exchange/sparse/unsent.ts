@@ -1,13 +1,14 @@
 import { simdFor } from '../../core/arena.ts'
 import { copyBytes } from '../../core/copy-bytes.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
-import { type CodedChunk, entriesOf } from './update.ts'
 
 // What a site has not published yet, in bfloat16: the upper half of a float32.
 
-const HALF = 0x8000
+/** Half of bfloat16's last bit, in those of a float32. */
+export const HALF = 0x8000
 
-const bitsOf = ({ buffer, byteOffset, length }: Float32Array): Int32Array => new Int32Array(buffer, byteOffset, length)
+export const bitsOf = ({ buffer, byteOffset, length }: Float32Array): Int32Array =>
+  new Int32Array(buffer, byteOffset, length)
 
 /** At most a chunk. */
 export function widen(unsent: Uint16Array, into: Float32Array): void {
@@ -18,6 +19,25 @@ export function widen(unsent: Uint16Array, into: Float32Array): void {
     simd.loops.expandHalves(simd.scratch.byteOffset, into.byteOffset, whole, true)
   }
   for (let i = whole; i < bits.length; i++) bits[i] = unsent[i]! << 16
+}
+
+const one = new Float32Array(1)
+const oneBits = bitsOf(one)
+
+export function widened(half: number): number {
+  oneBits[0] = half << 16
+  return one[0]!
+}
+
+/** target += share * unsent, for at most a chunk. */
+export function addUnsent(target: Float32Array, unsent: Uint16Array, share: number): void {
+  const simd = simdFor(0, target)
+  const whole = simd ? target.length & ~3 : 0
+  if (simd) {
+    copyBytes(simd.scratch, 0, rawBytes(unsent))
+    simd.loops.addUnsent(target.byteOffset, simd.scratch.byteOffset, whole, share)
+  }
+  for (let i = whole; i < target.length; i++) target[i]! += Math.fround(Math.fround(share) * widened(unsent[i]!))
 }
 
 /** At most a chunk. @param dither in [0, 1); a random one keeps changes that are below the resolution, on average */
@@ -44,23 +64,4 @@ export function accumulate(unsent: Float32Array, change: Float32Array, kept: num
       const share = Math.abs(change[i]!) > Math.fround(faint) ? Math.fround(kept) : 1
       unsent[i] = Math.fround(share * unsent[i]!) + change[i]!
     }
-}
-
-/**
- * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
- * one after the other: docs/internals/decisions/sparse-updates.md.
- */
-export function discount(unsent: Uint16Array, chunk: CodedChunk, scale = 1): void {
-  const [places, changes] = entriesOf(chunk)
-  const [halves, bits] = [unsent.subarray(chunk.start), bitsOf(changes)]
-  for (let i = 0; i < places.length; i++) {
-    const change = scale * changes[i]!
-    bits[i] = halves[places[i]!]! << 16
-    const owed = changes[i]!
-    // Clamps `owed - change` between 0 and `owed`. Branches would be mispredicted half of the time.
-    const centred = owed / 2 - change
-    const radius = Math.abs(owed / 2)
-    changes[i] = (owed + Math.abs(centred + radius) - Math.abs(centred - radius)) / 2
-    halves[places[i]!] = (bits[i]! + HALF) >> 16
-  }
 }

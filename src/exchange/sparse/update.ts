@@ -1,20 +1,16 @@
+import type { Simd } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { allFinite } from '../../core/vector.ts'
-import { decodePlaces, placesLength } from '../compression/elias-fano.ts'
+import { placesLength } from '../compression/elias-fano.ts'
 import { sketchesLength } from './change-sample.ts'
 import { directionsLength } from './directions.ts'
+import { type CodedChunk, checkPlaces, onGrid } from './entries.ts'
 import { sumsLength } from './moment-sums.ts'
-import { inTurns, lengthOf, type Part, type Range } from './parts.ts'
+import { inTurns, lengthOf, type Part } from './parts.ts'
 
 // A change to one part of the shared model, and its bytes: docs/internals/protocol.md#sparse-updates.
-
-/** Changes are multiples of this, so float32 adds them exactly, in any order, while a parameter stays below 8. */
-export const GRID = 2 ** -21
-
-/** With literals, because V8 would load the constant and divide for each value. */
-export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.5) * 2 ** -21
 
 /** Share of a part's values that an update changes. Denser ones learn no more during training, and overshoot sooner. */
 export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
@@ -24,16 +20,6 @@ const LARGEST = 1e18
 
 const HEADER_BYTES = 21
 const CHUNK_HEADER_BYTES = 10
-
-export interface CodedChunk extends Range {
-  count: number
-  low: number
-  high: number
-  /** Elias-Fano coded. */
-  places: Uint8Array
-  /** A byte for four values. The lower bits say which are negative, and the upper ones which have the high magnitude. */
-  codes: Uint8Array
-}
 
 export interface Update {
   part: Part
@@ -105,6 +91,7 @@ export async function decodeUpdate(
   body: Uint8Array,
   parts: readonly Part[],
   clock: Pick<Clock, 'turn'>,
+  simd?: Simd,
 ): Promise<Update> {
   let at = 0
   const take = (length: number): Uint8Array => {
@@ -112,7 +99,7 @@ export async function decodeUpdate(
     if (at > body.length) throw invalid('is cut short')
     return body.subarray(at - length, at)
   }
-  const aligned = (length: number): ArrayBuffer => Uint8Array.from(take(length)).buffer
+  const aligned = (length: number): ArrayBuffer => new Uint8Array(take(length)).buffer
   const part = parts[new Uint16Array(aligned(2))[0]!]
   if (!part) throw invalid('names no part of the model')
   const counts = new Uint16Array(aligned(2 * part.chunks.length))
@@ -133,7 +120,7 @@ export async function decodeUpdate(
   const directions = new Int8Array(aligned(hasDirections ? directionsLength(part) : 0))
   const sums = body.subarray(at)
   if (sums.length > 0 && sums.length !== sumsLength(part)) throw invalid('has the wrong length')
-  await inTurns(clock, chunks, placesOf)
+  await inTurns(clock, chunks, chunk => checkPlaces(chunk, simd))
   const [weight = 0, size = 0, scale = 0, change = 0] = numbers
   return { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
@@ -157,27 +144,6 @@ export function countHigh(codes: Uint8Array, count: number): number {
   for (let i = count & ~3; i < count; i++) highs += (codes[i >> 2]! >> (4 + (i & 3))) & 1
   return highs
 }
-
-/** Adds a chunk to a part of the shared model. A value moves onto the grid when it first changes. */
-export function addExactly(values: Float32Array, chunk: CodedChunk): void {
-  const [places, changes] = entriesOf(chunk)
-  const own = values.subarray(chunk.start)
-  for (let i = 0; i < places.length; i++) own[places[i]!] = onGrid(own[places[i]!]!) + changes[i]!
-}
-
-/** The places within a chunk, and the change at each. */
-export function entriesOf(chunk: CodedChunk): [places: Uint32Array, changes: Float32Array] {
-  const { count, low, high, codes } = chunk
-  const levels = Float32Array.of(low, -low, high, -high)
-  const changes = new Float32Array(count)
-  for (let i = 0; i < count; i++) {
-    const code = codes[i >> 2]! >> (i & 3)
-    changes[i] = levels[(code & 1) | ((code >> 3) & 2)]!
-  }
-  return [placesOf(chunk), changes]
-}
-
-const placesOf = ({ places, count, start, end }: CodedChunk): Uint32Array => decodePlaces(places, count, end - start)
 
 const invalid = (problem: string): MurmurError =>
   new MurmurError({ code: 'MESSAGE_INVALID', message: `An update ${problem}` })

@@ -1,4 +1,4 @@
-"""Memory in which murmur leaves the adapter and finds the gradient. A pipe would copy both in small pieces."""
+"""Memory through which murmur and Python pass long vectors. A pipe would copy them in small pieces."""
 
 import ctypes
 import mmap
@@ -31,6 +31,12 @@ class SharedMemory:
             os.ftruncate(self._file, size)
             self._mapped = memoryview(mmap.mmap(self._file, size))
         return self._mapped[:size]
+
+    def close(self) -> None:
+        """The memory goes with its last view."""
+        file, self._file, self._mapped = self._file, -1, memoryview(b"")
+        if file >= 0:
+            os.close(file)
 
     def write(self, values: Any) -> int:
         """Copies a tensor straight from its device, as float32. Returns the bytes."""

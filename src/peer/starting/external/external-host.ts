@@ -23,7 +23,7 @@ import {
 } from '../../../core/parameters.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
 import type { StepScaling } from '../../../core/step-scaling.ts'
-import { addScaled, allFinite, sumOfSquares } from '../../../core/vector.ts'
+import { addScaled, allFinite, roughSumOfSquares } from '../../../core/vector.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { rulesOf } from '../../common-model/rules.ts'
@@ -290,7 +290,8 @@ export class ExternalHost implements PeerTrainer {
       await this.#turns.run(() =>
         this.#spans.read(offset, into[moment], (own, part) => this.#trainer.readMoment!(moment, own, part)),
       )
-    return sumOfSquares(into.second) > 0 && allFinite(into.second) && !this.#diverged.signal.aborted
+    const squares = roughSumOfSquares(into.second)
+    return squares > 0 && squares < Infinity && !this.#diverged.signal.aborted
   }
 
   async mixMoments(offset: number, partner: Moments, shares: MomentShares): Promise<void> {

@@ -1,3 +1,4 @@
+import { simdFor } from '../../../core/arena.ts'
 import type { ParameterHost } from '../../../core/parameters.ts'
 import { elements } from '../../../pretrained/huggingface/safetensors.ts'
 import type { ExternalModel } from './external-trainer.ts'
@@ -7,7 +8,10 @@ import type { Span } from './match-tensors.ts'
 const ROUND = {
   bfloat16(values: Float32Array): void {
     const bits = new Int32Array(values.buffer, values.byteOffset, values.length)
-    for (let i = 0; i < bits.length; i++) bits[i] = (bits[i]! + 0x7fff + ((bits[i]! >> 16) & 1)) & ~0xffff
+    const simd = simdFor(0, values)
+    const whole = simd ? values.length & ~3 : 0
+    simd?.loops.roundToBfloat16(values.byteOffset, whole)
+    for (let i = whole; i < bits.length; i++) bits[i] = (bits[i]! + 0x7fff + ((bits[i]! >> 16) & 1)) & ~0xffff
   },
   float16(values: Float32Array): void {
     for (let i = 0; i < values.length; i++) values[i] = Math.f16round(values[i]!)

@@ -21,12 +21,12 @@ const plus = (a: Float32Array, b: Float32Array, scale = 1) => a.map((value, i) =
 const shareOf = (direction: Float32Array, values: Float32Array) =>
   dotProduct(direction, values) / sumOfSquares(direction)
 
-function separate(change: Float32Array, heard: Int8Array[] = [], allocate = plainly) {
+function separate(change: Float32Array, heard: Int8Array[] = [], allocate = plainly, keep = 1) {
   const [values, proposed] = [allocate(part.length), new Int8Array(directionsLength(part))]
   values.set(change)
   const putBack = new Directions([part], allocate).takeOut(part.blocks[0]!, values, heard, proposed)!
   const rest = Float32Array.from(values)
-  putBack(1)
+  putBack(1, keep)
   return { rest, whole: Float32Array.from(values), proposed }
 }
 
@@ -60,7 +60,7 @@ test('SIMD and plain loops separate, accumulate and round to the same bits', t =
     const halves = new Uint16Array(part.length)
     narrow(unsent, halves, 0.3)
     widen(halves, unsent)
-    return separate(unsent, [], allocate)
+    return separate(unsent, [], allocate, 1.7)
   })
   t.deepEqual(simd, plain)
 })

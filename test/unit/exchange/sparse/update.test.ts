@@ -1,17 +1,13 @@
 import test from 'ava'
-import { createArena } from '../../../../src/core/arena.ts'
+import { createArena, simdFor } from '../../../../src/core/arena.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { random } from '../../../../src/core/random.ts'
-import { aimAtSwarm, encodeSums } from '../../../../src/exchange/sparse/moment-sums.ts'
+import { rawBytes } from '../../../../src/core/raw-bytes.ts'
+import { addExactly, checkPlaces, discount, subtract } from '../../../../src/exchange/sparse/entries.ts'
+import { MomentSums } from '../../../../src/exchange/sparse/moment-sums.ts'
 import { cutParts, lengthOf } from '../../../../src/exchange/sparse/parts.ts'
-import { discount, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
-import {
-  addExactly,
-  decodeUpdate,
-  densityFor,
-  encodeUpdate,
-  mostBytes,
-} from '../../../../src/exchange/sparse/update.ts'
+import { addUnsent, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
+import { decodeUpdate, densityFor, encodeUpdate, mostBytes } from '../../../../src/exchange/sparse/update.ts'
 import { UpdateBound } from '../../../../src/exchange/sparse/update-bound.ts'
 import { logOf, UpdateStore } from '../../../../src/exchange/sparse/update-store.ts'
 import { clock, noise, updateOf } from '../../../support/sparse-updates.ts'
@@ -20,6 +16,8 @@ const tensorsOf = (...shapes: number[][]) =>
   layoutParameters(shapes.map((shape, i) => ({ name: `${i}`, part: 'all', shape }))).tensors
 const parts = cutParts(tensorsOf([7], [101, 499]))
 const part = parts[0]!
+const plainly = (length: number): Float32Array => new Float32Array(length)
+const moments = new MomentSums(parts, plainly, clock)
 
 test('parts cover every value once, and no chunk spans two tensors', t => {
   for (const shapes of [[[]], [[3], [50_257, 768], [768], [5, 3, 3, 3], [2, 100_000], [70_001]], [[250_000, 4000]]]) {
@@ -65,6 +63,58 @@ test('SIMD and plain loops give the same bytes', async t => {
   )
 })
 
+test('SIMD and plain loops apply entries and share moments to the same bits', async t => {
+  const arena = createArena()
+  const odd = cutParts(tensorsOf([1301], [37, 499]))[0]!
+  for (const density of [0.001, 0.03, 0.25, 1]) {
+    const results = [(length: number) => arena.floats(length), plainly].map(async allocate => {
+      const [values, shared, halves] = [
+        allocate(odd.length),
+        noise(odd.length, 'shared', 5),
+        new Uint16Array(odd.length),
+      ]
+      values.set(noise(odd.length, 'c'))
+      narrow(noise(odd.length, 'unsent'), halves)
+      const { chunks } = await updateOf(odd, values, density, allocate)
+      for (const chunk of chunks) {
+        addExactly(shared, chunk, simdFor(0, values))
+        discount(halves, chunk, 0.3, simdFor(0, values))
+        subtract(values, chunk, 0.7)
+      }
+      addUnsent(values, halves, 0.45)
+      values.set(values.map(Math.abs))
+      const sums = new MomentSums([odd], allocate, clock)
+      const own = await sums.measure(odd, values)
+      await sums.aimAtSwarm(odd, values, own, [own.codes.map((code, i) => code + 20 * Number(i % 30 === 0))])
+      return Buffer.concat([values, shared, halves, ...chunks.map(({ places }) => places)].map(rawBytes))
+    })
+    t.true((await results[0]!).equals(await results[1]!), `density ${density}`)
+  }
+})
+
+test('SIMD and plain loops refuse the same damaged places', async t => {
+  const simd = simdFor(0, createArena().floats(1))
+  const chunk = (await updateOf(cutParts(tensorsOf([1501]))[0]!, noise(1501, 'd'), 0.1)).chunks[0]!
+  const isValid = (...checked: Parameters<typeof checkPlaces>): boolean => {
+    try {
+      checkPlaces(...checked)
+      return true
+    } catch {
+      return false
+    }
+  }
+  const damaged = [...chunk.places].flatMap((byte, at) =>
+    [1, 3, 12, 48, 192, 255].map(bits => ({ ...chunk, places: chunk.places.with(at, byte ^ bits) })),
+  )
+  damaged.push({ ...chunk, places: chunk.places.slice(), count: 65_535 })
+  const verdicts = damaged.map(each => isValid(each))
+  t.is(new Set(verdicts).size, 2)
+  t.deepEqual(
+    damaged.map(each => isValid(each, simd)),
+    verdicts,
+  )
+})
+
 test('updates add up to the same bits in any order', async t => {
   const updates = await Promise.all(
     [1e-5, 1e-3, 1e-2, 0.1, 0.3].map(async size =>
@@ -95,11 +145,8 @@ test('a row that only another site trains gets half of the mean moment at once, 
   const [small] = cutParts(tensorsOf([2, 2]))
   for (const theirs of [4, 4 * 2 ** 12]) {
     const own = Float32Array.of(4, 4, 0, 0)
-    const sums = {
-      own: await encodeSums(small!, own, clock),
-      others: [await encodeSums(small!, Float32Array.of(0, 0, theirs, theirs), clock)],
-    }
-    await aimAtSwarm(small!, own, sums, clock)
+    const { codes } = await moments.measure(small!, Float32Array.of(0, 0, theirs, theirs))
+    await moments.aimAtSwarm(small!, own, await moments.measure(small!, own), [codes])
     t.deepEqual([...own], [2, 2, 1, 1])
   }
 })
@@ -107,8 +154,8 @@ test('a row that only another site trains gets half of the mean moment at once, 
 test('sharing moments that are equal everywhere changes nothing, also between two codes', async t => {
   const [small] = cutParts(tensorsOf([2, 2]))
   const own = Float32Array.of(1.1, 1.1, 1.1, 1.1)
-  const sums = await encodeSums(small!, own, clock)
-  await aimAtSwarm(small!, own, { own: sums, others: [sums] }, clock)
+  const sums = await moments.measure(small!, own)
+  await moments.aimAtSwarm(small!, own, sums, [sums.codes])
   t.true(own.every(value => Math.abs(value - 1.1) < 1e-6))
 })
 

@@ -1,0 +1,118 @@
+import { type Simd, simdFor } from '../../core/arena.ts'
+import { copyBytes } from '../../core/copy-bytes.ts'
+import { rawBytes } from '../../core/raw-bytes.ts'
+import { decodePlaces, invalidPlaces, lowerBits } from '../compression/elias-fano.ts'
+import { CHUNK, type Range } from './parts.ts'
+import { bitsOf, HALF } from './unsent.ts'
+
+// The entries of one chunk of an update, and what they do to a vector. The SIMD loops decode them in their scratch memory, and give the
+// same bits as the plain loops here.
+
+/** Changes are multiples of this, so float32 adds them exactly, in any order, while a parameter stays below 8. */
+export const GRID = 2 ** -21
+
+/** With literals, because V8 would load the constant and divide for each value. */
+export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.5) * 2 ** -21
+
+/** Byte offsets in the scratch memory. */
+const AT = { code: 0, table: 4 * CHUNK, places: 5 * CHUNK, changes: 10 * CHUNK, values: 15 * CHUNK }
+
+/** Fewer entries are not worth a copy of their chunk, and have more lower bits than `unpackPlaces` takes. */
+const FEWEST = CHUNK / 128
+
+export interface CodedChunk extends Range {
+  count: number
+  low: number
+  high: number
+  /** Elias-Fano coded. */
+  places: Uint8Array
+  /** A byte for four values. The lower bits say which are negative, and the upper ones which have the high magnitude. */
+  codes: Uint8Array
+}
+
+/** Leaves the places in the scratch memory, if it uses that. @throws MurmurError `MESSAGE_INVALID` */
+export function checkPlaces(chunk: CodedChunk, simd?: Simd): void {
+  const { places, count, start, end } = chunk
+  if (!simd || count < FEWEST) return void placesOf(chunk)
+  const { scratch, loops } = simd
+  const [n, at] = [end - start, scratch.byteOffset]
+  if (count > n) throw invalidPlaces(count, n)
+  copyBytes(scratch, AT.code, places)
+  if (!loops.unpackPlaces(at, places.length, count, n, lowerBits(count, n), at + AT.places, at + AT.table))
+    throw invalidPlaces(count, n)
+}
+
+/** Adds a chunk to a part of the shared model. A value moves onto the grid when it first changes. */
+export function addExactly(values: Float32Array, chunk: CodedChunk, simd?: Simd): void {
+  if (scatter('addOnGrid', values, chunk, GRID, simd)) return
+  const [places, changes] = entriesOf(chunk)
+  const own = values.subarray(chunk.start)
+  for (let i = 0; i < places.length; i++) own[places[i]!] = onGrid(own[places[i]!]!) + changes[i]!
+}
+
+/** Takes what was sent out of the unsent change. */
+export function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void {
+  if (scatter('subtractEntries', unsent, chunk, scale, simdFor(0, unsent))) return
+  const [places, changes] = entriesOf(chunk)
+  const values = unsent.subarray(chunk.start)
+  for (let i = 0; i < places.length; i++) values[places[i]!]! -= scale * changes[i]!
+}
+
+/**
+ * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
+ * one after the other: docs/internals/decisions/sparse-updates.md.
+ */
+export function discount(unsent: Uint16Array, chunk: CodedChunk, scale = 1, simd?: Simd): void {
+  if (scatter('discountEntries', unsent, chunk, scale, simd)) return
+  const [places, changes] = entriesOf(chunk)
+  const [halves, bits] = [unsent.subarray(chunk.start), bitsOf(changes)]
+  for (let i = 0; i < places.length; i++) {
+    const change = scale * changes[i]!
+    bits[i] = halves[places[i]!]! << 16
+    const owed = changes[i]!
+    // Clamps `owed - change` between 0 and `owed`. Branches would be mispredicted half of the time.
+    const centred = owed / 2 - change
+    const radius = Math.abs(owed / 2)
+    changes[i] = (owed + Math.abs(centred + radius) - Math.abs(centred - radius)) / 2
+    halves[places[i]!] = (bits[i]! + HALF) >> 16
+  }
+}
+
+/** Runs a SIMD loop over a chunk's entries, on a copy if the values lie outside the arena. @returns false if the plain loop is to do it */
+function scatter(
+  loop: 'addOnGrid' | 'subtractEntries' | 'discountEntries',
+  values: Float32Array | Uint16Array,
+  chunk: CodedChunk,
+  operand: number,
+  simd: Simd | undefined,
+): boolean {
+  const { count, low, high, codes, start, end } = chunk
+  if (!simd || count < FEWEST) return false
+  const { scratch, loops } = simd
+  const at = scratch.byteOffset
+  checkPlaces(chunk, simd)
+  copyBytes(scratch, AT.code, codes)
+  loops.unpackChanges(at, count, low, high, at + AT.changes)
+  // The loops take pairs, so the last entry is repeated.
+  for (const next of [AT.places + 4 * count, AT.changes + 4 * count]) scratch.copyWithin(next, next - 4, next)
+  const own = rawBytes(values.subarray(start, end))
+  const reached = simdFor(0, own) === simd ? own : scratch.subarray(AT.values, AT.values + own.length)
+  if (reached !== own) copyBytes(reached, 0, own)
+  loops[loop](reached.byteOffset, at + AT.places, at + AT.changes, count, operand)
+  if (reached !== own) copyBytes(own, 0, reached)
+  return true
+}
+
+/** The places within a chunk, and the change at each. */
+function entriesOf(chunk: CodedChunk): [places: Uint32Array, changes: Float32Array] {
+  const { count, low, high, codes } = chunk
+  const levels = Float32Array.of(low, -low, high, -high)
+  const changes = new Float32Array(count)
+  for (let i = 0; i < count; i++) {
+    const code = codes[i >> 2]! >> (i & 3)
+    changes[i] = levels[(code & 1) | ((code >> 3) & 2)]!
+  }
+  return [placesOf(chunk), changes]
+}
+
+const placesOf = ({ places, count, start, end }: CodedChunk): Uint32Array => decodePlaces(places, count, end - start)
