@@ -14,6 +14,8 @@ export const MOST_IN_MEMORY = 2 ** 22
 export interface PagedSource {
   readonly length: number
   read(offset: number, into: Float32Array): Promise<void>
+  /** See `withHashes`. */
+  readonly hashes?: readonly RangeHash[]
   /** Frees its storage. Idempotent. */
   release?(): void
 }
@@ -29,6 +31,33 @@ interface Range {
   offset: number
   length: number
 }
+
+export interface RangeHash extends Range {
+  sha256: string
+}
+
+/**
+ * A read-only view that carries its hashes, so that manifests, checkpoints and the result need not compute them again.
+ * @param vector must not change any more
+ */
+export function withHashes(vector: LongSource, hashes: readonly RangeHash[] | undefined): LongSource {
+  if (!hashes) return vector
+  return {
+    length: vector.length,
+    hashes,
+    read: (...page) => readRange(vector, ...page),
+    release: () => release(vector),
+  }
+}
+
+export const hashesOf = (vector: LongSource | undefined): readonly RangeHash[] | undefined =>
+  vector instanceof Float32Array ? undefined : vector?.hashes
+
+export const knownHash = (
+  vector: LongSource,
+  range: Range = { offset: 0, length: vector.length },
+): string | undefined =>
+  hashesOf(vector)?.find(({ offset, length }) => offset === range.offset && length === range.length)?.sha256
 
 export async function readRange(from: LongSource, offset: number, into: Float32Array): Promise<void> {
   if (from instanceof Float32Array) copyBytes(rawBytes(into), 0, rawBytes(from.subarray(offset, offset + into.length)))
@@ -63,6 +92,8 @@ export async function copyLong(into: LongVector, from: LongSource): Promise<void
 
 /** SHA-256, without holding up heartbeats: a large model takes seconds. */
 export async function hashLong(vector: LongSource, clock: Pick<Clock, 'turn'>, range?: Range): Promise<string> {
+  const known = knownHash(vector, range)
+  if (known) return known
   const hash = startSha256()
   for await (const [, page] of pagesOf(vector, range)) {
     hash.update(rawBytes(page))

@@ -12,7 +12,7 @@ export const FORMAT_VERSIONS = {
   audit: 3,
   baseline: 1,
   cell: 1,
-  checkpoint: 2,
+  checkpoint: 3,
   comparison: 1,
   conversion: 1,
   'earlier-sites': 1,

@@ -3,7 +3,7 @@ import type { Delivery } from '../core/delivery.ts'
 import { addOutcome, type ExchangeCounts, noExchanges } from '../core/exchange-counts.ts'
 import type { Shard, TensorSlot } from '../core/layout.ts'
 import type { LogCounts } from '../core/log-counts.ts'
-import type { LongSource, LongVector } from '../core/long-vector.ts'
+import type { LongSource, LongVector, RangeHash } from '../core/long-vector.ts'
 import type { GradientReducer, ParameterHost } from '../core/parameters.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
@@ -78,7 +78,9 @@ export interface SharedModel {
    */
   reset(version?: LogCounts, values?: LongSource): Promise<void>
   copy(into: LongVector): Promise<LogCounts>
-  /** The same for another member, with all that the trainer has learned alone. */
+  /** The hashes of the model for which `copy`, `lend` or `final` gave this very object, if they are known already. */
+  hashesAt?(version: LogCounts): readonly RangeHash[] | undefined
+  /** Like `copy`, for another member, with all that the trainer has learned alone. */
   lend(into: LongVector): Promise<LogCounts>
   /**
    * Copies the model as it is or was at a version, as far as the stored updates allow. Sites then get the same bits, but for statistics

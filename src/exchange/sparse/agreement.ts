@@ -1,7 +1,7 @@
 import { settledDeadline } from '../../core/deadline.ts'
 import { messageOf } from '../../core/errors.ts'
 import { updatesIn } from '../../core/log-counts.ts'
-import { type LongVector, readRange, release, writeRange } from '../../core/long-vector.ts'
+import { copyLong, hashLong, type LongVector, readRange, release, writeRange } from '../../core/long-vector.ts'
 import { scratchOf } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { sha256Of } from '../../core/sha256.ts'
@@ -44,7 +44,8 @@ export class Agreement {
   holders: readonly PeerId[] = []
   readonly #c: AgreementComponents
   readonly #pieces: (Range & { isTrained: boolean })[]
-  #digests = ''
+  /** The digests of all pieces, which only a repair needs. */
+  #digests: Promise<string> | undefined
 
   constructor(components: AgreementComponents) {
     this.#c = components
@@ -68,8 +69,10 @@ export class Agreement {
     )
     await this.#c.idle()
     for (const part of parts) await sum.fold(part)
-    this.#digests = await this.#digestPieces()
-    this.vote = structuredClone({ ...this.#c.holdings(), digest: digestOf(this.#digests) })
+    this.#digests = undefined
+    const sha256 = await hashLong(sum.values, clock)
+    this.#remember(sha256)
+    this.vote = structuredClone({ ...this.#c.holdings(), digest: sha256.slice(0, DIGEST_BYTES) })
     const voters = (): PeerId[] => sites().filter(site => closed.has(site))
     const votes = await this.#awaitAll(voters, ({ digest }) => digest !== undefined, votingEnd, signal)
     const members = [...votes.set(transport.id, this.vote).keys()].sort()
@@ -78,6 +81,7 @@ export class Agreement {
         (a, b) => b.length - a.length || updatesIn(votes.get(b[0]!)!) - updatesIn(votes.get(a[0]!)!),
       ),
     )
+    if (candidates.length > 1) await this.#ownDigests() // at all sites at once, so that no stream waits for it
     // If a model cannot be had, as when its only holder has crashed, all turn to the next.
     for (const holders of candidates) {
       this.holders = holders
@@ -88,9 +92,10 @@ export class Agreement {
 
   async answerRepair(channel: Channel, signal: AbortSignal): Promise<void> {
     if (!this.vote) throw new ExchangeRefused('busy')
+    const own = await this.#ownDigests()
     await whileMoving(this.#c, channel, signal, async inner => {
-      const theirs = new TextDecoder().decode(await receiveBytes(channel, this.#digests.length, inner))
-      const differ = Uint8Array.from(this.#pieces, (_, i) => Number(nth(theirs, i) !== nth(this.#digests, i)))
+      const theirs = new TextDecoder().decode(await receiveBytes(channel, own.length, inner))
+      const differ = Uint8Array.from(this.#pieces, (_, i) => Number(nth(theirs, i) !== nth(own, i)))
       await sendBytes(channel, differ, inner)
       for (const { start, end } of this.#pieces.filter((_, i) => differ[i]))
         await sendBytes(channel, rawBytes(this.#c.sum.values.subarray(start, end)), inner)
@@ -151,43 +156,56 @@ export class Agreement {
     const { sum, run, clock, parameters } = this.#c
     const staged = scratchOf(parameters, sum.values.length)
     try {
-      const { digests, distance } = await ask(this.#c, leader, { type: 'repair', run }, signal, channel =>
+      await copyLong(staged, sum.values)
+      const { differ, distance } = await ask(this.#c, leader, { type: 'repair', run }, signal, channel =>
         whileMoving(this.#c, channel, signal, inner => this.#fetchPieces(channel, staged, inner)),
       )
       let size = 0
       await inTurns(clock, this.#pieces, ({ start, end, isTrained }) => {
         if (isTrained) size += sumOfSquares(sum.values.subarray(start, end))
       })
-      if (digestOf(this.#pieces.map((_, i) => digests.get(i) ?? nth(this.#digests, i)).join('')) !== wanted.digest)
-        throw new Error('the pieces do not match their digest')
+      const sha256 = await hashLong(staged, clock)
+      if (sha256.slice(0, DIGEST_BYTES) !== wanted.digest) throw new Error('the pieces do not match their digest')
       if (!isMajority && distance > FURTHEST ** 2 * size) throw new ExchangeRefused('too-far')
-      for (const { start, end } of this.#pieces.filter((_, i) => digests.has(i)))
+      sum.hashes.delete(sum.version)
+      for (const { start, end } of this.#pieces.filter((_, i) => differ[i]))
         await readRange(staged, start, sum.values.subarray(start, end))
       sum.version = { base: wanted.base, counts: wanted.counts, retired: wanted.retired }
+      this.#remember(sha256)
     } finally {
       release(staged)
     }
   }
 
-  /** @returns the digests of the pieces that differ, and the squared distance from this site's */
+  /** @returns which pieces differ, and the squared distance from this site's */
   async #fetchPieces(
     channel: Channel,
     into: LongVector,
     signal: AbortSignal,
-  ): Promise<{ digests: Map<number, string>; distance: number }> {
-    await sendBytes(channel, new TextEncoder().encode(this.#digests), signal)
+  ): Promise<{ differ: Uint8Array; distance: number }> {
+    await sendBytes(channel, new TextEncoder().encode(await this.#ownDigests()), signal)
     const differ = await receiveBytes(channel, this.#pieces.length, signal)
-    const fetched = { digests: new Map<number, string>(), distance: 0 }
+    const fetched = { differ, distance: 0 }
     for (const [i, { start, end, isTrained }] of this.#pieces.entries()) {
       if (!differ[i]) continue
       const theirs = new Float32Array((await receiveBytes(channel, 4 * (end - start), signal)).buffer)
       if (!allFinite(theirs)) throw new ExchangeRefused('not-finite')
-      fetched.digests.set(i, digestOf(rawBytes(theirs)))
       await writeRange(into, start, theirs)
       addScaled(theirs, this.#c.sum.values.subarray(start, end), -1)
       if (isTrained) fetched.distance += sumOfSquares(theirs)
     }
     return fetched
+  }
+
+  /** The result and the last checkpoint name the model by the same hash. */
+  #remember(sha256: string): void {
+    const { hashes, version, values, pending } = this.#c.sum
+    if (pending.flat().length === 0) hashes.set(version, [{ offset: 0, length: values.length, sha256 }])
+  }
+
+  #ownDigests(): Promise<string> {
+    this.#digests ??= this.#digestPieces()
+    return this.#digests
   }
 
   async #digestPieces(): Promise<string> {
@@ -199,6 +217,6 @@ export class Agreement {
   }
 }
 
-const digestOf = (data: string | Uint8Array): string => sha256Of(data).slice(0, DIGEST_BYTES)
+const digestOf = (data: Uint8Array): string => sha256Of(data).slice(0, DIGEST_BYTES)
 
 const nth = (digests: string, i: number): string => digests.slice(i * DIGEST_BYTES, (i + 1) * DIGEST_BYTES)

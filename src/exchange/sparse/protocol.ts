@@ -20,7 +20,7 @@ import type { SignedUpdate } from './update-store.ts'
  *     fill      ->  range, [updates]
  *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
  */
-export const SPARSE_PROTOCOL = '/murmuration/sparse/2.0.0'
+export const SPARSE_PROTOCOL = '/murmuration/sparse/3.0.0'
 
 /** Milliseconds without progress after which a stream is given up. */
 export const SILENCE_MS = 30_000

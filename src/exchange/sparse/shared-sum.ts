@@ -2,12 +2,20 @@ import { type Simd, simdFor } from '../../core/arena.ts'
 import { Condition } from '../../core/condition.ts'
 import { freeBytes } from '../../core/free-bytes.ts'
 import { LOGS, type LogCounts, retireLogs } from '../../core/log-counts.ts'
-import { type LongSource, type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
+import {
+  hashesOf,
+  hashLong,
+  type LongSource,
+  type LongVector,
+  type RangeHash,
+  readRange,
+  writeRange,
+} from '../../core/long-vector.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { remember } from '../../core/remember.ts'
 import { Semaphore } from '../../core/semaphore.ts'
-import { startSha256 } from '../../core/sha256.ts'
+import { sha256Of } from '../../core/sha256.ts'
 import { copyVector, sumOfSquares } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
@@ -44,6 +52,8 @@ export class SharedSum {
   readonly changed: Condition
   /** With the updates in `pending`. The base is empty before `reset`. */
   version: LogCounts = { base: '', counts: {} }
+  /** The values' hashes under `version` until they change, and a copy's under the version that came with it. */
+  readonly hashes = new WeakMap<LogCounts, readonly RangeHash[] | undefined>()
   store = new UpdateStore(0)
   /** The log that this site writes. */
   own!: Log
@@ -76,14 +86,14 @@ export class SharedSum {
   reset(version?: LogCounts, values?: LongSource): Promise<void> {
     const { parts, parameters, clock, transport, random } = this.#c
     return this.#turns.run(async () => {
+      this.hashes.delete(this.version)
       this.version = { base: '', counts: {} }
       if (values) for (const part of parts) await this.#inTurn(readRange(values, part.offset, this.of(part)))
       else await Promise.all(parts.map(part => parameters.snapshot(part.offset, this.of(part))))
-      const hash = startSha256()
+      const shards = version ? undefined : await this.#hashShards()
       let squares = 0
       await inTurns(clock, cutRange({ start: 0, end: this.values.length }, TURN), ({ start, end }) => {
         squares += sumOfSquares(this.values.subarray(start, end))
-        if (!version) hash.update(rawBytes(this.values.subarray(start, end)))
       })
       this.norm = Math.sqrt(squares)
       this.store = new UpdateStore(storedBytes(this.values.length))
@@ -91,13 +101,28 @@ export class SharedSum {
       for (const notes of this.#notes) notes.clear()
       // The random stream is the same after a restart, and the date may be the same after a reset.
       this.own = logOf({ author: transport.id, session: `${Math.floor(clock.date())}-${random.integer(2 ** 30)}` })
-      this.version = structuredClone(version) ?? { base: hash.hex().slice(0, 16), counts: {} }
+      this.version = structuredClone(version) ?? {
+        base: sha256Of(...shards!.map(({ sha256 }) => sha256)).slice(0, 16),
+        counts: {},
+      }
+      this.hashes.set(this.version, shards ?? hashesOf(values))
     })
+  }
+
+  /** By shard, as a joiner needs them. */
+  async #hashShards(): Promise<RangeHash[]> {
+    const hashes: RangeHash[] = []
+    for (const { offset, length } of this.#c.shards) {
+      hashes.push({ offset, length, sha256: await hashLong(this.values, this.#c.clock, { offset, length }) })
+      if (this.values.length > TURN) await this.#c.clock.turn()
+    }
+    return hashes
   }
 
   /** @param signed must be the next of its log */
   add(signed: SignedUpdate, update: Update): void {
     const { id, author } = signed.log
+    this.hashes.delete(this.version)
     delete this.version.counts[id] // the latest log comes last
     this.version.counts[id] = signed.number + 1
     if (signed.number === 0) retireLogs(this.version, LOGS.listed)
@@ -125,6 +150,7 @@ export class SharedSum {
   /** Moves a part's pending updates into `values`. @returns them */
   fold(part: Part): Promise<SharedSum['pending'][number]> {
     return this.#turns.run(async () => {
+      this.hashes.delete(this.version)
       const updates = this.pending[part.index]!.splice(0)
       await this.#addUp(part, this.of(part), updates)
       this.changed.notifyAll()
@@ -136,6 +162,7 @@ export class SharedSum {
   copy(into: LongVector): Promise<LogCounts> {
     return this.#turns.run(async () => {
       const [version, pending] = [structuredClone(this.version), this.pending.map(updates => [...updates])]
+      this.hashes.set(version, this.hashes.get(this.version))
       const buffer = new Float32Array(Math.max(...this.#c.parts.map(({ length }) => length)))
       for (const part of this.#c.parts) {
         const updates = pending[part.index]!

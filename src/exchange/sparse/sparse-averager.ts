@@ -1,7 +1,7 @@
 import type { Delivery } from '../../core/delivery.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { LOGS, type LogCounts, updatesIn } from '../../core/log-counts.ts'
-import type { LongSource, LongVector } from '../../core/long-vector.ts'
+import type { LongSource, LongVector, RangeHash } from '../../core/long-vector.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { Averager, AveragerComponents, AveragingCounters, ExchangeOutcome, SharedModel } from '../averager.ts'
@@ -215,6 +215,10 @@ export class SparseAverager implements Averager, SharedModel {
 
   copy(into: LongVector): Promise<LogCounts> {
     return this.#c.sum.copy(into)
+  }
+
+  hashesAt(version: LogCounts): readonly RangeHash[] | undefined {
+    return this.#c.sum.hashes.get(version)
   }
 
   copyAt(into: LongVector, version: LogCounts | undefined, signal: AbortSignal): Promise<LogCounts> {

@@ -2,7 +2,7 @@ import type { StepReport } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { Delivery } from '../../core/delivery.ts'
 import type { LogCounts } from '../../core/log-counts.ts'
-import type { LongSource, LongVector } from '../../core/long-vector.ts'
+import type { LongSource, LongVector, RangeHash } from '../../core/long-vector.ts'
 import { hashLong, release } from '../../core/long-vector.ts'
 import type { ModelVersion } from '../../core/model-version.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
@@ -96,7 +96,10 @@ export interface CommonModel {
   readonly shown: Pick<ParameterHost, 'snapshot' | 'scratch'>
   readonly isEmpty: boolean
   /** Copies the model for a joiner. @param copyShown copies `shown`, and returns its step */
-  lend(into: LongVector, copyShown: () => Promise<number>): Promise<Pick<Manifest, 'step' | 'version' | 'checksum'>>
+  lend(
+    into: LongVector,
+    copyShown: () => Promise<number>,
+  ): Promise<Pick<Manifest, 'step' | 'version' | 'checksum'> & { hashes?: readonly RangeHash[] | undefined }>
   /** @throws MurmurError `RUN_MISMATCH` if a joiner's plan does not fit the other sites' */
   requireFittingPlan(): void
 

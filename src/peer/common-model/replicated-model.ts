@@ -1,6 +1,7 @@
 import type { Delivery } from '../../core/delivery.ts'
-import type { LongVector } from '../../core/long-vector.ts'
-import { filling, hashLong, release } from '../../core/long-vector.ts'
+import type { LogCounts } from '../../core/log-counts.ts'
+import type { LongSource, LongVector } from '../../core/long-vector.ts'
+import { filling, hashLong, release, withHashes } from '../../core/long-vector.ts'
 import { scratchOf } from '../../core/parameters.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import type { SharedModel } from '../../exchange/averager.ts'
@@ -44,7 +45,8 @@ export class ReplicatedModel extends AveragedModel {
   }
 
   override async lend(into: LongVector): ReturnType<CommonModel['lend']> {
-    return { version: await this.#replica.lend(into), step: this.c.member.progress.step }
+    const version = await this.#replica.lend(into)
+    return { version, hashes: this.#replica.hashesAt?.(version), step: this.c.member.progress.step }
   }
 
   override async freeze(own?: ModelState): Promise<FrozenModel> {
@@ -54,15 +56,22 @@ export class ReplicatedModel extends AveragedModel {
     if (final)
       return {
         ...(paged ? bareState(paged.step) : await trainer.save()),
-        parameters: final.parameters,
-        logs: final.version,
+        ...this.#named(final.parameters, final.version),
       }
     const state = paged
       ? { ...bareState(paged.step), parameters: scratchOf(trainer, paged.length) }
       : await trainer.save()
     // A lone trainer may have made a step meanwhile.
     if (replica.isBehindTrainer) return state
-    return { ...state, logs: await filling(state.parameters, replica.copy(state.parameters)) }
+    return {
+      ...state,
+      ...this.#named(state.parameters, await filling(state.parameters, replica.copy(state.parameters))),
+    }
+  }
+
+  /** A built-in trainer's copy gets no hashes, because its next `save` overwrites it. */
+  #named(values: LongSource, logs: LogCounts): Pick<FrozenModel, 'parameters' | 'logs'> {
+    return { parameters: withHashes(values, this.c.trainer.paged && this.#replica.hashesAt?.(logs)), logs }
   }
 
   override candidateSource(otherSites: number): CandidateSource {
@@ -113,10 +122,16 @@ export class ReplicatedModel extends AveragedModel {
   }
 
   override async adoptFetched(
-    { parameters, step, sender, version: logs, latest }: Fetched,
+    { parameters, step, sender, version: logs, hashes, latest }: Fetched,
     signal: AbortSignal,
   ): Promise<void> {
-    await this.adopt({ parameters, step, version: sender?.version, origin: { logs } })
+    // A built-in trainer may have put experts of its own into the download.
+    await this.adopt({
+      parameters: withHashes(parameters, this.c.trainer.paged && hashes),
+      step,
+      version: sender?.version,
+      origin: { logs },
+    })
     // Updates that were published meanwhile come first, so that nobody waits for this site while it adds them.
     await this.replay(signal)
     await this.adopt({ step, version: (await latest())?.version, origin: {} })

@@ -1,4 +1,3 @@
-import { createHash, type Hash } from 'node:crypto'
 import { type FileHandle, open } from 'node:fs/promises'
 import * as z from 'zod'
 import type { StateVector } from '../../compute/replica/replica.ts'
@@ -21,6 +20,7 @@ import {
   type StoredTensor,
 } from '../../pretrained/huggingface/safetensors.ts'
 import { readAll, readHeader } from '../../pretrained/huggingface/safetensors-file.ts'
+import { CheckpointHash, knownPieces } from './checkpoint-hash.ts'
 import { type SavedProgress, savedProgress } from './saved-progress.ts'
 
 /** Everything a peer needs to continue exactly where it was. */
@@ -67,7 +67,8 @@ export interface ExpectedCheckpoint {
 
 /** transformers of Hugging Face refuses a file without this. */
 const FORMAT = 'pt'
-const KIND = formatTag('checkpoint')
+/** Only a checkpoint with `pieces` needs the newer format. */
+const [KIND, WITH_PIECES] = ['murmuration-checkpoint-2', formatTag('checkpoint')]
 /** In the place of the hash while it is computed: as long as the hash, so that the header keeps its length. */
 const NO_HASH = '0'.repeat(64)
 /** Bytes copied, hashed and written or read at a time: the other work of this thread waits for one of them at most. */
@@ -81,7 +82,8 @@ const whole = z
 const listed = <T extends z.ZodType>(schema: T) => z.preprocess(text => JSON.parse(String(text)) as unknown, schema)
 const word = z.int().min(0).max(0xffffffff)
 const metadataSchema = z.object({
-  checkpoint: z.literal(KIND),
+  checkpoint: z.literal([KIND, WITH_PIECES]),
+  pieces: listed(z.array(z.int().min(1))).optional(),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   runId: z.string().min(1),
   specification: z.string().min(1),
@@ -108,12 +110,15 @@ export async function writeCheckpointFile(
   file: FileHandle,
   state: PagedCheckpoint,
 ): Promise<{ bytes: number; sha256: string }> {
+  const pieces = knownPieces(state.tensors, state.parameters)
+  const lengths = pieces?.map(({ length }) => length)
   const encode = (sha256: string) =>
     encodeHeader({
       tensors: storedTensors(state.tensors, state.optimizer),
       metadata: {
         format: FORMAT,
-        checkpoint: KIND,
+        checkpoint: pieces ? WITH_PIECES : KIND,
+        ...(pieces && { pieces: JSON.stringify(lengths) }),
         sha256,
         runId: state.runId,
         specification: state.specification,
@@ -129,22 +134,23 @@ export async function writeCheckpointFile(
       },
     })
   const header = encode(NO_HASH)
-  const hash = createHash('sha256').update(header)
+  const hash = new CheckpointHash(header, lengths)
+  for (const { sha256 } of pieces ?? []) hash.endPiece(sha256)
   let position = header.length
   const staging = new Uint8Array(CHUNK)
-  const append = async (vector: Float32Array): Promise<void> => {
+  const append = async (vector: Float32Array, isKnown = false): Promise<void> => {
     const bytes = rawBytes(vector)
     for (let start = 0; start < bytes.length; start += CHUNK) {
       const chunk = staging.subarray(0, Math.min(CHUNK, bytes.length - start))
       chunk.set(bytes.subarray(start, start + chunk.length))
-      hash.update(chunk)
+      if (!isKnown) hash.update(chunk)
       await writeAll(file, chunk, position)
       position += chunk.length
     }
   }
-  for await (const values of storedValues(state.tensors, state.parameters)) await append(values)
+  for await (const values of storedValues(state.tensors, state.parameters)) await append(values, pieces !== undefined)
   for (const { values } of Object.values(state.optimizer)) await append(values)
-  const sha256 = hash.digest('hex')
+  const sha256 = hash.hex()
   await writeAll(file, encode(sha256), 0)
   return { bytes: position, sha256 }
 }
@@ -220,14 +226,14 @@ async function readFromHeader<T>(
 
 async function readOpenFile(file: FileHandle, path: string, expected: Reading): Promise<PagedCheckpoint> {
   const { prefix, json, header, start } = await readHeader(file, path)
-  const { checkpoint: _, sha256, optimizer: names, ...rest } = readMetadata(header, path)
+  const { checkpoint: _, sha256, pieces, optimizer: names, ...rest } = readMetadata(header, path)
   const { tensors, state } = ownTensors(header.tensors, names, path)
   requireExpected({ ...rest, tensors }, expected, path)
   const values = header.tensors.reduce((sum, { shape }) => sum + elements(shape), 0)
   const length = tensors.reduce((sum, { shape }) => sum + elements(shape), 0)
   requireFreeMemory(path, (expected.isPaged ? values - length : values) * Float32Array.BYTES_PER_ELEMENT)
 
-  const hash = createHash('sha256').update(prefix).update(withoutHash(json, sha256))
+  const hash = new CheckpointHash(Buffer.concat([prefix, withoutHash(json, sha256)]), pieces)
   let position = start
   const readVector = async (tensors: readonly StoredTensor[]) => {
     const vector = sharedFloats(tensors.reduce((sum, tensor) => sum + elements(tensor.shape), 0))
@@ -247,7 +253,7 @@ async function readOpenFile(file: FileHandle, path: string, expected: Reading): 
   for (const [name, { tensors }] of Object.entries(state)) {
     optimizer[name] = { tensors, values: await readVector(tensors) }
   }
-  if (hash.digest('hex') !== sha256) {
+  if (hash.hex() !== sha256) {
     throw invalidCheckpoint(path, `its content has been altered: expected the SHA-256 of its metadata, ${sha256}`)
   }
   return { ...rest, tensors, parameters, optimizer }
@@ -313,7 +319,7 @@ function firstDifference(expected: readonly StoredTensor[], found: readonly Stor
 }
 
 function readMetadata({ metadata }: SafetensorsHeader, path: string) {
-  if (checkTag('checkpoint', path, metadata.checkpoint ?? '') !== KIND) {
+  if (![KIND, WITH_PIECES].includes(checkTag('checkpoint', path, metadata.checkpoint ?? ''))) {
     const found = metadata.checkpoint ?? metadata.format ?? 'none'
     throw invalidCheckpoint(path, `expected a ${KIND}, found ${found}; to start from other weights, use --weights`)
   }
@@ -339,7 +345,7 @@ export async function writeAll(file: FileHandle, bytes: Uint8Array, position: nu
   }
 }
 
-async function readHashed(file: FileHandle, bytes: Uint8Array, position: number, hash: Hash, path: string) {
+async function readHashed(file: FileHandle, bytes: Uint8Array, position: number, hash: CheckpointHash, path: string) {
   for (let start = 0; start < bytes.length; start += CHUNK) {
     const chunk = bytes.subarray(start, start + CHUNK)
     await readAll(file, chunk, position + start, path)

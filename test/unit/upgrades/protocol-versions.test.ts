@@ -33,7 +33,7 @@ for (const [family, algorithm] of [
       await founder.event('step')
       const plain = swarm.network.transport('joiner')
       // Its answer to sparse/1.0.0 keeps that name.
-      const version = family === 'sparse' ? '2.0.0' : '[0-9.]+'
+      const version = family === 'sparse' ? '3.0.0' : '[0-9.]+'
       const newer = (protocol: string): string =>
         protocol.replace(new RegExp(`/${family}/${version}`), `/${family}/9.0.0`)
       swarm.network.transport = () =>
@@ -44,7 +44,7 @@ for (const [family, algorithm] of [
           handle: (protocol, handler) => plain.handle(newer(protocol), handler),
         })
       const joiner = await swarm.add('joiner', { introducer: 'founder', dials: ['founder'] })
-      const message = new RegExp(`supports /murmuration/${family}/[12].0.0.*, this peer /murmuration/${family}/9.0.0`)
+      const message = new RegExp(`supports /murmuration/${family}/[123].0.0.*, this peer /murmuration/${family}/9.0.0`)
       await t.throwsAsync(joiner.ended, { code: 'PROTOCOL_MISMATCH', message })
       const last = founder.all('step').at(-1)!.step
       await founder.event('step', ({ step }) => step > last + 10)

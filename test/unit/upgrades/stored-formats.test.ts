@@ -59,7 +59,7 @@ const json: Case['newer'] = text => JSON.stringify({ ...JSON.parse(text), versio
 const appended: Case['newer'] = text => `${text}{"version":9}\n`
 const tagged: Case['newer'] = (text, format) => `murmuration-${format}-9\n${text}`
 const retagged: Case['newer'] = (text, format) =>
-  text.replace(`murmuration-${format}-${FORMAT_VERSIONS[format]}`, `murmuration-${format}-9`)
+  text.replace(new RegExp(`murmuration-${format}-\\d`), `murmuration-${format}-9`)
 const cacheWith = (note: string): ModelCache => Object.assign(new ModelCache(dirname(note)), { notePath: () => note })
 
 /** A format without a fixture does not compile. */

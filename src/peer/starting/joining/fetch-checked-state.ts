@@ -78,6 +78,7 @@ async function check(
     if (digest !== asked?.digest) asked = { digest, answers: ask(digest, [source]) }
   }
   const fetched = await fetchState({ ...components, hashes, onOffer }, parameters, signal)
+  fetched.hashes = Array.from(hashes, ([{ offset, length }, sha256]) => ({ offset, length, sha256 }))
   arrived.resolve(parameters)
   const early = asked?.digest === digestOf(hashes) ? await asked.answers : []
   const witnesses = early.length > 0 ? early : await ask(digestOf(hashes), fetched.sources)

@@ -1,7 +1,7 @@
 import { MurmurError } from '../../../core/errors.ts'
 import type { ParameterLayout, Shard } from '../../../core/layout.ts'
 import type { LogCounts } from '../../../core/log-counts.ts'
-import type { LongVector } from '../../../core/long-vector.ts'
+import type { LongVector, RangeHash } from '../../../core/long-vector.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { OnProgress } from './fetch-progress.ts'
 import { Mirrors } from './mirrors.ts'
@@ -37,6 +37,8 @@ export interface FetchedState {
   version?: LogCounts | undefined
   /** See `Manifest`. */
   checksum?: Manifest['checksum']
+  /** Each shard's hash, as this peer has computed it. */
+  hashes?: readonly RangeHash[]
   /** Peers by whose manifest at least one shard was taken. */
   sources: PeerId[]
   /** Optional shards that no peer sent. */

@@ -1,6 +1,15 @@
 import type { Clock } from '../../../core/clock.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
-import { copyLong, filling, type LongSource, type LongVector, pagesOf, release } from '../../../core/long-vector.ts'
+import {
+  copyLong,
+  filling,
+  knownHash,
+  type LongSource,
+  type LongVector,
+  pagesOf,
+  release,
+  withHashes,
+} from '../../../core/long-vector.ts'
 import { type ParameterHost, scratchOf } from '../../../core/parameters.ts'
 import { rawBytes } from '../../../core/raw-bytes.ts'
 import { startSha256 } from '../../../core/sha256.ts'
@@ -124,9 +133,9 @@ export class SharedSnapshot {
   async #fill(values: LongVector, snapshot: number): Promise<StateSnapshot> {
     const { layout, clock, progress, common } = this.#components
     const copy = (): Promise<number> => this.#copy(values)
-    const copied = common ? await common.lend(values, copy) : { step: await copy() }
+    const { hashes, ...copied } = common ? await common.lend(values, copy) : { step: await copy(), hashes: undefined }
     const { tokens, counts } = progress()
-    const shards = await describeShards({ values, layout, clock })
+    const shards = await describeShards({ values: withHashes(values, hashes), layout, clock })
     return {
       values,
       manifest: shards && {
@@ -179,15 +188,15 @@ export async function describeShards({
   const shards: Manifest['shards'] = []
   let finite = true
   for (const { name, offset, length } of layout.shards) {
-    const hash = startSha256()
+    const [known, hash] = [knownHash(values, { offset, length }), startSha256()]
     for await (const [, page] of pagesOf(values, { offset, length }))
       for (let at = 0; at < page.length; at += SLICE) {
         const slice = page.subarray(at, at + SLICE)
         finite &&= allFinite(slice)
-        hash.update(rawBytes(slice))
+        if (!known) hash.update(rawBytes(slice))
         await clock.turn()
       }
-    shards.push({ name, length, sha256: hash.hex() })
+    shards.push({ name, length, sha256: known ?? hash.hex() })
   }
   return finite ? shards : undefined
 }

@@ -1,5 +1,6 @@
 import test from 'ava'
 import { updatesIn } from '../../../../src/core/log-counts.ts'
+import { hashLong } from '../../../../src/core/long-vector.ts'
 import { random } from '../../../../src/core/random.ts'
 import { sha256Of } from '../../../../src/core/sha256.ts'
 import type { VirtualTime } from '../../../../src/core/virtual-time.ts'
@@ -227,3 +228,20 @@ test('a partner that seems lost before the first update does not fork the model'
     t.is((await swarm.version(0)).base, base)
   })
 })
+
+test('the model is known by its hashes at the start and after a repair, but not once updates have changed it', t =>
+  inSwarm({ stepScale: 5, initial: (_, length) => noise(length, 'start', 100) }, async swarm => {
+    const check = async (isKnown: boolean): Promise<void> => {
+      for (const { averager } of swarm.peers) {
+        const copy = new Float32Array(swarm.layout.length)
+        const hashes = averager.shared!.hashesAt!(await averager.shared!.copy(copy))
+        t.is(hashes !== undefined, isKnown)
+        for (const range of hashes ?? []) t.is(range.sha256, await hashLong(copy, { turn: async () => {} }, range))
+      }
+    }
+    await check(true)
+    await swarm.train(40)
+    await check(false)
+    t.is(await swarm.end(), 1)
+    await check(true)
+  }))

@@ -4,15 +4,18 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import test, { type ExecutionContext } from 'ava'
 import type { StateVector } from '../../../../src/compute/replica/replica.ts'
+import { systemClock } from '../../../../src/core/clock.ts'
 import { isErrorCode, MurmurError } from '../../../../src/core/errors.ts'
 import { memoryLimit } from '../../../../src/core/free-memory.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
+import { hashLong, withHashes } from '../../../../src/core/long-vector.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { type Random, random } from '../../../../src/core/random.ts'
 import { storageError } from '../../../../src/core/storage.ts'
 import {
   lastHosted,
   latestCheckpoint,
+  latestPaged,
   readCheckpoint,
   writeCheckpoint,
 } from '../../../../src/run/checkpoint/checkpoint.ts'
@@ -133,6 +136,38 @@ test('detects a change of any bit and a cut at any place', async t => {
   }
   for (let length = 0; length < good.length; length += 97) await refused(good.subarray(0, length))
   await refused(Buffer.concat([good, Buffer.alloc(1)]))
+})
+
+test('known hashes of the parameters are used if they cover all, and protect every piece', async t => {
+  const [directory, saved] = [folder(t), state(5)]
+  const ranges = [
+    { offset: 10, length: 27 },
+    { offset: 0, length: 10 },
+  ]
+  const hashes = await Promise.all(
+    ranges.map(async range => ({ ...range, sha256: await hashLong(saved.parameters, systemClock, range) })),
+  )
+  const roundTrip = async (values: Float32Array, known = hashes, tensors = layout.tensors) => {
+    await writeCheckpoint(directory, { ...saved, tensors, parameters: withHashes(values, known) }, { keep: 1 })
+    await latestPaged(directory, {})
+    return (await readCheckpoint(directory)).state
+  }
+  t.deepEqual(plain(await roundTrip(saved.parameters)), plain(saved))
+  for (const at of [0, 9, 10, 36])
+    await t.throwsAsync(roundTrip(saved.parameters.with(at, 7)), { code: 'CHECKPOINT_INVALID' })
+  for (const one of hashes) await t.notThrowsAsync(roundTrip(saved.parameters, [one]))
+  await t.notThrowsAsync(
+    roundTrip(
+      saved.parameters,
+      hashes,
+      layout.tensors.map(slot => ({ ...slot, padding: 0, scale: 2 })),
+    ),
+  )
+})
+
+test('a stored checkpoint with pieces opens', async t => {
+  const path = join(import.meta.dirname, '../../../fixtures/stored/formats/pieces.safetensors')
+  t.deepEqual([...(await readCheckpoint(path)).state.parameters], [1, 2, 3])
 })
 
 type Header = { __metadata__: Record<string, unknown> } & Record<
