@@ -789,6 +789,15 @@ export function selectAbove(values: usize, count: i32, threshold: f32, places: u
   return found
 }
 
+function sumOfLanes(four: v128): f32 {
+  return (
+    f32x4.extract_lane(four, 0) +
+    f32x4.extract_lane(four, 1) +
+    f32x4.extract_lane(four, 2) +
+    f32x4.extract_lane(four, 3)
+  )
+}
+
 function eightAbove(at: usize, mask: v128, thresholds: v128): v128 {
   const front = f32x4.ge(v128.and(v128.load(at), mask), thresholds)
   return i16x8.narrow_i32x4_s(front, f32x4.ge(v128.and(v128.load(at, 16), mask), thresholds))
@@ -814,7 +823,31 @@ export function splitMagnitudes(values: usize, count: i32, middle: f32, codes: u
 /** See src/exchange/sparse/directions.ts. `pair` and `products` have a value for each column, then one for each row. */
 export function multiplyBothSides(matrix: usize, rows: i32, columns: i32, pair: usize, products: usize): void {
   const width = <usize>columns * 4
-  for (let row = width; rows > 0; rows--) {
+  let row = width
+  // Three rows at a time, since each addition to a row's sum waits for the one before it.
+  for (; rows >= 3 && columns % 4 === 0; rows -= 3, row += 12, matrix += 3 * width) {
+    const leftA = v128.load32_splat(pair + row)
+    const leftB = v128.load32_splat(pair + row, 4)
+    const leftC = v128.load32_splat(pair + row, 8)
+    let sumsA = f32x4.splat(0)
+    let sumsB = sumsA
+    let sumsC = sumsA
+    for (let at: usize = 0; at < width; at += 16) {
+      const right = v128.load(pair + at)
+      const a = v128.load(matrix + at)
+      const b = v128.load(matrix + at + width)
+      const c = v128.load(matrix + at + 2 * width)
+      sumsA = f32x4.add(sumsA, f32x4.mul(a, right))
+      sumsB = f32x4.add(sumsB, f32x4.mul(b, right))
+      sumsC = f32x4.add(sumsC, f32x4.mul(c, right))
+      const withA = f32x4.add(v128.load(products + at), f32x4.mul(leftA, a))
+      v128.store(products + at, f32x4.add(f32x4.add(withA, f32x4.mul(leftB, b)), f32x4.mul(leftC, c)))
+    }
+    store<f32>(products + row, sumOfLanes(sumsA))
+    store<f32>(products + row, sumOfLanes(sumsB), 4)
+    store<f32>(products + row, sumOfLanes(sumsC), 8)
+  }
+  for (; rows > 0; rows--) {
     const left = load<f32>(pair + row)
     const lefts = f32x4.splat(left)
     let sums = f32x4.splat(0)
@@ -1147,6 +1180,42 @@ export function unpackPlaces(bytes: usize, length: i32, k: i32, n: i32, lower: i
     before = four
   }
   return i32x4.all_true(areAscending) && load<i32>(places + 4 * (k - 1)) < n
+}
+
+/** The reverse. Needs a byte at `flags` for each upper bit, and overwrites a few bytes behind the code. */
+export function packPlaces(places: usize, k: i32, lower: i32, bytes: usize, length: i32, flags: usize): void {
+  const uppers = (k * lower + 7) >> 3
+  for (let at = 0; at < length - uppers; at += 2) v128.store(flags + 8 * at, i32x4.splat(0))
+  const masks = i32x4.splat((1 << lower) - 1)
+  const shifts = i32x4(1, 1 << lower, 1 << (2 * lower), 1 << (3 * lower))
+  let i = 0
+  let next = bytes
+  for (; i + 8 <= k; i += 8, next += lower) {
+    const front = inline.always(packFour(v128.load(places + 4 * i), lower, masks, shifts, flags + i))
+    const back = inline.always(packFour(v128.load(places + 4 * i, 16), lower, masks, shifts, flags + i + 4))
+    store<u64>(next, front | (back << (4 * lower)))
+  }
+  let rest: u64 = 0
+  for (; i < k; i++) {
+    const place = load<i32>(places + 4 * i)
+    rest |= u64(place & ((1 << lower) - 1)) << ((i & 7) * lower)
+    store<i8>(flags + i + (place >> lower), -1)
+  }
+  store<u64>(next, rest)
+  for (let at = 0; at < length - uppers; at += 2)
+    store<u16>(bytes + uppers + at, i8x16.bitmask(v128.load(flags + 8 * at)))
+}
+
+/** Flags the upper parts of four places, and returns their lower bits. */
+function packFour(places: v128, lower: i32, masks: v128, shifts: v128, flags: usize): u64 {
+  const uppers = i32x4.shr_u(places, lower)
+  store<i8>(flags + i32x4.extract_lane(uppers, 0), -1)
+  store<i8>(flags + i32x4.extract_lane(uppers, 1), -1, 1)
+  store<i8>(flags + i32x4.extract_lane(uppers, 2), -1, 2)
+  store<i8>(flags + i32x4.extract_lane(uppers, 3), -1, 3)
+  const lows = i32x4.mul(v128.and(places, masks), shifts)
+  const pairs = i64x2.extract_lane(lows, 0) | i64x2.extract_lane(lows, 1)
+  return u32(pairs | (pairs >> 32))
 }
 
 /** See `entriesOf` in src/exchange/sparse/entries.ts. Writes whole groups of four. */

@@ -118,6 +118,7 @@ export interface Loops {
     places: number,
     table: number,
   ): number
+  packPlaces(places: number, k: number, lower: number, bytes: number, length: number, flags: number): void
   unpackChanges(codes: number, count: number, low: number, high: number, changes: number): void
   addOnGrid(values: number, places: number, changes: number, count: number, grid: number): void
   subtractEntries(values: number, places: number, changes: number, count: number, scale: number): void

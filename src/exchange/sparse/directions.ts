@@ -21,6 +21,8 @@ export class Directions {
   readonly #pair: Float32Array
   readonly #products: Float32Array
   readonly #next: Float32Array
+  /** Where a power iteration begins. */
+  #guess: Float32Array | undefined
   /** Where a block's pair is in `Update.directions`. */
   readonly #offsets = new Map<Block, number>()
 
@@ -68,7 +70,8 @@ export class Directions {
       for (const [side, vector] of sides(products).entries()) addAligned(sides(pair)[side]!, vector)
     }
     if (!sides(pair).every(normalize)) {
-      for (let i = 0; i < length; i++) pair[i] = Math.sin(i * i + 1)
+      this.#guess ??= this.#pair.map((_, i) => Math.sin(i * i + 1))
+      pair.set(this.#guess.subarray(0, length))
       for (let i = 0; i < FIRST_ITERATIONS; i++) {
         iterate(pair, products)
         iterate(products, pair)

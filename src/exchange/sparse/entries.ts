@@ -1,7 +1,7 @@
 import { type Simd, simdFor } from '../../core/arena.ts'
-import { copyBytes } from '../../core/copy-bytes.ts'
+import { copyBytes, unsharedCopy } from '../../core/copy-bytes.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
-import { decodePlaces, invalidPlaces, lowerBits } from '../compression/elias-fano.ts'
+import { decodePlaces, encodePlaces, invalidPlaces, lowerBits, placesLength } from '../compression/elias-fano.ts'
 import { CHUNK, type Range } from './parts.ts'
 import { bitsOf, HALF } from './unsent.ts'
 
@@ -17,7 +17,7 @@ export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.
 /** Byte offsets in the scratch memory. */
 const AT = { code: 0, table: 4 * CHUNK, places: 5 * CHUNK, changes: 10 * CHUNK, values: 15 * CHUNK }
 
-/** Fewer entries are not worth a copy of their chunk, and have more lower bits than `unpackPlaces` takes. */
+/** Fewer entries are not worth a copy of their chunk, and have more lower bits than the SIMD loops take. */
 const FEWEST = CHUNK / 128
 
 export interface CodedChunk extends Range {
@@ -28,6 +28,15 @@ export interface CodedChunk extends Range {
   places: Uint8Array
   /** A byte for four values. The lower bits say which are negative, and the upper ones which have the high magnitude. */
   codes: Uint8Array
+}
+
+/** @param places ascending, within a chunk of this length */
+export function codePlaces(places: Uint32Array, length: number): Uint8Array {
+  const [simd, count] = [simdFor(0, places), places.length]
+  if (!simd || count < FEWEST) return encodePlaces(places, length)
+  const [bytes, at] = [placesLength(count, length), simd.scratch.byteOffset]
+  simd.loops.packPlaces(places.byteOffset, count, lowerBits(count, length), at, bytes, at + AT.values)
+  return unsharedCopy(simd.scratch.subarray(0, bytes))
 }
 
 /** Leaves the places in the scratch memory, if it uses that. @throws MurmurError `MESSAGE_INVALID` */

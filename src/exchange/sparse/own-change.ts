@@ -1,7 +1,7 @@
 import { lowerMedian } from '../../core/median.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { warn } from '../../core/telemetry.ts'
-import { addScaled, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
+import { copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { Directions, directionsLength } from './directions.ts'
 import { type CodedChunk, discount, GRID, onGrid, subtract } from './entries.ts'
@@ -197,10 +197,11 @@ export class OwnChange {
     // Where the unsent change waits for long, a site that kept it would train a model of its own.
     const { ease } = schedule
     if (account) account.kept = account.outer.tensors.map(({ span, kept }) => ({ ...span, share: ease * kept }))
-    await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
-      addScaled(values.subarray(range.start, range.end), this.#base(part, range), -1),
-    )
-    const { step } = await parameters.apply(part.offset, values, -1)
+    await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range => {
+      const delta = values.subarray(range.start, range.end)
+      triad(delta, this.#base(part, range), delta, -1)
+    })
+    const { step } = await parameters.apply(part.offset, values, 1)
     return step
   }
 

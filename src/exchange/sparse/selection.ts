@@ -3,8 +3,7 @@ import type { Clock } from '../../core/clock.ts'
 import type { Random } from '../../core/random.ts'
 import { topK } from '../../core/top-k.ts'
 import { sumOfSquares } from '../../core/vector.ts'
-import { encodePlaces } from '../compression/elias-fano.ts'
-import { type CodedChunk, GRID } from './entries.ts'
+import { type CodedChunk, codePlaces, GRID } from './entries.ts'
 import { CHUNK, inTurns, type Part } from './parts.ts'
 import { countHigh } from './update.ts'
 
@@ -62,7 +61,7 @@ export class Selector {
       left -= count
       const picked = this.#values.subarray(0, 4 * Math.ceil(count / 4)).fill(0, count)
       squares += sumOfSquares(picked)
-      const places = encodePlaces(this.#places.subarray(0, count), end - start)
+      const places = codePlaces(this.#places.subarray(0, count), end - start)
       chunks.push({ start, end, count, places, ...quantize(picked, count) })
     })
     return { chunks, norm: Math.sqrt(squares) }

@@ -65,7 +65,7 @@ test('SIMD and plain loops give the same bytes', async t => {
 
 test('SIMD and plain loops apply entries and share moments to the same bits', async t => {
   const arena = createArena()
-  const odd = cutParts(tensorsOf([1301], [37, 499]))[0]!
+  const odd = cutParts(tensorsOf([1301], [37, 499], [11, 64]))[0]!
   for (const density of [0.001, 0.03, 0.25, 1]) {
     const results = [(length: number) => arena.floats(length), plainly].map(async allocate => {
       const [values, shared, halves] = [
