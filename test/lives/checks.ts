@@ -45,6 +45,13 @@ const CHECKS: Record<string, Check> = {
 
   "no site's values are exposed": ({ secrecy }) => secrecy.breaches,
 
+  *'no site dominates a masked sum'({ life, marks, models }) {
+    for (const [id, own] of life.isMasked ? Map.groupBy(marks, ({ site }) => site) : []) {
+      const weight = median(own.map(mark => weightIn(models.a!, mark)))
+      if (weight > 0.5) yield `${id} has the weight ${weight.toFixed(2)}`
+    }
+  },
+
   *'one model'(play) {
     const ended = play.remaining.filter(id => play.all('result', id).length > 0)
     for (const id of ended) {

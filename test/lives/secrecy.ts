@@ -34,8 +34,6 @@ export class Secrecy {
   /** What a site applies ends up in the model, which joiners get. */
   onApplied(site: string, gradient: Float32Array, marks: readonly Mark[]): void {
     const authors = new Set(marks.flatMap(mark => (gradient[MARKS.offset + mark.index] === 0 ? [] : mark.site)))
-    const heavy = marks.find(mark => -gradient[MARKS.offset + mark.index]! > 0.5)
-    if (heavy) this.breaches.push(`${site} applies a gradient that is mostly ${heavy.site}'s`)
     if (authors.size > 0 && authors.size < 4)
       this.breaches.push(`${site} applies the gradient of ${[...authors]} alone`)
   }
