@@ -37,13 +37,16 @@ export type TelemetryEvent =
   | ConcernsEvent
   | DeliveryEvent
 
-/** Another member has read this peer's parameters. */
+/** Another member has received a model, or a part of one, from this peer. */
 export interface TransferEvent {
   type: 'transfer'
   partner: string
   /** Where it connected from. An observer's id says nothing, since it is new each time. */
   address: string
-  content: 'parameters' | 'samples' | 'expert'
+  /** The name of the protocol that carried it; absent from records that an older version wrote. */
+  protocol?: string | undefined
+  /** `base`: a piece of the run's base model or teacher. */
+  content: 'parameters' | 'samples' | 'expert' | 'optimizer' | 'base'
   bytes: number
 }
 

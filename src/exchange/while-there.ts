@@ -1,4 +1,5 @@
 import type { Clock } from '../core/clock.ts'
+import { discard } from '../core/debug-log.ts'
 import { MurmurError } from '../core/errors.ts'
 import { stopwatch } from '../core/stopwatch.ts'
 import type { ExchangeFailure } from '../core/telemetry.ts'
@@ -58,7 +59,7 @@ export async function whileThere<T>(
     ended.abort(ENDED)
   }
   parent.addEventListener('abort', follow, { once: true })
-  watch().catch(() => {}) // the task ended first
+  watch().catch(discard('watching a partner')) // the task ended first
   try {
     return await task(there.signal)
   } catch (error) {

@@ -1,4 +1,5 @@
 import type { Evaluation, StepReport } from '../compute/trainer/trainer.ts'
+import { discard } from '../core/debug-log.ts'
 import { isErrorCode } from '../core/errors.ts'
 import { median } from '../core/median.ts'
 import { SingleFlight } from '../core/single-flight.ts'
@@ -42,6 +43,7 @@ import { quorumWaiver } from './training/progress/start-rule.ts'
 import { stragglerPolicy } from './training/progress/straggler-policy.ts'
 import { CheckpointWriter } from './training/recording/checkpoint-writer.ts'
 import { withLastCheckpointDeadline } from './training/recording/last-checkpoint.ts'
+import { withTransferEvents } from './training/recording/transfers.ts'
 import { Scorecard, type ScorecardComponents, type ScorecardInit } from './training/report/scorecard.ts'
 import { Validation } from './training/report/validation.ts'
 import { confined } from './training/secure/boundary.ts'
@@ -89,7 +91,7 @@ export interface Peer {
 export function createPeer(components: PeerComponents, init: PeerInit): Peer & Pick<Recovery, 'rollBack'> {
   requireRoom(init.specification, init.quorum ?? 1)
   const transport = withSparseState(confined(components.transport, init.specification), init.specification)
-  return new TrainingPeer({ ...components, transport }, init)
+  return new TrainingPeer({ ...components, transport: withTransferEvents(transport, components.telemetry) }, init)
 }
 
 /**
@@ -278,7 +280,7 @@ class TrainingPeer implements Peer {
       moves && part?.watchOthers(moves, this.#c.random.fork('move'), interval, signal),
       joins && mayTrainAlone && warnIfAlone({ ...this.#c, membership: this.#member.membership }, timeout, signal),
     ]
-    for (const each of watching) if (each) each.catch(() => {}) // training is over
+    for (const each of watching) if (each) each.catch(discard('watching the training')) // training is over
   }
 
   async #train(signal: AbortSignal): Promise<void> {

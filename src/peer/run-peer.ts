@@ -14,8 +14,8 @@ import { processorTime } from '../core/processor-time.ts'
 import { random } from '../core/random.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
 import type { Ticket } from '../network/access/ticket.ts'
-import { countServed } from '../network/count-served.ts'
 import type { Status } from '../network/membership/status.ts'
+import { countServed } from '../network/protocol-bytes.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AuditLogComponents } from '../run/audit/audit-log.ts'
@@ -268,7 +268,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     await keepRun({ ...peer, transport: audited, name, paths: directory.paths, telemetry, reportStore, onStatus }, over)
     return undefined
   }
-  const served = countServed(transport, MODEL_PROTOCOL)
+  const served = countServed(audited, MODEL_PROTOCOL)
   const { trainer, resumed, experts } = init.external
     ? await startExternal(init.external, peer, telemetry, signal)
     : await startBuiltIn(
@@ -295,7 +295,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     : withTrainingCost(adviseForm({ telemetry, trainer }, specification, memory), cost, resumed?.tokens)
   const training = createPeer(
     {
-      transport: audited,
+      transport, // the peer audits its own transfers
       trainer,
       checkpoints,
       baseBytesSent: served.bytes,

@@ -2,6 +2,7 @@ import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { type PeerTrainer, trainsExperts } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
 import { withDeadline } from '../core/deadline.ts'
+import { discard } from '../core/debug-log.ts'
 import { MurmurError } from '../core/errors.ts'
 import { isExpert, trainedShards } from '../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../core/layout.ts'
@@ -336,7 +337,7 @@ export class SwarmMember {
     // Announced first, so that no peer picks a partner that is about to refuse.
     await withDeadline(clock, LEAVE_MS.announcement, 'announcing the leave', undefined, deadline =>
       this.membership.stop(deadline),
-    ).catch(() => {}) // the others notice the silence
+    ).catch(discard('leaving the swarm')) // the others notice the silence
     await this.averaging.stop()
   }
 

@@ -60,7 +60,7 @@ export async function serveJoiners(
   const answering = { transport, clock, telemetry: silentTelemetry, generator: countingModel(), places: guestPlaces(9) }
   await new AnswerHost(answering, offer).start()
   await serveLanguage({ transport, clock }, { tokenizer: byteTokenizer, chat: plainChat, begins: [], ends: [1] })
-  await transport.handle(PEERS_PROTOCOL, (channel, signal) =>
+  await transport.handle(PEERS_PROTOCOL.id, (channel, signal) =>
     answerWithPeers(channel, async () => [{ id: transport.id, addresses: transport.addresses() }], signal),
   )
 }
@@ -82,7 +82,7 @@ export async function askAsJoiner(
     () => fetchFile(components, peer, 'tokenizer', signal),
     () => fetchSmallModel(components, peer, signal),
     () => askForExpert(components, peer, EXPERTS, signal),
-    () => request(transport.open(peer, PEERS_PROTOCOL, signal), channel => askForPeers(channel, ['topic'], signal)),
+    () => request(transport.open(peer, PEERS_PROTOCOL.id, signal), channel => askForPeers(channel, ['topic'], signal)),
     () => askForResources(components, peer, signal),
     () => fetchLanguage(components, peer, signal),
     ...(isWhole(specification) ? [() => borrowSmallLoan(components, peer, signal)] : []),
@@ -97,7 +97,7 @@ export async function askAsJoiner(
 
 /** Lets the peer's model continue some tokens, and review them. */
 async function askModel(components: JoinerComponents, peer: PeerId, signal: AbortSignal): Promise<void> {
-  const found = await askForOffer(components, peer, 10_000, signal)
+  const found = await askForOffer(components, peer, signal)
   const asker = { ...components, telemetry: silentTelemetry }
   const models = new RemoteModels(
     { ...components, nearby: { all: () => [{ peer, ...found, asker }] } },

@@ -58,15 +58,15 @@ async function train(averaging: object, { number, steps = 400, there = 0, presen
       for (let i = 0; i < number; i++) {
         const transport = network.transport(`liar-${i}`)
         await transport.start()
-        for (const protocol of [AVERAGE_PROTOCOL, ROUND_PROTOCOL]) await transport.handle(protocol, silence)
-        await transport.handle(PROBE_PROTOCOL, async (channel, over) => {
+        for (const protocol of [AVERAGE_PROTOCOL.id, ROUND_PROTOCOL.id]) await transport.handle(protocol, silence)
+        await transport.handle(PROBE_PROTOCOL.id, async (channel, over) => {
           if (time.now() > 1000 * there) await silence(channel, over)
           await channel.send(await channel.receive(over), over)
         })
         if (present) {
           const probes = new Probes(
             { transport, clock: time, reputation: new Reputation(time) },
-            `${ROUND_PROTOCOL}/present`,
+            `${ROUND_PROTOCOL.id}/present`,
           )
           await probes.start()
         }
@@ -97,14 +97,14 @@ const ids = random('liars')
 
 /** Begins an exchange and does not finish it. */
 const hold: Liars['attack'] = async ({ transport, run, shard }, victim, signal) => {
-  const channel = await transport.open(victim, AVERAGE_PROTOCOL, signal)
+  const channel = await transport.open(victim, AVERAGE_PROTOCOL.id, signal)
   await sendMessage(channel, offerOf(run, shard), signal)
   for (;;) await receiveMessage(channel, ['waiting', 'ready'], signal)
 }
 
 /** Begins an exchange and ends it at once. */
 const withdraw: Liars['attack'] = async ({ transport, run, shard }, victim, signal) => {
-  const channel = await transport.open(victim, AVERAGE_PROTOCOL, signal)
+  const channel = await transport.open(victim, AVERAGE_PROTOCOL.id, signal)
   await sendMessage(channel, offerOf(run, shard), signal)
   while ((await receiveMessage(channel, ['waiting', 'ready'], signal)).type === 'waiting');
   channel.abort(new Error('Withdrawn'))

@@ -116,7 +116,7 @@ async function findObstacle(
   if (await iceProblem()) return 'library'
   // Only a stream tells which relay is in use.
   const [relay] = await withDeadline(systemClock, STEP_MS, 'finding the relay', signal, until =>
-    request(transport.open(peer, PEERS_PROTOCOL, until), async ({ address }) => relaysOf(address)),
+    request(transport.open(peer, PEERS_PROTOCOL.id, until), async ({ address }) => relaysOf(address)),
   )
   if (!relay) return undefined
   const { address } = parseDialAddress(relay)

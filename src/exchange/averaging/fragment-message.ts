@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { declareTopic } from '../../core/protocols.ts'
 import { parseJson } from '../../network/messages.ts'
 import { MAX_PUBLISH_BYTES } from '../../network/transport.ts'
 import { int8 } from '../compression/int8.ts'
@@ -25,6 +26,14 @@ const fragmentHead = z.object({
   confirmer: z.string().max(128).optional(),
 })
 
+const FRAGMENT_TOPIC = declareTopic({
+  name: 'fragment',
+  schemas: { head: fragmentHead },
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'refused',
+})
+
 export type FragmentHead = z.infer<typeof fragmentHead>
 
 export interface Fragment extends FragmentHead {
@@ -34,15 +43,22 @@ export interface Fragment extends FragmentHead {
 
 /** Where peers of a run publish fragments of a shard. */
 export function fragmentTopic(run: string, shard: string): string {
-  return `murmuration/${run}/fragment/${shard}`
+  return `${FRAGMENT_TOPIC.idIn(run)}/${shard}`
 }
 
 const receipt = z.object({ publisher: z.string().max(128), shard: z.string().max(128), start: z.int().min(0) })
 
+const RECEIPT_TOPIC = declareTopic({
+  name: 'fragment-receipt',
+  schemas: { receipt },
+  discloses: 'protocol',
+  inSecureRun: 'refused',
+})
+
 /** Says that a fragment has arrived, and that there is room for more. */
 export type Receipt = z.infer<typeof receipt>
 
-export const receiptTopic = (run: string): string => `murmuration/${run}/fragment-receipt`
+export const receiptTopic = (run: string): string => RECEIPT_TOPIC.idIn(run)
 
 export const encodeReceipt = (content: Receipt): Uint8Array => new TextEncoder().encode(JSON.stringify(content))
 

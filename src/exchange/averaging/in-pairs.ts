@@ -76,7 +76,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
     begin: async () => {
       for (const shard of components.shards) await swap.begin(init.view(shard))
     },
-    answers: { [AVERAGE_PROTOCOL]: (channel, signal) => responder.answer(channel, signal) },
+    answers: { [AVERAGE_PROTOCOL.id]: (channel, signal) => responder.answer(channel, signal) },
     refuse: () => responder.refuseOffers(),
     end: async () => responder.clear(),
     async exchange(shard, signal) {

@@ -1,5 +1,6 @@
 import * as z from 'zod'
 import type { Shard } from '../../core/layout.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { addScaled, rootMeanSquare } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -12,6 +13,7 @@ import { compressor, deltaFormat, type FormatOfMessage, fraction } from '../comp
 import { encodeOnce, type WireFormat, wireFormat } from '../compression/wire-format.ts'
 import { failureOf } from '../failure.ts'
 import { correctReceived } from '../pairing/correct-received.ts'
+import { transferMessage } from '../transfer/protocol.ts'
 import { type Arrival, Receiver, type Taking } from '../transfer/receiver.ts'
 import { Sender } from '../transfer/sender.ts'
 import { algorithm } from './algorithm.ts'
@@ -48,7 +50,15 @@ const options = settings(
   },
 )
 
-const CENTRE_PROTOCOL = '/murmuration/centre/1.0.0'
+const CENTRE_PROTOCOL = declareProtocol({
+  id: '/murmuration/centre/1.0.0',
+  schemas: { message: transferMessage },
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'refused',
+  isEssential: true,
+})
 
 /**
  * A parameter server (Li et al. 2014) at one of the peers. Now and then a peer pushes what its own steps changed since the
@@ -99,7 +109,7 @@ class ParameterServer implements ExchangeProtocol {
     this.#pulled = { values: parameters.allocate(longest), bounds: parameters.allocate(boundsLength(longest)) }
     const { formatOf } = settings
     const codec = wireFormat(settings.codec)
-    this.#sender = new Sender(components, { protocol: CENTRE_PROTOCOL, codec, formatOf, timeout, step, onBytes })
+    this.#sender = new Sender(components, { protocol: CENTRE_PROTOCOL.id, codec, formatOf, timeout, step, onBytes })
     this.#receiver = new Receiver(components, {
       codec,
       timeout,
@@ -113,7 +123,7 @@ class ParameterServer implements ExchangeProtocol {
       stepMs,
       onBytes,
     })
-    this.answers = { [CENTRE_PROTOCOL]: (channel, signal) => this.#receiver.answer(channel, signal) }
+    this.answers = { [CENTRE_PROTOCOL.id]: (channel, signal) => this.#receiver.answer(channel, signal) }
     if (settings.bound !== undefined) {
       this.barriers = staleSynchronous(components, {
         bound: settings.bound,

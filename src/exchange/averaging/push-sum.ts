@@ -1,4 +1,5 @@
 import type { Shard } from '../../core/layout.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { settings } from '../../core/settings/setting.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -10,6 +11,7 @@ import { codec, type NamedCodec } from '../compression/codecs.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import { correctReceived } from '../pairing/correct-received.ts'
 import { type PartnerChoice, partnerChoice, topology } from '../topology/partner-choice.ts'
+import { transferMessage } from '../transfer/protocol.ts'
 import { Receiver, type Taking } from '../transfer/receiver.ts'
 import { Sender, type TransferResult } from '../transfer/sender.ts'
 import { algorithm } from './algorithm.ts'
@@ -37,7 +39,15 @@ const options = settings(
   },
 ).superRefine(requireAuto)
 
-const PUSH_SUM_PROTOCOL = '/murmuration/push-sum/1.0.0'
+const PUSH_SUM_PROTOCOL = declareProtocol({
+  id: '/murmuration/push-sum/1.0.0',
+  schemas: { message: transferMessage },
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'refused',
+  isEssential: true,
+})
 
 /** A peer with less keeps it until somebody gives it more: what it could give would hardly move anybody. */
 const LEAST_WEIGHT = 2 ** -10
@@ -103,7 +113,7 @@ export class PushSum implements ExchangeProtocol {
     this.#given = parameters.allocate(longest)
     this.#own = parameters.allocate(longest)
     this.#noBounds = parameters.allocate(boundsLength(longest))
-    this.#sender = new Sender(components, { protocol: PUSH_SUM_PROTOCOL, codec, timeout, step, onBytes })
+    this.#sender = new Sender(components, { protocol: PUSH_SUM_PROTOCOL.id, codec, timeout, step, onBytes })
     this.#receiver = new Receiver(components, {
       codec,
       timeout,
@@ -116,7 +126,7 @@ export class PushSum implements ExchangeProtocol {
       isOverdrawn,
       onBytes,
     })
-    this.answers = { [PUSH_SUM_PROTOCOL]: (channel, signal) => this.#receiver.answer(channel, signal) }
+    this.answers = { [PUSH_SUM_PROTOCOL.id]: (channel, signal) => this.#receiver.answer(channel, signal) }
   }
 
   async begin(): Promise<void> {

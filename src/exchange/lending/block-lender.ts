@@ -63,7 +63,7 @@ export class BlockLender {
   }
 
   async start(): Promise<void> {
-    await this.#c.transport.handle(LENDING_PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+    await this.#c.transport.handle(LENDING_PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
   }
 
   async #answer(channel: Channel, signal: AbortSignal): Promise<void> {

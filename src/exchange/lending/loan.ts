@@ -58,7 +58,7 @@ export class Loan {
     const { model, sequences, context } = init
     const what = `asking ${peer} for blocks of the model`
     return await withDeadline(clock, SENDING.ms, what, signal, async inner => {
-      const channel = await transport.open(peer, LENDING_PROTOCOL, inner)
+      const channel = await transport.open(peer, LENDING_PROTOCOL.id, inner)
       try {
         await lendingMessages.send(channel, { type: 'open', model, sequences, context }, inner)
         const answer = await lendingMessages.receive(channel, ['opened', 'refused'], inner)

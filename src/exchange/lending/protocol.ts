@@ -1,11 +1,6 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../core/protocols.ts'
 import { messages } from '../../network/messages.ts'
-
-/**
- * One stream for each borrower, as long as it borrows. It sends the hidden states of new tokens, and gets what the lent blocks make of
- * them. The lender keeps the keys and values of its sequences until the stream ends. How many values a token has follows from the model.
- */
-export const LENDING_PROTOCOL = '/murmuration/lending/1.0.0'
 
 /** Sequences of one borrower. */
 const MOST_SEQUENCES = 64
@@ -61,4 +56,16 @@ export type StepMessage = z.infer<typeof step>
 /** As many values follow as came. */
 const computed = z.strictObject({ type: z.literal('computed') })
 
-export const lendingMessages = messages(z.discriminatedUnion('type', [open, opened, refused, step, computed]))
+/**
+ * One stream for each borrower, as long as it borrows. It sends the hidden states of new tokens, and gets what the lent blocks make of
+ * them. The lender keeps the keys and values of its sequences until the stream ends. How many values a token has follows from the model.
+ */
+export const LENDING_PROTOCOL = declareProtocol({
+  id: '/murmuration/lending/1.0.0',
+  schemas: { message: z.discriminatedUnion('type', [open, opened, refused, step, computed]) },
+  deadlineMs: 'adaptive',
+  discloses: 'inference',
+  inSecureRun: 'refused',
+})
+
+export const lendingMessages = messages(LENDING_PROTOCOL.schemas.message)

@@ -72,7 +72,7 @@ export class Initiator {
     const { turns } = this.#components
     const bytes = 2 * this.#init.codec.encoding.encodedLength(view.length)
     const subject = { id: this.#nextId(), partner, shard: view.shard, bytes }
-    const exchange = new OutgoingExchange(this.#components, { ...this.#init, protocol: AVERAGE_PROTOCOL }, subject)
+    const exchange = new OutgoingExchange(this.#components, { ...this.#init, protocol: AVERAGE_PROTOCOL.id }, subject)
     const attempt: Attempt = { exchange, partner, view, overtaken: turns.offer(subject.id, partner) }
     const outcome = await exchange
       .whilePresent(signal, present => this.#run(attempt, { present, signal }))

@@ -1,18 +1,8 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../core/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import { exchangeId, offer, ready, refused, waiting } from '../exactly-once/offer.ts'
 import { PRECISIONS } from './view.ts'
-
-/**
- * The messages of a pairwise exchange. One stream, in this order (bulk bytes in brackets):
- *
- *     initiator   offer         [own values]   commit | abort
- *     responder          ready  [own values]                    committed | unknown
- *
- * where `refused` may stand in place of any answer, and `waiting` may come before `ready`. Both send their
- * values at the same time. A commit whose answer was lost is sent again as the first message of a new stream. Lengths of bulk bytes follow from shard and codec and never from a message.
- */
-export const AVERAGE_PROTOCOL = '/murmuration/average/2.0.0'
 
 /** Longest time for which a partner can ask to be left alone. */
 export const MOST_REST_MS = 300_000
@@ -49,4 +39,23 @@ const message = z.discriminatedUnion('type', [
 export type PairOffer = z.infer<typeof pairOffer>
 export type Committed = z.infer<typeof committed>
 
-export const { send: sendMessage, receive: receiveMessage } = messages(message)
+/**
+ * The messages of a pairwise exchange. One stream, in this order (bulk bytes in brackets):
+ *
+ *     initiator   offer         [own values]   commit | abort
+ *     responder          ready  [own values]                    committed | unknown
+ *
+ * where `refused` may stand in place of any answer, and `waiting` may come before `ready`. Both send their
+ * values at the same time. A commit whose answer was lost is sent again as the first message of a new stream. Lengths of bulk bytes follow from shard and codec and never from a message.
+ */
+export const AVERAGE_PROTOCOL = declareProtocol({
+  id: '/murmuration/average/2.0.0',
+  schemas: { message },
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'refused',
+  isEssential: true,
+})
+
+export const { send: sendMessage, receive: receiveMessage } = messages(AVERAGE_PROTOCOL.schemas.message)

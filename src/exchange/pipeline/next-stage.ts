@@ -185,7 +185,7 @@ export class NextStage implements StageLink {
     const codecs = STAGE_CODECS[format]
     const shorter = activations.length < stage.activations && { values: activations.length }
     const start = clock.now()
-    const channel = await transport.open(peer, STAGE_PROTOCOL, signal)
+    const channel = await transport.open(peer, STAGE_PROTOCOL.id, signal)
     const finish = (ms?: number) => {
       const { bytesSent, bytesReceived } = channel
       this.#tally.add(peer, { ...(ms !== undefined && { ms }), bytesSent, bytesReceived })

@@ -1,15 +1,10 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../core/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import { loss, refused } from '../calls/protocol.ts'
 import { float16 } from '../compression/float16.ts'
 import { float32 } from '../compression/float32.ts'
 import { int8 } from '../compression/int8.ts'
-
-/**
- * One nested call for each micro-batch. The caller sends activations and gets their gradient; before it answers, the peer makes the same
- * call to a host of the next stage, and the last one to the peer whose text it is. How many values travel follows from the run.
- */
-export const STAGE_PROTOCOL = '/murmuration/stage/1.0.0'
 
 /** By the run's `activations`. */
 export const STAGE_CODECS = {
@@ -40,4 +35,17 @@ const pass = z.strictObject({
 /** The gradient follows, if the call trains. */
 const passed = z.strictObject({ type: z.literal('passed'), loss })
 
-export const stageMessages = messages(z.discriminatedUnion('type', [pass, passed, refused]))
+/**
+ * One nested call for each micro-batch. The caller sends activations and gets their gradient; before it answers, the peer makes the same
+ * call to a host of the next stage, and the last one to the peer whose text it is. How many values travel follows from the run.
+ */
+export const STAGE_PROTOCOL = declareProtocol({
+  id: '/murmuration/stage/1.0.0',
+  schemas: { message: z.discriminatedUnion('type', [pass, passed, refused]) },
+  deadlineMs: 'adaptive',
+  discloses: 'activations',
+  inSecureRun: 'refused',
+  isEssential: true,
+})
+
+export const stageMessages = messages(STAGE_PROTOCOL.schemas.message)

@@ -31,7 +31,7 @@ export class StageServer {
     this.#places = new FairPlaces(components.clock, places)
     const answer: ConstructorParameters<typeof CallServer>[1]['answer'] = (...call) => this.#pass(...call)
     this.#server = new CallServer(components, {
-      protocol: STAGE_PROTOCOL,
+      protocol: STAGE_PROTOCOL.id,
       shard: partName('stage', index),
       parts: count,
       activations,

@@ -124,7 +124,7 @@ export class SummingAverager implements Averager {
         timeout: 1000 * init.timeout,
         longest: Math.max(OPENING_WORDS, this.#scratch.length),
         counters: this.counters,
-        ...(init.secure && { protocol: SECURE_PROTOCOL, fewest: LEAST_MEMBERS, smallest: LEAST_MEMBERS }),
+        ...(init.secure && { protocol: SECURE_PROTOCOL.id, fewest: LEAST_MEMBERS, smallest: LEAST_MEMBERS }),
       },
     )
   }

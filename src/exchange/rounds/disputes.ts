@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { declareTopic } from '../../core/protocols.ts'
 import { remember } from '../../core/remember.ts'
 import { warn } from '../../core/telemetry.ts'
 import { parseJson } from '../../network/messages.ts'
@@ -32,6 +33,18 @@ const complaint = z.object({
   ms: z.number().min(0),
   ago: z.number().min(0),
 })
+
+const DISPUTES_TOPIC = declareTopic({
+  name: 'disputes',
+  segment: 'murmuration',
+  schemas: { complaint },
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
+
+/** Each protocol with rounds has its own topic: the run, followed by that protocol's id. */
+export const disputesTopic = (run: string, protocol: string): string =>
+  DISPUTES_TOPIC.idIn(run) + protocol.replace('/murmuration', '')
 
 interface Known extends Dispute {
   begun: number

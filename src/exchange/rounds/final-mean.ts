@@ -1,13 +1,22 @@
+import { declareProtocol } from '../../core/protocols.ts'
 import { blend } from '../../core/vector.ts'
 import { plausibleDistance } from '../aggregation/plausible.ts'
 import { type AveragerComponents, type ExchangeOutcome, zeroCounters } from '../averager.ts'
 import { fingerprint } from './fingerprint.ts'
 import type { GroupMean } from './peer-group.ts'
 import { ringAllReduce } from './ring-all-reduce.ts'
+import { ROUND_PROTOCOL } from './round-message.ts'
 import { Rounds } from './rounds.ts'
 
 /** Its own, because a synchronous algorithm has rounds too, and one for each group of peers. */
-const protocolOf = (group: string): string => `/murmuration/final-mean/${group}/1.0.0`
+const FINAL_MEAN_PROTOCOL = declareProtocol({
+  id: '/murmuration/final-mean/{group}/1.0.0',
+  schemas: ROUND_PROTOCOL.schemas,
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'summed-gradients',
+})
 
 /** Milliseconds for a round, and for each value over a link of 2 Mb/s. */
 const TIMEOUT = { start: 30_000, value: 4 / 250 }
@@ -45,7 +54,7 @@ export class FinalMean {
   ) {
     const timeout = Math.ceil(TIMEOUT.start + TIMEOUT.value * length)
     this.#rounds = new Rounds(components, {
-      protocol: protocolOf(group),
+      protocol: FINAL_MEAN_PROTOCOL.id.replace('{group}', () => group),
       timeout,
       longest: length,
       counters: zeroCounters(),

@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
 import { wireFormat } from '../compression/wire-format.ts'
@@ -163,7 +164,7 @@ export class Mailbox {
     const nothing = { round, group: '', part: '', format: wireFormat('float32') }
     await withDeadline(stall, patience, 'announcing a round', this.#stopping.signal, signal =>
       this.#outgoing.sendAtOnce(peer, nothing, new Float32Array(0), notes, signal),
-    ).catch(() => {}) // an unreachable peer is gone, or learns it from its own messages
+    ).catch(discard('telling a member of a round')) // an unreachable peer is gone, or learns it from its own messages
   }
 
   /**

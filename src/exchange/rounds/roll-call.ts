@@ -1,4 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
+import { discard } from '../../core/debug-log.ts'
 import { Probes, type ProbesComponents } from '../../network/probes.ts'
 import type { PeerId } from '../../network/transport.ts'
 
@@ -60,7 +61,7 @@ export class RollCall {
       this.#probes
         .ask(peer, signal, this.#isNeeded(peer) ? CONGESTED_MS : 0)
         .then(answers => this.#note(peer, answers))
-        .catch(() => {}) // the round is over
+        .catch(discard('a roll call')) // the round is over
         .finally(() => this.#asked.delete(peer))
     }
   }

@@ -1,13 +1,7 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel } from '../../network/transport.ts'
-
-/**
- * Messages between the members of a peer group. One stream from each peer to each other, in one direction: for every message
- * a header as JSON, then its values, encoded. The stream stays open for the messages that follow. The receiver answers each
- * message, in the same order.
- */
-export const ROUND_PROTOCOL = '/murmuration/round/1.0.0'
 
 const VERSION = 1
 
@@ -35,6 +29,21 @@ const answer = z.object({
   version: z.literal(VERSION),
   /** The receiver's round, if it discarded the message; without it, the message was taken. */
   overtaken: z.int().min(0).optional(),
+})
+
+/**
+ * Messages between the members of a peer group. One stream from each peer to each other, in one direction: for every message
+ * a header as JSON, then its values, encoded. The stream stays open for the messages that follow. The receiver answers each
+ * message, in the same order.
+ */
+export const ROUND_PROTOCOL = declareProtocol({
+  id: '/murmuration/round/1.0.0',
+  schemas: { header: messageHeader, answer },
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'refused',
+  isEssential: true,
 })
 
 export type Answer = z.infer<typeof answer>

@@ -7,7 +7,7 @@ import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../
 import { countOutcome } from '../averager.ts'
 import { exchangeEvent } from '../exchange-event.ts'
 import { failureOf } from '../failure.ts'
-import { Disputes } from './disputes.ts'
+import { Disputes, disputesTopic } from './disputes.ts'
 import { LaterRound, Mailbox } from './mailbox.ts'
 import { type PeerGroup, peerGroup } from './peer-group.ts'
 import { RollCall } from './roll-call.ts'
@@ -116,10 +116,10 @@ export class Rounds {
     this.#components = components
     this.#init = init
     this.#usual = init.longest / FIRST_RATE
-    const { protocol = ROUND_PROTOCOL } = init
+    const { protocol = ROUND_PROTOCOL.id } = init
     this.#rollCall = new RollCall(components, protocol, peer => this.#isNeeded(peer))
     this.#disputes = new Disputes(components, {
-      topic: `murmuration/${components.run}${protocol}`,
+      topic: disputesTopic(components.run, protocol),
       onComplaint: () => this.#complain(PATIENCE.least / 2),
     })
     this.#stall = new StallClock(components.clock, init)

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { discard } from '../../core/debug-log.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { triad } from '../../core/vector.ts'
 import { distanceBetween } from '../aggregation/distances.ts'
@@ -72,7 +73,7 @@ export class SecureAverager implements Averager {
     after: step => (step < this.#turn.from ? this.#turn.from : this.#turn.to),
     synchronize: async (step, signal) => {
       if (step > this.#step) this.onStep(step)
-      await this.meet(() => OPEN_ENDED, signal).catch(() => {}) // counted as a failed round
+      await this.meet(() => OPEN_ENDED, signal).catch(discard('a secure round')) // counted as a failed round
     },
   }
   readonly #c: AveragerComponents
@@ -104,7 +105,7 @@ export class SecureAverager implements Averager {
       // Also sites that have finished, which need the last mean.
       { ...components, others: () => partners(this.hosts[0]!) },
       {
-        protocol: SECURE_PROTOCOL,
+        protocol: SECURE_PROTOCOL.id,
         timeout: 1000 * init.timeout,
         longest: Math.max(OPENING_WORDS, this.#summands.length),
         counters: this.counters,
@@ -132,7 +133,7 @@ export class SecureAverager implements Averager {
   }
 
   async exchange(): Promise<ExchangeOutcome> {
-    const meeting = await this.meet(() => OPEN_ENDED, new AbortController().signal).catch(() => undefined)
+    const meeting = await this.meet(() => OPEN_ENDED, new AbortController().signal).catch(discard('a secure round'))
     return meeting?.outcome ?? 'not-finite'
   }
 

@@ -1,13 +1,8 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../core/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import { loss, refused } from '../calls/protocol.ts'
 import { float16 } from '../compression/float16.ts'
-
-/**
- * One stream for each micro-batch and slice. The caller, which has slice 0 and the text, sends the input of each layer and gets what the
- * slice adds to its output; then backwards the same with gradients, if it trains. How many values travel, and how often, follows from the run.
- */
-export const SLICE_PROTOCOL = '/murmuration/slice/1.0.0'
 
 /** For values in both directions. */
 export const VALUES = float16
@@ -25,4 +20,17 @@ const ready = z.strictObject({ type: z.literal('ready') })
 /** The forward passes are done, and the backward ones follow. */
 const backward = z.strictObject({ type: z.literal('backward'), loss })
 
-export const sliceMessages = messages(z.discriminatedUnion('type', [begin, ready, backward, refused]))
+/**
+ * One stream for each micro-batch and slice. The caller, which has slice 0 and the text, sends the input of each layer and gets what the
+ * slice adds to its output; then backwards the same with gradients, if it trains. How many values travel, and how often, follows from the run.
+ */
+export const SLICE_PROTOCOL = declareProtocol({
+  id: '/murmuration/slice/1.0.0',
+  schemas: { message: z.discriminatedUnion('type', [begin, ready, backward, refused]) },
+  deadlineMs: 'adaptive',
+  discloses: 'activations',
+  inSecureRun: 'refused',
+  isEssential: true,
+})
+
+export const sliceMessages = messages(SLICE_PROTOCOL.schemas.message)

@@ -130,7 +130,7 @@ export class SliceGroup implements SliceLink {
     try {
       // It may be busy with the micro-batches of others.
       const converse = async (present: AbortSignal) => {
-        opened = await transport.open(peer, SLICE_PROTOCOL, present, this.#bytes(trains))
+        opened = await transport.open(peer, SLICE_PROTOCOL.id, present, this.#bytes(trains))
         const sent = clock.now()
         await sliceMessages.send(opened, { type: 'begin', run, slice, trains }, present)
         const answer = await sliceMessages.receive(opened, ['ready', 'refused'], present)

@@ -30,7 +30,7 @@ export class SliceServer {
     this.#c = components
     this.#places = new FairPlaces(components.clock, components.slice.places)
     this.#server = new CallServer(components, {
-      protocol: SLICE_PROTOCOL,
+      protocol: SLICE_PROTOCOL.id,
       shard: partName('slice', components.slice.index),
       parts: components.slice.count,
       activations: components.slice.activations,

@@ -2,16 +2,26 @@ import { createHash, randomBytes } from 'node:crypto'
 import * as z from 'zod'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
+import { ROUND_PROTOCOL } from '../rounds/round-message.ts'
 import { LinkMeter } from './link-meter.ts'
 import { Masks, PUBLIC_KEY_BYTES } from './masks.ts'
 import { cutIntoSlices, slicesFor } from './slices.ts'
 import { addedWords, floatsOf, rawWords } from './words.ts'
 
 /** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
-export const SECURE_PROTOCOL = '/murmuration/secure/4.0.0'
+export const SECURE_PROTOCOL = declareProtocol({
+  id: '/murmuration/secure/4.0.0',
+  schemas: ROUND_PROTOCOL.schemas,
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'allowed', // masked values and the common mean
+  isEssential: true,
+})
 
 /** No opening has more words. */
 export const OPENING_WORDS = 64

@@ -32,7 +32,7 @@ const taken = z.object({
   distance: z.number().min(0),
 })
 
-const message = z.discriminatedUnion('type', [
+export const transferMessage = z.discriminatedUnion('type', [
   transferOffer,
   ready,
   waiting,
@@ -46,4 +46,4 @@ const message = z.discriminatedUnion('type', [
 export type TransferOffer = z.infer<typeof transferOffer>
 export type Taken = z.infer<typeof taken>
 
-export const { send: sendMessage, receive: receiveMessage } = messages(message)
+export const { send: sendMessage, receive: receiveMessage } = messages(transferMessage)

@@ -1,3 +1,4 @@
+import { discard } from '../../core/debug-log.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { NamedCodec } from '../compression/codecs.ts'
@@ -112,7 +113,9 @@ async function settle(attempt: Attempt, error: unknown, signal: AbortSignal): Pr
   const outcome = failureOf(error)
   if (taken) return { status: 'taken', outcome }
   if (!sent || error instanceof ExchangeRefused) return { status: 'untaken', outcome }
-  const answer = await exchange.ask(error, signal, (channel, inner) => ask(channel, exchange.id, inner)).catch(() => {})
+  const answer = await exchange
+    .ask(error, signal, (channel, inner) => ask(channel, exchange.id, inner))
+    .catch(discard('asking whether values arrived'))
   if (!answer) return { status: 'in-doubt', outcome }
   if (answer.type === 'untaken') return { status: 'untaken', outcome }
   noteTaken(attempt, answer)

@@ -38,7 +38,7 @@ function misreporting(transport: Transport, change: NonNullable<Attack['report']
     handle: (protocol, handler) =>
       transport.handle(protocol, (channel, signal) => {
         const send = channel.send.bind(channel)
-        if (protocol === SITE_PROTOCOL) channel.send = (bytes, inner) => send(changed(bytes), inner)
+        if (protocol === SITE_PROTOCOL.id) channel.send = (bytes, inner) => send(changed(bytes), inner)
         return handler(channel, signal)
       }),
   })

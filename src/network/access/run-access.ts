@@ -4,7 +4,9 @@ import { abortable } from '../../core/abortable.ts'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { discard } from '../../core/debug-log.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { remember } from '../../core/remember.ts'
 import { deriveTransport } from '../derived-transport.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
@@ -22,11 +24,6 @@ import {
 } from './revocations.ts'
 import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './ticket.ts'
 
-/** One question, one answer. The peer that asks shows its credential, and gets that of the other if it is admitted. */
-const ACCESS_PROTOCOL = '/murmuration/access/1.0.0'
-
-const INTRODUCTION_MS = 10_000
-
 /** Peers remembered as members. The oldest one shows its credential again. */
 const MAX_MEMBERS = 4096
 
@@ -36,6 +33,15 @@ const introduction = z.object({
 })
 const refusals = z.enum(['private', 'invalid', 'expired', 'revoked'])
 const answer = introduction.extend({ refused: refusals.optional() })
+
+/** One question, one answer. The peer that asks shows its credential, and gets that of the other if it is admitted. */
+const ACCESS_PROTOCOL = declareProtocol({
+  id: '/murmuration/access/1.0.0',
+  schemas: { question: introduction, answer },
+  deadlineMs: 10_000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
 
 type Refusal = z.infer<typeof refusals>
 
@@ -116,14 +122,14 @@ export class RunAccess {
     this.#isExcluded = () => ticket !== undefined && isRevoked(this.#revocations, transport.id, serialOf(ticket))
     if (this.#isExcluded()) throw excluded()
     const own = ticket && makeCredential(ticket, transport.id)
-    await transport.handle(ACCESS_PROTOCOL, (channel, signal) => this.#answer(own, channel, signal))
+    await transport.handle(ACCESS_PROTOCOL.id, (channel, signal) => this.#answer(own, channel, signal))
     const introduce = (peer: PeerId) => this.#introduce(transport, own, peer)
     this.#introduceAll = () => {
-      for (const peer of transport.connected()) introduce(peer).catch(() => {}) // it is tried again before the next stream
+      for (const peer of transport.connected()) introduce(peer).catch(discard('showing the credential')) // it is tried again before the next stream
     }
     transport.watch(({ peer, connected }) => {
       if (!connected) this.#introduced.delete(peer)
-      else if (own) introduce(peer).catch(() => {})
+      else if (own) introduce(peer).catch(discard('showing the credential'))
     })
     if (own) this.#introduceAll()
     return deriveTransport(transport, {
@@ -191,8 +197,12 @@ export class RunAccess {
   #introduce(transport: Transport, own: Uint8Array | undefined, peer: PeerId): Promise<void> {
     const known = this.#introduced.get(peer)
     if (known) return known
-    const shown = withDeadline(this.#clock, INTRODUCTION_MS, `asking ${peer} for access`, undefined, signal =>
-      this.#ask(transport, own, peer, signal),
+    const shown = withDeadline(
+      this.#clock,
+      ACCESS_PROTOCOL.deadlineMs,
+      `asking ${peer} for access`,
+      undefined,
+      signal => this.#ask(transport, own, peer, signal),
     )
     this.#introduced.set(peer, shown)
     shown.catch(() => {
@@ -202,7 +212,7 @@ export class RunAccess {
   }
 
   async #ask(transport: Transport, own: Uint8Array | undefined, peer: PeerId, signal: AbortSignal): Promise<void> {
-    const channel = await transport.open(peer, ACCESS_PROTOCOL, signal).catch((error: unknown) => {
+    const channel = await transport.open(peer, ACCESS_PROTOCOL.id, signal).catch((error: unknown) => {
       // Peers of older versions take part in public runs.
       if (!this.#ticket && isErrorCode(error, 'PROTOCOL_MISMATCH')) return undefined
       throw error
@@ -225,7 +235,7 @@ export class RunAccess {
   async #answer(own: Uint8Array | undefined, channel: Channel, signal: AbortSignal): Promise<void> {
     const { credential, revocations } = await withDeadline(
       this.#clock,
-      INTRODUCTION_MS,
+      ACCESS_PROTOCOL.deadlineMs,
       'waiting for a credential',
       signal,
       inner => receiveMessage(channel, introduction, inner),

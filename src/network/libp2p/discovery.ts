@@ -3,11 +3,12 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { discard } from '../../core/debug-log.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
 import type { Problems } from '../problems.ts'
 import { Quota } from '../quota.ts'
-import { request } from '../request.ts'
+import { converse } from '../request.ts'
 import type { PeerId, Transport } from '../transport.ts'
 import { furthestFirst, isRelayed, isSecureWebSocket, MAX_ADDRESSES, usableAddresses } from './addresses.ts'
 import { dialFailure, OTHER_PEER } from './failures.ts'
@@ -37,7 +38,6 @@ export interface DiscoveryComponents {
 const MOST_QUESTIONS = { most: 120, ms: 60_000 }
 
 const DIAL_MS = 10_000
-const ASK_MS = 5_000
 const ANSWER_MS = 10_000
 const FIRST_RETRY_MS = 500
 const LAST_RETRY_MS = 30_000
@@ -74,7 +74,7 @@ export class Discovery {
   async start(signal: AbortSignal): Promise<void> {
     this.#signal = signal
     const questions = new Quota(this.#clock, MOST_QUESTIONS)
-    await this.#transport.handle(PEERS_PROTOCOL, async (channel, over) => {
+    await this.#transport.handle(PEERS_PROTOCOL.id, async (channel, over) => {
       if (!questions.admits(channel.peer)) throw new Error(`Peer ${channel.peer} asks too often`) // resets the stream
       await withDeadline(this.#clock, ANSWER_MS, 'A response to a discovery request', over, until =>
         answerWithPeers(channel, topics => this.#known(channel.peer, topics), until),
@@ -96,7 +96,7 @@ export class Discovery {
     this.#node.addEventListener(
       'peer:identify',
       ({ detail }) => {
-        if (detail.protocols.includes(PEERS_PROTOCOL)) this.#run(this.#ask(detail.peerId.toString(), signal))
+        if (detail.protocols.includes(PEERS_PROTOCOL.id)) this.#run(this.#ask(detail.peerId.toString(), signal))
       },
       listening,
     )
@@ -118,11 +118,9 @@ export class Discovery {
 
   #run(task: Promise<void>): void {
     // A failed task is tried again, or another peer makes up for it. Stopping ends all of them.
-    const done = task
-      .catch(() => {})
-      .finally(() => {
-        this.#running.delete(done)
-      })
+    const done = task.catch(discard('discovery')).finally(() => {
+      this.#running.delete(done)
+    })
     this.#running.add(done)
   }
 
@@ -201,10 +199,12 @@ export class Discovery {
     if (this.#wanted() === 0 || this.#asking.has(peer)) return
     this.#asking.add(peer)
     try {
-      const found = await this.#within(ASK_MS, signal, until =>
-        request(this.#transport.open(peer, PEERS_PROTOCOL, until), channel =>
-          askForPeers(channel, this.#node.services.pubsub.getTopics(), until),
-        ),
+      const found = await converse(
+        { transport: this.#transport, clock: this.#clock },
+        PEERS_PROTOCOL,
+        peer,
+        signal,
+        (channel, until) => askForPeers(channel, this.#node.services.pubsub.getTopics(), until),
       )
       const connected = new Set([this.#transport.id, ...this.#transport.connected()])
       const unknown = this.#random.shuffle(found.filter(each => !connected.has(each.id)))

@@ -1,6 +1,7 @@
 import type { Connection, IdentifyResult, PeerId, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { systemClock } from '../../core/clock.ts'
+import { discard } from '../../core/debug-log.ts'
 import { bestConnection } from './best-connection.ts'
 import type { MurmurNode } from './node.ts'
 
@@ -19,7 +20,8 @@ export function renewGossip(node: MurmurNode, signal: AbortSignal): void {
     const other = openOne()
     if (other) await node.services.identify.identify(other, { signal })
   }
-  const onClose = ({ detail }: CustomEvent<Connection>) => void renew(detail.remotePeer).catch(() => {}) // it has ended too
+  const onClose = ({ detail }: CustomEvent<Connection>) =>
+    void renew(detail.remotePeer).catch(discard('renewing gossip')) // it has ended too
   node.addEventListener('connection:close', onClose, { signal })
   // gossipsub keeps writing to a stream that was reset as it opened, or whose reader has dropped this peer and its subscriptions.
   const sweep = async (): Promise<never> => {
@@ -28,11 +30,11 @@ export function renewGossip(node: MurmurNode, signal: AbortSignal): void {
       for (const [peer, { rawStream }] of outboundStreams(node)) {
         if (rawStream.status === 'open' && rawStream.remoteWriteStatus !== 'closed') continue
         retire(node, peer)
-        renew(peerIdFromString(peer)).catch(() => {})
+        renew(peerIdFromString(peer)).catch(discard('renewing gossip'))
       }
     }
   }
-  sweep().catch(() => {}) // only the signal ends it
+  sweep().catch(discard('renewing gossip')) // only the signal ends it
 }
 
 /**

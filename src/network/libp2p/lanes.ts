@@ -3,6 +3,7 @@ import type { Connection, Stream } from '@libp2p/interface'
 import * as z from 'zod'
 import { abortable } from '../../core/abortable.ts'
 import { asError } from '../../core/errors.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import { FramedChannel } from '../framed-channel.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
@@ -22,9 +23,6 @@ import {
 } from './tls-listener.ts'
 import { TlsStream } from './tls-stream.ts'
 
-/** Its streams carry one ticket, from the peer that accepted the connection to the one that dialled. */
-const TICKET_PROTOCOL = '/murmuration/lane/2.0.0'
-
 /** Milliseconds after a failure until lanes are tried again: the port may be closed for good. */
 const RETRY_MS = 60_000
 
@@ -34,6 +32,15 @@ const MAX_LANES = 32
 const laneTicket = ticketSchema.extend({
   /** The protocol of the one lane that the sender wants; without it, the receiver opens lanes of its own. */
   protocol: z.string().max(255).optional(),
+})
+
+/** Its streams carry one ticket, from the peer that accepted the connection to the one that dialled. */
+const TICKET_PROTOCOL = declareProtocol({
+  id: '/murmuration/lane/2.0.0',
+  schemas: { ticket: ticketSchema, laneTicket },
+  deadlineMs: HANDSHAKE_MS,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
 })
 
 /** Serves a lane that another peer opened. */
@@ -46,7 +53,7 @@ export type LaneHandler = (stream: ByteStream, connection: Connection) => void
  */
 export class Lanes {
   readonly #handlers = new Map<string, LaneHandler>()
-  readonly #listener = new TlsListener(protocol => protocol === TICKET_PROTOCOL || this.#handlers.has(protocol))
+  readonly #listener = new TlsListener(protocol => protocol === TICKET_PROTOCOL.id || this.#handlers.has(protocol))
   readonly #granted = new WeakMap<Connection, Ticket>()
   readonly #received = new WeakMap<Connection, Promise<Ticket>>()
   /** When the last attempt failed. */
@@ -59,7 +66,7 @@ export class Lanes {
   readonly accept: AcceptSocket = (socket, opened) => this.#listener.accept(socket, opened)
 
   async serve(node: MurmurNode): Promise<void> {
-    await node.handle(TICKET_PROTOCOL, async (stream, connection) => {
+    await node.handle(TICKET_PROTOCOL.id, async (stream, connection) => {
       const bytes = bytesOf(connection, stream)
       try {
         await (connection.direction === 'inbound' ? this.#grant(connection, bytes) : this.#redeem(connection, bytes))
@@ -86,7 +93,7 @@ export class Lanes {
 
   async #connect(connection: Connection, protocol: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
     if (!this.#mayOpen(connection)) return undefined
-    const bounded = AbortSignal.any([signal, AbortSignal.timeout(HANDSHAKE_MS)])
+    const bounded = AbortSignal.any([signal, AbortSignal.timeout(TICKET_PROTOCOL.deadlineMs)])
     try {
       if (connection.direction === 'inbound') return await this.#invite(connection, protocol, bounded)
       const ticket = await abortable(this.#ticketFor(connection), bounded)
@@ -128,7 +135,7 @@ export class Lanes {
 
   /** Has the peer that dialled this one open a lane, since only that peer knows a way. */
   async #invite(connection: Connection, protocol: string, signal: AbortSignal): Promise<TLSSocket | undefined> {
-    const bytes = bytesOf(connection, await connection.newStream(TICKET_PROTOCOL, { signal }))
+    const bytes = bytesOf(connection, await connection.newStream(TICKET_PROTOCOL.id, { signal }))
     const { promise, resolve } = Promise.withResolvers<TLSSocket>()
     const ticket = this.#listener.issue(tls => {
       this.#listener.revoke(ticket) // it opens one
@@ -146,10 +153,10 @@ export class Lanes {
 
   /** Dials the lane that the other peer wants to open. */
   async #redeem(connection: Connection, bytes: ByteStream): Promise<void> {
-    const signal = AbortSignal.any([bytes.broken, AbortSignal.timeout(HANDSHAKE_MS)])
+    const signal = AbortSignal.any([bytes.broken, AbortSignal.timeout(TICKET_PROTOCOL.deadlineMs)])
     const { protocol = '', ...ticket } = await receiveMessage(channelOf(connection, bytes), laneTicket, signal)
     if (!this.#handlers.has(protocol) || !isPlainTcp(connection.remoteAddr)) return
-    this.#serve(connection, await dialTls(connection.remoteAddr, ticket, TICKET_PROTOCOL, signal), protocol)
+    this.#serve(connection, await dialTls(connection.remoteAddr, ticket, TICKET_PROTOCOL.id, signal), protocol)
     await bytes.read(signal) // until the other side has the lane
   }
 
@@ -171,8 +178,8 @@ export class Lanes {
 }
 
 async function receiveFirstTicket(connection: Connection): Promise<Ticket> {
-  const signal = AbortSignal.timeout(HANDSHAKE_MS)
-  const bytes = bytesOf(connection, await connection.newStream(TICKET_PROTOCOL, { signal }))
+  const signal = AbortSignal.timeout(TICKET_PROTOCOL.deadlineMs)
+  const bytes = bytesOf(connection, await connection.newStream(TICKET_PROTOCOL.id, { signal }))
   try {
     return await receiveMessage(channelOf(connection, bytes), ticketSchema, signal)
   } finally {

@@ -5,6 +5,7 @@ import * as z from 'zod'
 import { systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { asError } from '../../core/errors.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import type { Random } from '../../core/random.ts'
 import type { AdmissionGate } from '../admission.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
@@ -15,20 +16,33 @@ import type { MurmurNode } from './node.ts'
 import { channelOver, openChannel } from './stream.ts'
 import { TunnelConnection } from './tunnel-connection.ts'
 
+const Request = z.object({ target: z.string().max(128) })
+
 /** To the relay: a `Request`, and an empty answer once it has reached the target. The bytes of a connection follow. */
-const RELAY_PROTOCOL = '/murmuration/relay/1.0.0'
+const RELAY_PROTOCOL = declareProtocol({
+  id: '/murmuration/relay/1.0.0',
+  schemas: { request: Request },
+  deadlineMs: 5000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
+
+const Caller = z.object({ peer: z.string().regex(/^\w{1,128}$/), address: z.string().max(2 * MAX_ADDRESS_LENGTH) })
 
 /** From the relay to the target: a `Caller`, and then those bytes. */
-const TUNNEL_PROTOCOL = '/murmuration/tunnel/1.0.0'
-
-const Request = z.object({ target: z.string().max(128) })
-const Caller = z.object({ peer: z.string().regex(/^\w{1,128}$/), address: z.string().max(2 * MAX_ADDRESS_LENGTH) })
+const TUNNEL_PROTOCOL = declareProtocol({
+  id: '/murmuration/tunnel/1.0.0',
+  schemas: { caller: Caller },
+  deadlineMs: 5000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
 
 /** Neighbours asked in one attempt; tunnels on one connection, which is libp2p's limit for outbound streams; and in all. */
 const MOST = { asked: 8, ofConnection: 64, tunnels: 4096 }
 
-/** Milliseconds: for a whole attempt, for a relay's answer, and the head start of a bootstrap node, which outlasts one silent address. */
-const MS = { attempt: 30_000, answer: 5000, bootstrap: 8000 }
+/** Milliseconds: for a whole attempt, and the head start of a bootstrap node, which outlasts one silent address. */
+const MS = { attempt: 30_000, bootstrap: 8000 }
 
 interface MemberRelayComponents {
   node: MurmurNode
@@ -55,8 +69,8 @@ export class MemberRelay {
 
   async start(signal: AbortSignal): Promise<void> {
     if (!this.#serves) return
-    await this.#handle(RELAY_PROTOCOL, channel => this.#relay(channel, signal))
-    await this.#handle(TUNNEL_PROTOCOL, channel => this.#accept(channel, signal))
+    await this.#handle(RELAY_PROTOCOL.id, channel => this.#relay(channel, signal))
+    await this.#handle(TUNNEL_PROTOCOL.id, channel => this.#accept(channel, signal))
   }
 
   /** By the peer's addresses, or else through a member. Callers share one attempt, which outlasts the impatient ones. */
@@ -102,7 +116,7 @@ export class MemberRelay {
       // Those that this peer has dialled have an open port.
       .toSorted((a, b) => Number(a.direction === 'inbound') - Number(b.direction === 'inbound'))
       .slice(0, MOST.asked)
-      .map(neighbour => within(MS.answer, signal, until => askToRelay(neighbour, target, until)))
+      .map(neighbour => within(RELAY_PROTOCOL.deadlineMs, signal, until => askToRelay(neighbour, target, until)))
     const channel = await Promise.any(asked)
     for (const each of asked)
       each.then(other => other !== channel && other.abort(new Error('Another relay was faster'))).catch(() => {})
@@ -125,13 +139,13 @@ export class MemberRelay {
 
   async #relay(caller: Channel, signal: AbortSignal): Promise<void> {
     const { node, isMember } = this.#c
-    const target = await within(MS.answer, signal, async until => {
+    const target = await within(RELAY_PROTOCOL.deadlineMs, signal, async until => {
       const { target: peer } = await receiveMessage(caller, Request, until)
       const connections = node.getConnections(peerIdFromString(peer))
       const onward = bestConnection(connections.filter(each => !each.limits && !isWebRtc(each.remoteAddr)))
       if (!onward || !isMember(peer) || this.#tunnels >= MOST.tunnels) throw new Error(`No way to peer ${peer}`)
       if (!onward.direct) await systemClock.sleep(DIRECT_HEAD_START_MS, until) // a shorter way should win
-      return await openChannel(onward, TUNNEL_PROTOCOL, until)
+      return await openChannel(onward, TUNNEL_PROTOCOL.id, until)
     })
     this.#tunnels++
     await orReset(target, async () => {
@@ -156,7 +170,9 @@ export class MemberRelay {
 
   async #accept(channel: Channel, signal: AbortSignal): Promise<void> {
     const { node, admission } = this.#c
-    const { peer, address } = await within(MS.answer, signal, until => receiveMessage(channel, Caller, until))
+    const { peer, address } = await within(TUNNEL_PROTOCOL.deadlineMs, signal, until =>
+      receiveMessage(channel, Caller, until),
+    )
     // Or a relay would be a way around a denied address.
     if (!admission.admits({ kind: 'connection', peer, address })) throw new Error(`Peer ${peer} is not admitted`)
     await node.services.internals.upgrader.upgradeInbound(this.#connection(channel, peer, 'inbound'), { signal })
@@ -172,7 +188,7 @@ export class MemberRelay {
 }
 
 async function askToRelay(neighbour: Connection, target: PeerId, signal: AbortSignal): Promise<Channel> {
-  const channel = await openChannel(neighbour, RELAY_PROTOCOL, signal)
+  const channel = await openChannel(neighbour, RELAY_PROTOCOL.id, signal)
   await orReset(channel, () => sendMessage(channel, { target }, signal).then(() => channel.receive(signal)))
   return channel
 }

@@ -1,14 +1,9 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
+import { askOn } from '../request.ts'
 import { type Channel, MAX_MESSAGE_BYTES, type PeerId } from '../transport.ts'
 import { MAX_ADDRESS_LENGTH, MAX_ADDRESSES } from './addresses.ts'
-
-/**
- * Asking a known peer for others: one question, one answer, both JSON. The answer holds peers connected to the one
- * asked, and if topics were named only subscribers of one of them: a node that introduces the peers of many runs
- * brings each to its own.
- */
-export const PEERS_PROTOCOL = '/murmuration/peers/1.0.0'
 
 /** Peers in one answer, at most. */
 export const MAX_PEERS = 32
@@ -29,6 +24,19 @@ const Answer = z.strictObject({
     .max(MAX_PEERS),
 })
 
+/**
+ * Asking a known peer for others: one question, one answer, both JSON. The answer holds peers connected to the one
+ * asked, and if topics were named only subscribers of one of them: a node that introduces the peers of many runs
+ * brings each to its own.
+ */
+export const PEERS_PROTOCOL = declareProtocol({
+  id: '/murmuration/peers/1.0.0',
+  schemas: { question: Question, answer: Answer },
+  deadlineMs: 5000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
+
 export interface KnownPeer {
   id: PeerId
   addresses: readonly string[]
@@ -40,8 +48,7 @@ export async function askForPeers(
   topics: readonly string[],
   signal: AbortSignal,
 ): Promise<KnownPeer[]> {
-  await sendMessage(channel, { topics: topics.slice(0, MAX_TOPICS) }, signal)
-  return (await receiveMessage(channel, Answer, signal)).peers
+  return (await askOn(channel, PEERS_PROTOCOL, { topics: topics.slice(0, MAX_TOPICS) }, signal)).peers
 }
 
 /** @param known gives at most `MAX_PEERS` peers for the asker */

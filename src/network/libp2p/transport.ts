@@ -1,17 +1,21 @@
 import { type Message, TopicValidatorResult } from '@libp2p/gossipsub'
 import type { Connection, PeerId as Libp2pPeerId, Stream } from '@libp2p/interface'
+import { logger } from '@libp2p/logger'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { abortable } from '../../core/abortable.ts'
 import { systemClock } from '../../core/clock.ts'
+import { discard, openDebugLog } from '../../core/debug-log.ts'
 import { asError, MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { AdmissionGate } from '../admission.ts'
 import type { ByteStream } from '../byte-stream.ts'
 import { deriveTransport } from '../derived-transport.ts'
 import { FramedChannel } from '../framed-channel.ts'
+import { withDebugLog } from '../logged-transport.ts'
 import { Offences } from '../offences.ts'
 import { Problems } from '../problems.ts'
+import { ProtocolBytes } from '../protocol-bytes.ts'
 import { protocolMismatch } from '../protocol-mismatch.ts'
 import { relaysOf } from '../reach.ts'
 import {
@@ -67,6 +71,7 @@ export type { Libp2pTransportInit }
  * `start` throws `PORT_IN_USE`
  */
 export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<Transport> {
+  openDebugLog(logger)
   const neighbours = atLeast('neighbours', init.neighbours ?? 8, 0)
   const intervalMs = atLeast('discoveryMs', init.discoveryMs ?? 5000, 50)
   const wanted = (init.listen ?? ['/ip4/0.0.0.0/tcp/0', '/ip6/::/tcp/0']).map(each => parseOwnAddress(each, 'listen'))
@@ -109,8 +114,14 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const own = { listen: listen.map(String), relays }
   const problems = new Problems()
   problems.watch(({ message }) => init.onWarning?.(message))
+  const bytes = new ProtocolBytes()
   const transport = new Libp2pTransport({ node, lanes, connections, offences, problems }, own, inner => {
-    const components = { node, transport: admission.guard(inner), random: random(seed), problems }
+    const components = {
+      node,
+      transport: admission.guard(withDebugLog(inner, systemClock, bytes)),
+      random: random(seed),
+      problems,
+    }
     const punches = init.relay?.holePunching ?? true
     return {
       startChecks: signal => watchForDuplicates(components, signal),
@@ -120,7 +131,7 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
     }
   })
   const signatures = { sign: async (data: Uint8Array) => await privateKey.sign(data), verify: isSignedBy }
-  return deriveTransport(admission.guard(transport), { signatures })
+  return deriveTransport(admission.guard(withDebugLog(transport, systemClock, bytes)), { signatures })
 }
 
 function atLeast(option: string, value: number, least: number): number {
@@ -342,7 +353,7 @@ class Libp2pTransport implements Transport {
       if (direct.length > 0) await this.#node.dial(direct, { signal: this.#stopping.signal, force: relayed.direct })
       else this.#relayed.delete(relayed) // after a relayed invitation, its other addresses are yet to come
     }
-    seek().catch(() => {}) // the relay stays
+    seek().catch(discard('replacing a relayed connection')) // the relay stays
   }
 
   async #answer(handler: ChannelHandler, bytes: ByteStream, connection: Connection): Promise<void> {

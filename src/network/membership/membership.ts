@@ -1,7 +1,9 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
+import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { neighboursOf, SMALL_SWARM } from '../../core/neighbours.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import type { Random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
 import { silentTelemetry, type Telemetry, warn } from '../../core/telemetry.ts'
@@ -18,6 +20,7 @@ import {
   isEstablished,
   type ReportedCalls,
   type ReportedExchange,
+  STATUS_TOPIC,
   type Status,
   sameItems,
 } from './status.ts'
@@ -57,7 +60,7 @@ export interface MembershipInit {
 
 /** The topic on which a run's peers publish their statuses. Its subscribers are introduced to each other. */
 export function statusTopic(run: string): string {
-  return `murmuration/${run}/status`
+  return STATUS_TOPIC.idIn(run)
 }
 
 function check(option: string, value: number, least: number): void {
@@ -70,7 +73,13 @@ function check(option: string, value: number, least: number): void {
 }
 
 /** Whether a member is there at all. */
-export const PROBE_PROTOCOL = '/murmuration/probe/1.0.0'
+export const PROBE_PROTOCOL = declareProtocol({
+  id: '/murmuration/probe/1.0.0',
+  schemas: {},
+  deadlineMs: 'adaptive',
+  discloses: 'timing',
+  inSecureRun: 'allowed',
+})
 
 /** Members that are asked at once whether they are there, until so many have answered; from then on one at a time. */
 const PROBED = { atOnce: 8, enough: 32 }
@@ -143,7 +152,7 @@ export class Membership {
     this.#telemetry = components.telemetry ?? silentTelemetry
     this.#onStatus = components.onStatus
     this.#reputation = components.reputation ?? new Reputation(components.clock)
-    this.#probes = new Probes({ ...components, reputation: this.#reputation }, PROBE_PROTOCOL)
+    this.#probes = new Probes({ ...components, reputation: this.#reputation }, PROBE_PROTOCOL.id)
     this.#topic = statusTopic(init.run)
     this.#heartbeatMs = heartbeatMs
     this.#timeoutMs = timeoutMs
@@ -176,7 +185,7 @@ export class Membership {
   async stop(signal: AbortSignal): Promise<void> {
     if (!this.#running) return
     this.#own.update({ state: 'leaving' })
-    await abortable(this.#publish(), signal).catch(() => {}) // others will notice the silence
+    await abortable(this.#publish(), signal).catch(discard('the last heartbeat')) // others will notice the silence
     this.#end()
   }
 
@@ -420,7 +429,7 @@ export class Membership {
     if (effect !== 'full') this.#onStatus?.(from, status)
     if (effect === 'joined' || effect === 'left') this.#announce(effect, from)
     if (this.#view.get(from) && !(before && sameItems(before.addresses, status.addresses))) {
-      this.#transport.learn(from, status.addresses).catch(() => {}) // without it the peer is harder to reach, no more
+      this.#transport.learn(from, status.addresses).catch(discard('learning addresses')) // without it the peer is harder to reach, no more
     }
     return this.#relays ? 'accept' : 'ignore'
   }

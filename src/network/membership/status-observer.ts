@@ -1,5 +1,6 @@
 import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
+import { discard } from '../../core/debug-log.ts'
 import type { PeerId, TopicValidator, Transport } from '../transport.ts'
 import { statusTopic } from './membership.ts'
 import { MembershipView } from './membership-view.ts'
@@ -62,7 +63,7 @@ export class StatusObserver {
     if (effect === 'stale' || effect === 'full') this.#drop(effect)
     if (effect === 'stale') return 'ignore'
     if (effect !== 'full') this.#init.onStatus(from, status)
-    if (effect === 'joined') this.#transport.learn(from, status.addresses).catch(() => {})
+    if (effect === 'joined') this.#transport.learn(from, status.addresses).catch(discard('learning addresses'))
     return 'accept'
   }
 

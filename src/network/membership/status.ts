@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { MAX_SHARDS } from '../../core/layout.ts'
 import { PEER_NAME } from '../../core/peer-name.ts'
+import { declareTopic } from '../../core/protocols.ts'
 import type { NetworkPath } from '../transport.ts'
 
 /** Version of the status, which every peer publishes at each heartbeat. */
@@ -104,6 +105,13 @@ const Status = z.strictObject({
   calls: z.array(ReportedCalls).max(MAX_REPORTED_EXCHANGES).optional(),
   /** Where it can be dialled. */
   addresses: z.array(text(256)).max(MAX_STATUS_ADDRESSES),
+})
+
+export const STATUS_TOPIC = declareTopic({
+  name: 'status',
+  schemas: { status: Status },
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
 })
 
 type WireStatus = z.infer<typeof Status>

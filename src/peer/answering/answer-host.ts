@@ -56,7 +56,7 @@ export class AnswerHost {
   async start(): Promise<void> {
     const { clock, generator, places } = this.#c
     const transport = moderate(this.#c)
-    await transport.handle(ANSWER_PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+    await transport.handle(ANSWER_PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
     const free = () => (generator.isOpen ? places.free : 0)
     await serveOffer({ transport, clock }, () => ({ ...this.#model, context: generator.context, free: free() }))
   }

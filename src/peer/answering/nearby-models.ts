@@ -1,4 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
+import { discard } from '../../core/debug-log.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { askForOffer, type Offer } from './offer.ts'
@@ -29,8 +30,6 @@ const EVERY_MS = 5000
 
 /** The same for one that offers none: it may have just started, and begins to do so. */
 const PAUSE_MS = { first: 250, longest: 60_000 }
-
-const ANSWER_MS = 10_000
 
 /** Peers that are asked, at most. */
 const MOST_PEERS = 64
@@ -78,7 +77,7 @@ export class NearbyModels {
     if (this.#asked.has(peer) || this.#asked.size >= MOST_PEERS || this.#stopped.signal.aborted) return
     const left = new AbortController()
     this.#asked.set(peer, left)
-    this.#askRegularly(peer, left.signal).catch(() => {}) // it has left
+    this.#askRegularly(peer, left.signal).catch(discard('asking for offers')) // it has left
   }
 
   #forget(peer: PeerId): void {
@@ -90,7 +89,7 @@ export class NearbyModels {
   async #askRegularly(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, transport, telemetry } = this.#c
     for (let pause = PAUSE_MS.first; ; ) {
-      const found = await askForOffer(this.#c, peer, ANSWER_MS, signal).catch(() => undefined)
+      const found = await askForOffer(this.#c, peer, signal).catch(() => undefined)
       signal.throwIfAborted()
       if (found) this.#learn({ peer, ...found, asker: { transport, telemetry } })
       else this.#models.delete(peer)

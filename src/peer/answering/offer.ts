@@ -1,18 +1,12 @@
 import * as z from 'zod'
 import type { TokenSet } from '../../compute/data/token-set.ts'
 import type { Clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
-import { request } from '../../network/request.ts'
+import { converse, serve } from '../../network/request.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 
-/** An empty question, and the offer. */
-const OFFER_PROTOCOL = '/murmuration/offer/1.0.0'
-
 const EMPTY = new Uint8Array()
-
-/** Milliseconds in which a peer that asks must have sent its message. */
-const ASKING_MS = 10_000
 
 /** More tokens than any vocabulary has. */
 export const MOST_TOKENS = 2 ** 24
@@ -31,6 +25,15 @@ const offer = z.object({
   free: z.int().min(0),
 })
 
+/** An empty question, and the offer. */
+const OFFER_PROTOCOL = declareProtocol({
+  id: '/murmuration/offer/1.0.0',
+  schemas: { offer },
+  deadlineMs: 10_000,
+  discloses: 'setup',
+  inSecureRun: 'refused',
+})
+
 export type Offer = z.infer<typeof offer>
 
 /** Whether the model reads and writes the same tokens. */
@@ -39,30 +42,22 @@ export function hasTokens({ tokens }: Offer, { size, sha256 }: TokenSet): boolea
 }
 
 /** Tells peers that ask what this one offers. */
-export async function serveOffer(
-  { transport, clock }: { transport: Transport; clock: Clock },
-  own: () => Offer,
-): Promise<void> {
-  await transport.handle(OFFER_PROTOCOL, (channel, signal) =>
-    withDeadline(clock, ASKING_MS, `a request from ${channel.peer}`, signal, async inner => {
-      await channel.receive(inner)
-      await sendMessage(channel, own(), inner)
-    }),
-  )
+export async function serveOffer(link: { transport: Transport; clock: Clock }, own: () => Offer): Promise<void> {
+  await serve(link, OFFER_PROTOCOL, async (channel, signal) => {
+    await channel.receive(signal)
+    await sendMessage(channel, own(), signal)
+  })
 }
 
 /** @returns the offer, and the milliseconds of the way there and back @throws MurmurError `PROTOCOL_MISMATCH` if it offers nothing; see `Transport.open` */
 export async function askForOffer(
   { transport, clock }: { transport: Transport; clock: Clock },
   peer: PeerId,
-  ms: number,
   signal: AbortSignal,
 ): Promise<{ offer: Offer; roundTripMs: number }> {
-  return await withDeadline(clock, ms, `asking ${peer} what it offers`, signal, inner =>
-    request(transport.open(peer, OFFER_PROTOCOL, inner), async channel => {
-      const begun = clock.now()
-      await channel.send(EMPTY, inner)
-      return { offer: await receiveMessage(channel, offer, inner), roundTripMs: clock.now() - begun }
-    }),
-  )
+  return await converse({ transport, clock }, OFFER_PROTOCOL, peer, signal, async (channel, inner) => {
+    const begun = clock.now()
+    await channel.send(EMPTY, inner)
+    return { offer: await receiveMessage(channel, offer, inner), roundTripMs: clock.now() - begun }
+  })
 }

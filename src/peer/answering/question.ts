@@ -1,18 +1,9 @@
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import type { Channel } from '../../network/transport.ts'
 import { MOST_TOKENS } from './offer.ts'
-
-/**
- * The messages by which a peer lets the model of another one continue or review tokens. One stream, in this order (bulk in brackets):
- *
- *     asker      continue [tokens] | review [tokens]
- *     host                             refused | (generated | reviewed)*  end
- *
- * While it computes, the host sends an empty part now and then. Whoever leaves resets the stream.
- */
-export const ANSWER_PROTOCOL = '/murmuration/answer/1.0.0'
 
 /** Milliseconds after which a host that has nothing yet sends an empty part. */
 export const SIGN_OF_LIFE_MS = 1000
@@ -62,12 +53,28 @@ const reviewed = z.object({
 })
 const end = z.object({ type: z.literal('end') })
 
+/**
+ * The messages by which a peer lets the model of another one continue or review tokens. One stream, in this order (bulk in brackets):
+ *
+ *     asker      continue [tokens] | review [tokens]
+ *     host                             refused | (generated | reviewed)*  end
+ *
+ * While it computes, the host sends an empty part now and then. Whoever leaves resets the stream.
+ */
+export const ANSWER_PROTOCOL = declareProtocol({
+  id: '/murmuration/answer/1.0.0',
+  schemas: { question, answer: z.discriminatedUnion('type', [refused, generated, reviewed, end]) },
+  deadlineMs: 'adaptive',
+  discloses: 'inference',
+  inSecureRun: 'refused',
+})
+
 export type Question = z.infer<typeof question>
 export type Refusal = z.infer<typeof refused>
 export type Part = z.infer<typeof generated> | z.infer<typeof reviewed>
 
 export const questionMessages = messages(question)
-export const answerMessages = messages(z.discriminatedUnion('type', [refused, generated, reviewed, end]))
+export const answerMessages = messages(ANSWER_PROTOCOL.schemas.answer)
 
 export async function sendTokens(channel: Channel, tokens: readonly number[], signal: AbortSignal): Promise<void> {
   await channel.sendBulk([new Uint8Array(Uint32Array.from(tokens).buffer)], signal)

@@ -49,7 +49,7 @@ export async function* remoteAnswer(
     withDeadline(clock, ms, `${what} ${peer}`, signal, task)
   let begun = clock.now()
   const channel = await within(ASKING_MS + MISSED * roundTripMs, 'asking', inner =>
-    ask(asker.transport.open(peer, ANSWER_PROTOCOL, inner), question, tokens, inner),
+    ask(asker.transport.open(peer, ANSWER_PROTOCOL.id, inner), question, tokens, inner),
   )
   const expected = question.type === 'continue' ? 'generated' : 'reviewed'
   const most = question.type === 'continue' ? question.count : question.length - question.first

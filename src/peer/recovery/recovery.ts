@@ -1,4 +1,5 @@
 import { abortable } from '../../core/abortable.ts'
+import { discard } from '../../core/debug-log.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
 import { type LongSource, release } from '../../core/long-vector.ts'
 import { type ModelVersion, workIn } from '../../core/model-version.ts'
@@ -276,7 +277,7 @@ export class Recovery {
 
   /** A model that holds NaN is not worth keeping. */
   async #withOwn(use: (own: Awaited<ReturnType<typeof saveModel>>) => Promise<unknown>): Promise<void> {
-    const own = await saveModel(this.#c.trainer).catch(() => undefined)
+    const own = await saveModel(this.#c.trainer).catch(discard('saving the own model'))
     if (own) await use(own).finally(() => release(own.parameters))
   }
 }

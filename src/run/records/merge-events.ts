@@ -1,6 +1,19 @@
 import type { Recorded } from '../../core/telemetry.ts'
 
-const SUBJECT = ['by', 'role', 'partner', 'peer', 'shard', 'outcome', 'reason', 'change', 'state', 'kind', 'content']
+const SUBJECT = [
+  'by',
+  'role',
+  'partner',
+  'peer',
+  'shard',
+  'outcome',
+  'reason',
+  'change',
+  'state',
+  'kind',
+  'content',
+  'protocol',
+]
 
 /** Equal for events of one type that can be merged. */
 export const subjectOf = (event: Recorded): string =>

@@ -104,7 +104,7 @@ test('a peer that claims an expert and does not send it holds nobody up', async 
   const a = await swarm.add('a', { ...hosting(0), wrap: frozen })
   const liar = swarm.network.transport('liar')
   await liar.start()
-  await liar.handle(STATE_PROTOCOL, (channel, signal) =>
+  await liar.handle(STATE_PROTOCOL.id, (channel, signal) =>
     stateMessages.send(channel, { type: 'refused', reason: 'mismatch' }, signal),
   )
   const { signal } = new AbortController()

@@ -129,7 +129,7 @@ async function watched(t: ExecutionContext, members: string[], introducer?: stri
     await other.start()
     t.teardown(() => other.stop())
     if (id !== 'starting')
-      await other.handle(id === 'same' ? AVERAGE_PROTOCOL : '/murmuration/average/9.0.0', async () => {})
+      await other.handle(id === 'same' ? AVERAGE_PROTOCOL.id : '/murmuration/average/9.0.0', async () => {})
     await transport.dial(`/memory/${id}`, signal)
   }
   const state = { now: 0, members }
@@ -139,7 +139,7 @@ async function watched(t: ExecutionContext, members: string[], introducer?: stri
   return {
     state,
     async givesUpAt(peer) {
-      await watch.transport.open(peer, AVERAGE_PROTOCOL, signal).catch(() => {})
+      await watch.transport.open(peer, AVERAGE_PROTOCOL.id, signal).catch(() => {})
       return watch.incompatible.aborted
     },
   }

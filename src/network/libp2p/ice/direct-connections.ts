@@ -4,10 +4,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import * as z from 'zod'
 import { systemClock } from '../../../core/clock.ts'
 import { withDeadline } from '../../../core/deadline.ts'
+import { discard } from '../../../core/debug-log.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../messages.ts'
 import type { Problems } from '../../problems.ts'
 import { Quota } from '../../quota.ts'
-import { request } from '../../request.ts'
+import { askOn, request } from '../../request.ts'
 import type { Channel, PeerId, Transport } from '../../transport.ts'
 import type { MurmurNode } from '../node.ts'
 import { openChannel } from '../stream.ts'
@@ -15,15 +17,6 @@ import { MAX_SESSIONS, openSession } from './open-session.ts'
 import type { Detours, ResumableLink } from './resumable-link.ts'
 import { explainLoadFailure, type IceSession } from './session.ts'
 import { stunEndpoint } from './stun-endpoint.ts'
-
-/** Over a relayed connection: one offer, one answer, both JSON. */
-const PROTOCOL = '/murmuration/webrtc/1.0.0'
-
-/** The same, for a channel that carries the frames of a `ResumableLink`. */
-const RESUMABLE_PROTOCOL = '/murmuration/webrtc/2.0.0'
-
-/** Over a relayed connection: those frames, while the channel stalls. */
-const DETOUR_PROTOCOL = '/murmuration/detour/1.0.0'
 
 interface Attempt extends Pick<Channel, 'peer' | 'address'> {
   protocol: string
@@ -36,10 +29,29 @@ const Description = z.strictObject({
     .refine(sdp => !/^m=(?!application )/m.test(sdp), 'only a data channel may be described'),
 })
 
+/** Over a relayed connection: one offer, one answer, both JSON. */
+const PROTOCOL = declareProtocol({
+  id: '/murmuration/webrtc/1.0.0',
+  schemas: { question: Description, answer: Description },
+  deadlineMs: 15_000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
+
+/** The same, for a channel that carries the frames of a `ResumableLink`. */
+const RESUMABLE_PROTOCOL = declareProtocol({ ...PROTOCOL, id: '/murmuration/webrtc/2.0.0' })
+
+/** Over a relayed connection: those frames, while the channel stalls. */
+const DETOUR_PROTOCOL = declareProtocol({
+  id: '/murmuration/detour/1.0.0',
+  schemas: {},
+  deadlineMs: 'adaptive',
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
+
 /** Attempts with one peer, whoever begins. */
 const MOST_ATTEMPTS = { most: 6, ms: 60_000 }
-
-const CONNECT_MS = 15_000
 
 /** The pause between attempts grows by `factor`. They never end, as a laptop may move to a better network. */
 const RETRY = { firstMs: 1_000, factor: 4, lastMs: 600_000 }
@@ -84,20 +96,23 @@ export class DirectConnections {
 
   /** Makes connections until the signal fires. */
   async start(signal: AbortSignal): Promise<void> {
-    await this.#transport.handle(PROTOCOL, channel => this.#answer(channel, PROTOCOL, signal))
-    await this.#transport.handle(RESUMABLE_PROTOCOL, channel => this.#answer(channel, RESUMABLE_PROTOCOL, signal))
+    await this.#transport.handle(PROTOCOL.id, channel => this.#answer(channel, PROTOCOL.id, signal))
+    await this.#transport.handle(RESUMABLE_PROTOCOL.id, channel => this.#answer(channel, RESUMABLE_PROTOCOL.id, signal))
     await this.#transport.handle(
-      DETOUR_PROTOCOL,
+      DETOUR_PROTOCOL.id,
       async (channel, over) => await this.#links.get(channel.peer)?.serve(channel, over),
     )
     const onIdentify = ({ detail: { connection, protocols } }: CustomEvent<IdentifyResult>): void => {
       const isOfferer = this.#transport.id < connection.remotePeer.toString()
-      if (!isOfferer || connection.direct || !protocols.includes(PROTOCOL) || this.#maintained.has(connection)) return
+      if (!isOfferer || connection.direct || !protocols.includes(PROTOCOL.id) || this.#maintained.has(connection))
+        return
       this.#maintained.add(connection)
       const closed = new AbortController()
       connection.addEventListener('close', () => closed.abort())
-      const protocol = protocols.includes(RESUMABLE_PROTOCOL) ? RESUMABLE_PROTOCOL : PROTOCOL
-      this.#maintain(connection, protocol, AbortSignal.any([signal, closed.signal])).catch(() => {}) // only the signal ends it
+      const protocol = protocols.includes(RESUMABLE_PROTOCOL.id) ? RESUMABLE_PROTOCOL.id : PROTOCOL.id
+      this.#maintain(connection, protocol, AbortSignal.any([signal, closed.signal])).catch(
+        discard('keeping a direct connection'),
+      ) // only the signal ends it
     }
     this.#node.addEventListener('peer:identify', onIdentify, { signal })
   }
@@ -122,7 +137,9 @@ export class DirectConnections {
     await whileSettling(relayed, () => this.#init.isMember(peer), signal)
     for (let pause = RETRY.firstMs; relayed.status === 'open'; ) {
       if (!this.#isDirect(peer))
-        await this.#offer({ peer, address: String(relayed.remoteAddr), protocol }, signal).catch(() => {})
+        await this.#offer({ peer, address: String(relayed.remoteAddr), protocol }, signal).catch(
+          discard('hole punching'),
+        )
       await systemClock.sleep(pause, signal)
       pause = this.#isDirect(peer) ? RETRY.firstMs : Math.min(pause * RETRY.factor, RETRY.lastMs)
     }
@@ -135,8 +152,7 @@ export class DirectConnections {
   #offer(attempt: Attempt, signal: AbortSignal): Promise<void> {
     return this.#connect(attempt, 'outbound', signal, (session, until) =>
       request(this.#transport.open(attempt.peer, attempt.protocol, until), async channel => {
-        await sendMessage(channel, { sdp: await session.describe() }, until)
-        session.accept((await receiveMessage(channel, Description, until)).sdp)
+        session.accept((await askOn(channel, PROTOCOL, { sdp: await session.describe() }, until)).sdp)
       }),
     )
   }
@@ -159,10 +175,10 @@ export class DirectConnections {
     if (!this.#mayConnect(peer)) throw new Error(`No direct connection to peer ${peer} now`)
     this.#connecting.add(peer)
     try {
-      const detours = protocol === RESUMABLE_PROTOCOL ? this.#detoursTo(peer) : undefined
+      const detours = protocol === RESUMABLE_PROTOCOL.id ? this.#detoursTo(peer) : undefined
       const session = await this.#openSession(address, direction, detours)
       const over = AbortSignal.any([signal, session.ended])
-      await withDeadline(systemClock, CONNECT_MS, 'A direct connection', over, async until => {
+      await withDeadline(systemClock, PROTOCOL.deadlineMs, 'A direct connection', over, async until => {
         await negotiate(session, until)
         const { upgrader } = this.#node.services.internals
         const connection = await session.opened(until)
@@ -186,7 +202,7 @@ export class DirectConnections {
       open: async signal => {
         const connection = relayed()
         if (!connection) throw new Error(`No relay leads to peer ${peer}`)
-        return await openChannel(connection, DETOUR_PROTOCOL, signal)
+        return await openChannel(connection, DETOUR_PROTOCOL.id, signal)
       },
     }
   }

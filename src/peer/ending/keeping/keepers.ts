@@ -1,3 +1,4 @@
+import { discard } from '../../../core/debug-log.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { RunReport } from '../../../core/run-report.ts'
 import { warn } from '../../../core/telemetry.ts'
@@ -54,7 +55,7 @@ export class Keepers {
   onKeeper(peer: PeerId): void {
     if (this.#known.includes(peer) || obstacleToWholeModel(this.#run)) return
     this.#known = [...this.#known, peer].slice(-MOST_KEEPERS)
-    if (!this.#isAsking) this.#keepAsking(this.#stopped.signal).catch(() => {}) // stopped
+    if (!this.#isAsking) this.#keepAsking(this.#stopped.signal).catch(discard('asking keepers')) // stopped
   }
 
   /** Takes the run's final model from a keeper, if one has it. The trainer must be idle. */

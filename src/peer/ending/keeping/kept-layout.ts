@@ -1,6 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import * as z from 'zod'
 import { systemClock } from '../../../core/clock.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { MAX_SHARDS, type ParameterLayout } from '../../../core/layout.ts'
 import { replaceFile } from '../../../core/replace-file.ts'
@@ -51,7 +52,7 @@ export async function keepDescription(
   signal: AbortSignal,
 ): Promise<Uint8Array> {
   const valid = (content: Promise<Uint8Array>): Promise<Uint8Array | undefined> =>
-    content.then(bytes => (isValid(bytes) ? bytes : undefined)).catch(() => undefined)
+    content.then(bytes => (isValid(bytes) ? bytes : undefined)).catch(discard('reading a layout'))
   const known = await valid(readFile(path))
   if (known) return known
   for (

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
 import { settledDeadline } from '../../../core/deadline.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
 import { filling, hashLong, type LongVector, release } from '../../../core/long-vector.ts'
@@ -39,7 +40,8 @@ export function serveJson(link: Link, file: 'result' | 'layout', content: () => 
 export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): Promise<HeldResult> {
   try {
     return heldResult.parse(JSON.parse(new TextDecoder().decode(await fetchFile(link, peer, 'result', signal))))
-  } catch {
+  } catch (error) {
+    discard('asking for a result')(error)
     return {}
   }
 }

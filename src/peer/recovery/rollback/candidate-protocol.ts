@@ -5,6 +5,7 @@ import type { ParameterLayout } from '../../../core/layout.ts'
 import { logCounts } from '../../../core/log-counts.ts'
 import { hashLong, type LongSource, type LongVector, pagesOf, writeRange } from '../../../core/long-vector.ts'
 import { MOST_AUTHORS } from '../../../core/model-version.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { float32 } from '../../../exchange/compression/float32.ts'
 import { receiveValues, sendValues } from '../../../exchange/compression/streaming.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
@@ -12,8 +13,6 @@ import type { Channel } from '../../../network/transport.ts'
 import { measured, modelHash } from '../../../run/records/report-schema.ts'
 
 // One stream from the proposer to each site: an offer, the values that the site lacks, its score, and all sites' scores.
-
-export const CANDIDATE_PROTOCOL = '/murmuration/candidate/1.0.0'
 
 export const offerSchema = z.object({
   run: z.string().max(128),
@@ -56,6 +55,15 @@ export type Result = z.output<typeof resultSchema>
 
 /** With `some`, a digest of each block follows. The answer has a byte for each block, which says whether it is sent. */
 const holdsSchema = z.object({ holds: z.enum(['all', 'some', 'nothing']) })
+
+export const CANDIDATE_PROTOCOL = declareProtocol({
+  id: '/murmuration/candidate/1.0.0',
+  schemas: { offer: offerSchema, holds: holdsSchema, answer: answerSchema, result: resultSchema },
+  deadlineMs: 15_000,
+  discloses: 'model',
+  audit: { sender: 'initiator', content: 'parameters' },
+  inSecureRun: 'allowed', // the common mean, and its scores
+})
 
 const BLOCK = { values: 2 ** 16, digestBytes: 8 }
 

@@ -1,5 +1,5 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
-import { settledDeadline, withDeadline } from '../../../core/deadline.ts'
+import { settledDeadline } from '../../../core/deadline.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { hashLong, type LongSource, type LongVector, release } from '../../../core/long-vector.ts'
 import { MOST_AUTHORS, type ModelVersion } from '../../../core/model-version.ts'
@@ -8,6 +8,7 @@ import { progressClock } from '../../../core/progress-clock.ts'
 import type { SiteScores } from '../../../core/run-report.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
+import { inTime } from '../../../network/request.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
 import { runId } from '../../../run/specification/run-id.ts'
@@ -28,7 +29,7 @@ import { ScorePoll } from './score-poll.ts'
 import { ScoringBudget } from './scoring-budget.ts'
 
 /** Milliseconds for an offer, and between two looks at whether a site is still there. */
-const MS = { offer: 15_000, look: 2000 }
+const MS = { look: 2000 }
 
 /** While no values travel, the others get these milliseconds to score, and so many times what the proposer took. */
 const PATIENCE = { ms: 120_000, times: 10 }
@@ -80,9 +81,9 @@ export class JointScoring {
   }
 
   async start(): Promise<void> {
-    await this.#c.transport.handle(CANDIDATE_PROTOCOL, async (channel, signal) => {
+    await this.#c.transport.handle(CANDIDATE_PROTOCOL.id, async (channel, signal) => {
       const { clock, progress } = this.#c
-      const offer = await withDeadline(clock, MS.offer, 'an offer', signal, inner =>
+      const offer = await inTime(clock, CANDIDATE_PROTOCOL, channel.peer, signal, inner =>
         receiveMessage(channel, offerSchema, inner),
       )
       const fits = offer.run === runId(this.#run) && offer.rollbacks === progress.history.rollbacks

@@ -1,10 +1,10 @@
 import type { Clock } from '../../../core/clock.ts'
 import { withDeadline } from '../../../core/deadline.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
 import type { LongSource } from '../../../core/long-vector.ts'
 import { progressClock } from '../../../core/progress-clock.ts'
-import type { Telemetry } from '../../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import { request } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
@@ -21,7 +21,6 @@ import {
 interface PollComponents {
   transport: Transport
   clock: Clock
-  telemetry: Telemetry
   layout: ParameterLayout
   /** Whether so many bytes may be sent to one site. */
   affords(bytes: number): boolean
@@ -52,7 +51,7 @@ export class ScorePoll {
   async answers(ms: number): Promise<Map<PeerId, Answer>> {
     const moving = progressClock(this.#c.clock, () => this.#channels.reduce((sum, { bytesSent }) => sum + bytesSent, 0))
     const all = Promise.all(this.#streams.map(({ answered }) => answered))
-    await withDeadline(moving, ms, 'scores', undefined, () => all).catch(() => {}) // the rest count as missing
+    await withDeadline(moving, ms, 'scores', undefined, () => all).catch(discard('waiting for scores')) // the rest count as missing
     return new Map(this.#answers)
   }
 
@@ -69,17 +68,12 @@ export class ScorePoll {
     onAnswer: () => void,
     signal: AbortSignal,
   ): Promise<void> {
-    const { transport, telemetry } = this.#c
+    const { transport, affords } = this.#c
     const open = AbortSignal.any([signal, this.#closed.signal])
     const digests = (): Promise<Uint8Array> => (this.#digests ??= digestsOf(this.#c, values))
-    await request(transport.open(peer, CANDIDATE_PROTOCOL, open), async channel => {
+    await request(transport.open(peer, CANDIDATE_PROTOCOL.id, open), async channel => {
       this.#channels.push(channel)
       await sendMessage(channel, offer, open)
-      const affords = (bytes: number): boolean => {
-        if (!this.#c.affords(bytes)) return false
-        telemetry.record({ type: 'transfer', partner: peer, address: channel.address, content: 'parameters', bytes })
-        return true
-      }
       await sendCandidate({ ...this.#c, channel }, { values, digests, affords }, open)
       this.#answers.set(peer, await receiveMessage(channel, answerSchema, open))
       onAnswer()

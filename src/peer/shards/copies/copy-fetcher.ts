@@ -62,7 +62,7 @@ export class CopyFetcher {
     const follows = question.type === 'follow' && question.has !== undefined
     const bytes = (follows ? changeEncoding : copyEncoding).encodedLength(shard.length)
     const { type, step, published } = await request(
-      transport.open(peer, COPY_PROTOCOL, signal, bytes),
+      transport.open(peer, COPY_PROTOCOL.id, signal, bytes),
       async channel => {
         await copyMessages.send(channel, { ...question, ...this.#experts.named(shard.name).subject }, signal)
         const answer = accepted(await copyMessages.receive(channel, ['copy', 'changes', 'refused'], signal))

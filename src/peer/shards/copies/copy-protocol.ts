@@ -1,20 +1,10 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { int8 } from '../../../exchange/compression/int8.ts'
 import { signs } from '../../../exchange/compression/signs.ts'
 import { refused } from '../../../exchange/exactly-once/offer.ts'
 import { messages } from '../../../network/messages.ts'
 import { subject } from './expert-subject.ts'
-
-/**
- * The messages by which a peer gets the values of an expert that others train. One stream, in this order (bulk in brackets):
- *
- *     asker       ask                                follow
- *     source           copy [values] | refused               copy [values] | changes [change]... | refused
- *
- * `ask` is for the newest values; a source without newer ones refuses as `too-stale`. `follow` is for the newest version that the source
- * has published (published-expert.ts), which takes a seventh of the bytes if the asker has the one before.
- */
-export const COPY_PROTOCOL = '/murmuration/copy/2.0.0'
 
 /** A quarter of the bytes of float32. The error of a value is at most 1/254 of the largest one in its block. */
 export const copyEncoding = int8
@@ -50,4 +40,22 @@ export type Published = z.infer<typeof published>
 const copy = z.object({ type: z.literal('copy'), step, published: published.optional() })
 const changes = z.object({ type: z.literal('changes'), step, published, count: z.int().min(0).max(MOST_CHANGES) })
 
-export const copyMessages = messages(z.discriminatedUnion('type', [ask, follow, copy, changes, refused]))
+/**
+ * The messages by which a peer gets the values of an expert that others train. One stream, in this order (bulk in brackets):
+ *
+ *     asker       ask                                follow
+ *     source           copy [values] | refused               copy [values] | changes [change]... | refused
+ *
+ * `ask` is for the newest values; a source without newer ones refuses as `too-stale`. `follow` is for the newest version that the source
+ * has published (published-expert.ts), which takes a seventh of the bytes if the asker has the one before.
+ */
+export const COPY_PROTOCOL = declareProtocol({
+  id: '/murmuration/copy/2.0.0',
+  schemas: { message: z.discriminatedUnion('type', [ask, follow, copy, changes, refused]) },
+  deadlineMs: 'adaptive',
+  discloses: 'model',
+  audit: { sender: 'responder', content: 'expert' },
+  inSecureRun: 'refused',
+})
+
+export const copyMessages = messages(COPY_PROTOCOL.schemas.message)

@@ -1,8 +1,13 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { signs } from '../../../exchange/compression/signs.ts'
 import { ready, refused } from '../../../exchange/exactly-once/offer.ts'
 import { messages } from '../../../network/messages.ts'
 import { subject } from './expert-subject.ts'
+
+export const feedbackEncoding = signs
+
+const feedback = z.object({ type: z.literal('feedback'), ...subject })
 
 /**
  * The messages by which a peer with a copy of an expert sends its gradients to a peer that trains it (`ExpertFeedback`). One stream, in
@@ -11,10 +16,12 @@ import { subject } from './expert-subject.ts'
  *     sender      feedback                    [signs]
  *     host                 ready | refused
  */
-export const FEEDBACK_PROTOCOL = '/murmuration/feedback/1.0.0'
+export const FEEDBACK_PROTOCOL = declareProtocol({
+  id: '/murmuration/feedback/1.0.0',
+  schemas: { message: z.discriminatedUnion('type', [feedback, ready, refused]) },
+  deadlineMs: 'adaptive',
+  discloses: 'activations',
+  inSecureRun: 'refused',
+})
 
-export const feedbackEncoding = signs
-
-const feedback = z.object({ type: z.literal('feedback'), ...subject })
-
-export const feedbackMessages = messages(z.discriminatedUnion('type', [feedback, ready, refused]))
+export const feedbackMessages = messages(FEEDBACK_PROTOCOL.schemas.message)

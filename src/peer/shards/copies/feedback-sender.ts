@@ -110,7 +110,7 @@ export class FeedbackSender {
 
   #transfer(host: PeerId, expert: string, values: Float32Array, signal: AbortSignal): Promise<void> {
     const { transport, clock } = this.#c
-    const stream = transport.open(host, FEEDBACK_PROTOCOL, signal, feedbackEncoding.encodedLength(values.length))
+    const stream = transport.open(host, FEEDBACK_PROTOCOL.id, signal, feedbackEncoding.encodedLength(values.length))
     return request(stream, async channel => {
       await feedbackMessages.send(channel, { type: 'feedback', ...this.#experts.named(expert).subject }, signal)
       accepted(await feedbackMessages.receive(channel, ['ready', 'refused'], signal))

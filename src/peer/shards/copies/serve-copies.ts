@@ -31,7 +31,7 @@ export interface ServeCopiesComponents {
  */
 export async function serveCopies(components: ServeCopiesComponents, every: number): Promise<void> {
   const server = new CopyServer(components, every)
-  await components.transport.handle(COPY_PROTOCOL, (channel, signal) => server.answer(channel, signal))
+  await components.transport.handle(COPY_PROTOCOL.id, (channel, signal) => server.answer(channel, signal))
 }
 
 class CopyServer {

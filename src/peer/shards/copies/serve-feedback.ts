@@ -39,7 +39,7 @@ export async function serveFeedback(
   over: AbortSignal,
 ): Promise<void> {
   const server = new FeedbackServer(components, every, over)
-  await components.transport.handle(FEEDBACK_PROTOCOL, (channel, signal) => server.answer(channel, signal))
+  await components.transport.handle(FEEDBACK_PROTOCOL.id, (channel, signal) => server.answer(channel, signal))
 }
 
 class FeedbackServer {

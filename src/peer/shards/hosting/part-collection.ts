@@ -2,11 +2,12 @@ import * as z from 'zod'
 import { withDeadline } from '../../../core/deadline.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import type { ShardResult } from '../../../core/run-report.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { askOn, inTime, longRequest } from '../../../network/request.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { PartStore } from '../../../run/checkpoint/collected-parts.ts'
 import { runId } from '../../../run/specification/run-id.ts'
@@ -15,11 +16,17 @@ import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-pr
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { fetchPart } from './fetch-part.ts'
 
-/** A host that has finished offers its part. A peer that wants it says so, fetches it as a joiner would, and then lets the host go. */
-const PROTOCOL = '/murmuration/collect/1.0.0'
-
 const offerSchema = z.object({ part: z.string().max(64) })
 const answerSchema = z.object({ wanted: z.boolean() })
+
+/** A host that has finished offers its part. A peer that wants it says so, fetches it as a joiner would, and then lets the host go. */
+const PROTOCOL = declareProtocol({
+  id: '/murmuration/collect/1.0.0',
+  schemas: { question: offerSchema, answer: answerSchema },
+  deadlineMs: ANSWER_TIMEOUT,
+  discloses: 'protocol',
+  inSecureRun: 'refused',
+})
 
 const POLL_MS = 250
 
@@ -57,7 +64,7 @@ export class PartCollection {
   /** Accepts offers from now on: a host may finish long before this peer. */
   async start(): Promise<void> {
     if (this.#parts.size === 0) return
-    await this.#c.transport.handle(PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+    await this.#c.transport.handle(PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
   }
 
   /** From now on takes each part only from the host that the result names. */
@@ -91,26 +98,20 @@ export class PartCollection {
   }
 
   async #offer(peer: PeerId, part: string, signal: AbortSignal): Promise<void> {
-    const { transport, clock } = this.#c
-    const within = <T>(ms: number, task: (inner: AbortSignal) => Promise<T>) =>
-      withDeadline(clock, ms, `offering ${part}`, signal, task)
-    const stream = within(ANSWER_TIMEOUT, inner => transport.open(peer, PROTOCOL, inner))
-    await request(stream, async channel => {
-      const { wanted } = await within(ANSWER_TIMEOUT, async inner => {
-        await sendMessage(channel, { part }, inner)
-        return await receiveMessage(channel, answerSchema, inner)
-      })
+    const { clock } = this.#c
+    await longRequest(this.#c, PROTOCOL, { peer }, signal, async channel => {
+      const { wanted } = await inTime(clock, PROTOCOL, peer, signal, inner => askOn(channel, PROTOCOL, { part }, inner))
       if (!wanted) return
       this.#say(`sending ${part} to ${this.#member.nameOf(peer)}`)
       // Every other part may be ahead of this one in the collector's queue.
       const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
-      await within(transferTimeout(length), inner => channel.receive(inner))
+      await withDeadline(clock, transferTimeout(length), `offering ${part}`, signal, inner => channel.receive(inner))
     })
   }
 
   async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
     const { peer } = channel
-    const { part } = await withDeadline(this.#c.clock, ANSWER_TIMEOUT, 'an offer', signal, inner =>
+    const { part } = await inTime(this.#c.clock, PROTOCOL, peer, signal, inner =>
       receiveMessage(channel, offerSchema, inner),
     )
     const tried = this.#tried.get(part) ?? new Set()

@@ -1,3 +1,4 @@
+import { declareProtocol } from '../../../core/protocols.ts'
 import { deriveTransport } from '../../../network/derived-transport.ts'
 import type { Transport } from '../../../network/transport.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
@@ -8,13 +9,13 @@ import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
  * The same messages as `STATE_PROTOCOL`. Releases with sparse/1.0.0 or secure/1.0.0 cannot follow the model that they would get, and overlook a
  * conflict in that protocol. One in this protocol makes them ask for an upgrade.
  */
-const SPARSE_STATE_PROTOCOL = '/murmuration/state/3.0.0'
+const SPARSE_STATE_PROTOCOL = declareProtocol({ ...STATE_PROTOCOL, id: '/murmuration/state/3.0.0' })
 
 /** The transport on which a run's parameters are served and fetched. */
 export function withSparseState(transport: Transport, { averaging }: RunSpecification): Transport {
   const { isReplicated, isMasked } = rulesOf({ averaging })
   if (!isReplicated && !isMasked) return transport
-  const raised = (protocol: string): string => (protocol === STATE_PROTOCOL ? SPARSE_STATE_PROTOCOL : protocol)
+  const raised = (protocol: string): string => (protocol === STATE_PROTOCOL.id ? SPARSE_STATE_PROTOCOL.id : protocol)
   return deriveTransport(transport, {
     handle: (protocol, handler) => transport.handle(raised(protocol), handler),
     open: (peer, protocol, ...rest) => transport.open(peer, raised(protocol), ...rest),

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../core/clock.ts'
 import { isErrorCode } from '../../../core/errors.ts'
+import { findProtocol } from '../../../core/protocols.ts'
 import { remember } from '../../../core/remember.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
-import { SPARSE_PROTOCOL } from '../../../exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../../network/derived-transport.ts'
 import { decodeStatus, STATUS_VERSION } from '../../../network/membership/status.ts'
 import { parseJson } from '../../../network/messages.ts'
@@ -10,11 +10,7 @@ import { isVersionConflict, protocolMismatch } from '../../../network/protocol-m
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
 
-/** The protocols without which a peer contributes nothing. */
-const TRAINING = /^\/murmuration\/(average|round|secure|push-sum|centre|stage|slice)\//
-
-/** Of sparse only the current version: the former one is answered too, but just to turn its peers away. */
-const isTraining = (protocol: string): boolean => protocol === SPARSE_PROTOCOL || TRAINING.test(protocol)
+const isEssential = (protocol: string): boolean => findProtocol(protocol)?.isEssential === true
 
 /** In a ring, a star or a large swarm a peer never tries everybody, so it also gives up after this much. */
 const PATIENCE = { ms: 60_000, attempts: 8 }
@@ -104,13 +100,13 @@ export class VersionWatch {
   }
 
   #onStream(protocol: string): void {
-    this.#isEstablished ||= isTraining(protocol)
+    this.#isEstablished ||= isEssential(protocol)
   }
 
   #onFailure(peer: PeerId, protocol: string, error: unknown): void {
     if (!isVersionConflict(error)) return
-    if (protocol === STATE_PROTOCOL) this.#stateConflict = error
-    if (!isTraining(protocol)) return
+    if (protocol === STATE_PROTOCOL.id) this.#stateConflict = error
+    if (!isEssential(protocol)) return
     if (this.#whileJoining) remember(this.#whileJoining, peer, error, MOST_REMEMBERED)
     else this.#onConflict(peer, error)
   }

@@ -1,16 +1,11 @@
 import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
+import { MurmurError } from '../../../core/errors.ts'
 import { expertName } from '../../../core/expert-layout.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import type { Status } from '../../../network/membership/status.ts'
-import { receiveMessage, sendMessage } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { answer, ask } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
-
-const PROTOCOL = '/murmuration/experts/1.0.0'
-
-/** Milliseconds for an answer. */
-const TIMEOUT = 15_000
 
 /** Milliseconds in which a joiner is to begin: it may have a large text to prepare. Later, its expert is free for others. */
 const JOINING_MS = 15 * 60_000
@@ -20,6 +15,14 @@ const MOST_REMEMBERED = 1024
 
 const askSchema = z.strictObject({ experts: z.int().min(1) })
 const answerSchema = z.strictObject({ expert: z.int().min(0) })
+
+const PROTOCOL = declareProtocol({
+  id: '/murmuration/experts/1.0.0',
+  schemas: { question: askSchema, answer: answerSchema },
+  deadlineMs: 15_000,
+  discloses: 'protocol',
+  inSecureRun: 'refused',
+})
 
 interface ExpertAssignmentsInit {
   /** This peer, and the indices of the experts that it hosts. */
@@ -56,12 +59,7 @@ export class ExpertAssignments {
   }
 
   async serve(transport: Transport): Promise<void> {
-    await transport.handle(PROTOCOL, async (channel, signal) => {
-      await withDeadline(this.#clock, TIMEOUT, 'naming an expert', signal, async inner => {
-        await receiveMessage(channel, askSchema, inner)
-        await sendMessage(channel, { expert: this.assign(channel.peer) }, inner)
-      })
-    })
+    await answer({ transport, clock: this.#clock }, PROTOCOL, (_, peer) => ({ expert: this.assign(peer) }))
   }
 
   receive(peer: PeerId, { state, shards }: Pick<Status, 'state' | 'shards'>): void {
@@ -98,11 +96,8 @@ export async function askForExpert(
   experts: number,
   signal: AbortSignal,
 ): Promise<number> {
-  const schema = answerSchema.refine(answer => answer.expert < experts)
-  return await withDeadline(clock, TIMEOUT, `asking ${peer} for an expert`, signal, inner =>
-    request(transport.open(peer, PROTOCOL, inner), async channel => {
-      await sendMessage(channel, { experts }, inner)
-      return (await receiveMessage(channel, schema, inner)).expert
-    }),
-  )
+  const { expert } = await ask({ transport, clock }, PROTOCOL, { peer, question: { experts } }, signal)
+  if (expert < experts) return expert
+  const message = `Expected one of ${experts} experts from peer ${peer}, got number ${expert}`
+  throw new MurmurError({ code: 'MESSAGE_INVALID', message, details: { peer } })
 }

@@ -64,7 +64,7 @@ export async function fetchState(
 }
 
 class StateFetch implements Wanted {
-  readonly protocol = STATE_PROTOCOL
+  readonly protocol = STATE_PROTOCOL.id
   readonly sticky = true
   readonly #components: FetchStateComponents
   readonly #into: LongVector

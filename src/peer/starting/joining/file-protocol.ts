@@ -2,34 +2,44 @@ import * as z from 'zod'
 import { BYTES_PER_EXPERT, MOST_EXPERTS } from '../../../compute/data/routing/router.ts'
 import { LARGEST_TOKENIZER } from '../../../compute/data/tokenizer-json.ts'
 import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
 import { progressClock } from '../../../core/progress-clock.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { inTime, longRequest } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
 
-/** The files that a peer fetches, with their largest size in bytes: of a run that it joins, and of a model that it asks. */
-const LARGEST = {
-  tokenizer: LARGEST_TOKENIZER,
-  router: MOST_EXPERTS * BYTES_PER_EXPERT,
-  language: LARGEST_TOKENIZER,
-  tensors: 16 * 1024 * 1024,
-  layout: 16 * 1024 * 1024,
-  result: 2 * 1024 * 1024,
-  /** Unless the caller allows for its model. */
-  optimizer: 1024 * 1024,
+const headerOf = (largest: number) => z.strictObject({ bytes: z.int().min(1).max(largest) })
+
+/** What the protocols of all files share. @param largest size in bytes */
+const fileOf = (name: string, largest: number) =>
+  ({ id: `/murmuration/${name}/1.0.0`, schemas: { header: headerOf(largest) }, deadlineMs: 15_000 }) as const
+
+const MIB = 1024 * 1024
+
+/** The files that a peer fetches: of a run that it joins, and of a model that it asks. */
+const FILES = {
+  tokenizer: declareProtocol({ ...fileOf('tokenizer', LARGEST_TOKENIZER), discloses: 'setup', inSecureRun: 'allowed' }),
+  router: declareProtocol({
+    ...fileOf('router', MOST_EXPERTS * BYTES_PER_EXPERT),
+    discloses: 'activations',
+    inSecureRun: 'refused',
+  }),
+  language: declareProtocol({ ...fileOf('language', LARGEST_TOKENIZER), discloses: 'setup', inSecureRun: 'refused' }),
+  tensors: declareProtocol({ ...fileOf('tensors', 16 * MIB), discloses: 'buffers', inSecureRun: 'allowed' }),
+  layout: declareProtocol({ ...fileOf('layout', 16 * MIB), discloses: 'setup', inSecureRun: 'allowed' }),
+  result: declareProtocol({ ...fileOf('result', 2 * MIB), discloses: 'protocol', inSecureRun: 'allowed' }),
+  optimizer: declareProtocol({
+    ...fileOf('optimizer', MIB), // unless the caller allows for its model
+    discloses: 'model',
+    audit: { sender: 'responder', content: 'optimizer' },
+    inSecureRun: 'summed-gradients',
+  }),
 }
 
-type RunFile = keyof typeof LARGEST
+type RunFile = keyof typeof FILES
 
-const protocolOf = (file: RunFile): string => `/murmuration/${file}/1.0.0`
-
-/** Milliseconds for an answer, and for a transfer that has stalled. */
-const ANSWER_TIMEOUT = 15_000
 /** Bytes sent at a time. */
 const CHUNK = 64 * 1024
-
-const headerOf = (largest: number) => z.strictObject({ bytes: z.int().min(1).max(largest) })
 
 interface FileComponents {
   transport: Transport
@@ -42,18 +52,12 @@ export async function serveFile(
   file: RunFile,
   source: Uint8Array | (() => Uint8Array | Promise<Uint8Array>),
 ): Promise<void> {
-  await transport.handle(protocolOf(file), (channel, signal) =>
-    withDeadline(
-      progressOf(clock, channel),
-      ANSWER_TIMEOUT,
-      `sending the ${file} to ${channel.peer}`,
-      signal,
-      async inner => {
-        const content = typeof source === 'function' ? await source() : source
-        await sendMessage(channel, { bytes: content.length }, inner)
-        await channel.sendBulk(chunksOf(content), inner)
-      },
-    ),
+  await transport.handle(FILES[file].id, (channel, signal) =>
+    inTime(progressOf(clock, channel), FILES[file], channel.peer, signal, async inner => {
+      const content = typeof source === 'function' ? await source() : source
+      await sendMessage(channel, { bytes: content.length }, inner)
+      await channel.sendBulk(chunksOf(content), inner)
+    }),
   )
 }
 
@@ -66,14 +70,13 @@ export async function fetchFile(
   peer: PeerId,
   file: RunFile,
   signal: AbortSignal,
-  largest = LARGEST[file],
+  largest?: number,
 ): Promise<Uint8Array> {
-  const within = <T>(timer: Pick<Clock, 'sleep'>, task: (signal: AbortSignal) => Promise<T>) =>
-    withDeadline(timer, ANSWER_TIMEOUT, `asking ${peer} for its ${file}`, signal, task)
-  const stream = within(clock, inner => transport.open(peer, protocolOf(file), inner))
-  return await request(stream, async channel => {
-    const { bytes } = await within(clock, inner => receiveMessage(channel, headerOf(largest), inner))
-    return await within(progressOf(clock, channel), inner => receive(channel, bytes, inner))
+  const protocol = FILES[file]
+  const header = largest ? headerOf(largest) : protocol.schemas.header
+  return await longRequest({ transport, clock }, protocol, { peer }, signal, async channel => {
+    const { bytes } = await inTime(clock, protocol, peer, signal, inner => receiveMessage(channel, header, inner))
+    return await inTime(progressOf(clock, channel), protocol, peer, signal, inner => receive(channel, bytes, inner))
   })
 }
 

@@ -2,24 +2,31 @@ import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
 import { withDeadline } from '../../../core/deadline.ts'
 import type { Shard } from '../../../core/layout.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import type { Reputation } from '../../../core/reputation.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 import type { Member } from '../../../network/membership/membership-view.ts'
 import { isEstablished } from '../../../network/membership/status.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { askOn, inTime, request } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { ANSWER_TIMEOUT } from './state-protocol.ts'
+
+const askSchema = z.strictObject({ run: z.string().max(128), shard: z.string().max(64) })
+const answerSchema = z.strictObject({ kept: z.boolean() })
 
 /**
  * The only host of an expert, a stage or a slice asks another peer to keep a copy, now and then and before it leaves. That one fetches the
  * shards and answers whether it has them.
  */
-const PROTOCOL = '/murmuration/keep/1.0.0'
-
-const askSchema = z.strictObject({ run: z.string().max(128), shard: z.string().max(64) })
-const answerSchema = z.strictObject({ kept: z.boolean() })
+const PROTOCOL = declareProtocol({
+  id: '/murmuration/keep/1.0.0',
+  schemas: { question: askSchema, answer: answerSchema },
+  deadlineMs: ANSWER_TIMEOUT,
+  discloses: 'protocol',
+  inSecureRun: 'refused',
+})
 
 interface HandOverComponents {
   transport: Transport
@@ -42,8 +49,8 @@ export async function serveKeeping(
   { transport, clock, run: own }: Pick<HandOverComponents, 'transport' | 'clock' | 'run'>,
   keep: (shard: string, from: PeerId, signal: AbortSignal) => Promise<boolean>,
 ): Promise<void> {
-  await transport.handle(PROTOCOL, async (channel, signal) => {
-    const { run, shard } = await withDeadline(clock, ANSWER_TIMEOUT, 'keeping a shard', signal, inner =>
+  await transport.handle(PROTOCOL.id, async (channel, signal) => {
+    const { run, shard } = await inTime(clock, PROTOCOL, channel.peer, signal, inner =>
       receiveMessage(channel, askSchema, inner),
     )
     const kept = run === own && (await keep(shard, channel.peer, signal))
@@ -114,8 +121,7 @@ async function ask(
   signal: AbortSignal,
 ): Promise<boolean> {
   reputation?.invite(peer)
-  return await request(transport.open(peer, PROTOCOL, signal), async channel => {
-    await sendMessage(channel, { run, shard }, signal)
-    return (await receiveMessage(channel, answerSchema, signal)).kept
-  })
+  // The answer comes only after the peer has fetched the shard, so the caller sets the deadline.
+  const stream = transport.open(peer, PROTOCOL.id, signal)
+  return (await request(stream, channel => askOn(channel, PROTOCOL, { run, shard }, signal))).kept
 }

@@ -1,6 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock } from '../../../core/clock.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { replaceFile } from '../../../core/replace-file.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import { byReach } from '../../../network/reach.ts'
@@ -81,7 +82,7 @@ export class KnownMembers implements AsyncDisposable {
     this.#saving = this.#saving.then(async () => {
       this.#isQueued = false
       const lines = Array.from(this.#members.values(), ({ address }) => `${address}\n`).reverse()
-      await replaceFile(this.#path, temporary => writeFile(temporary, lines)).catch(() => {}) // training goes on without hints
+      await replaceFile(this.#path, temporary => writeFile(temporary, lines)).catch(discard('saving known members')) // training goes on without hints
     })
   }
 }

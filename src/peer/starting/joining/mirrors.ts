@@ -51,7 +51,7 @@ export class Mirrors {
     const [receiver, { signal }] = [new ShardReceiver(this.#c), mirror.over]
     let channel: Channel | undefined
     try {
-      channel = await transport.open(peer, STATE_PROTOCOL, signal, 4 * layout.length)
+      channel = await transport.open(peer, STATE_PROTOCOL.id, signal, 4 * layout.length)
       const manifest = await receiver.ask(channel, layout.shards, signal)
       if (manifest === 'busy') return await abortable(channel.close(), signal)
       for (const shard of layout.shards.filter(each => offerOf(manifest, each)).toReversed()) {

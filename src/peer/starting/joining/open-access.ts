@@ -1,4 +1,5 @@
 import { systemClock } from '../../../core/clock.ts'
+import { discard } from '../../../core/debug-log.ts'
 import type { MurmurError } from '../../../core/errors.ts'
 import { followFile } from '../../../core/follow-file.ts'
 import { RunAccess } from '../../../network/access/run-access.ts'
@@ -23,7 +24,7 @@ export async function openAccess(
       revocations: await readRevocations(paths),
       onExcluded,
       onRevocations: list => {
-        saveRevocations(paths, list).catch(() => {}) // other members still know
+        saveRevocations(paths, list).catch(discard('saving revocations')) // other members still know
       },
     },
   )

@@ -1,16 +1,11 @@
 import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { remember } from '../../../core/remember.ts'
 import { MAX_STATUS_ADDRESSES } from '../../../network/membership/status.ts'
-import { receiveMessage, sendMessage } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { answer, askOn, inTime, request } from '../../../network/request.ts'
 import { MAX_MESSAGE_BYTES, type PeerId, type Transport } from '../../../network/transport.ts'
 
-/** Two peers swap claims, and the responder refers to the others that it knows. Released peers reject a status with a new field. */
-const PROTOCOL = '/murmuration/partitions/1.0.0'
-
-const TIMEOUT_MS = 5000
 const MAX_CLAIMS = 128
 
 const claimSchema = z.object({
@@ -28,6 +23,15 @@ const askSchema = z.object({ run: z.string().max(128), claim: claimSchema })
 const answerSchema = z.object({
   claim: claimSchema,
   referrals: z.array(z.tuple([z.string().max(128), claimSchema])).max(MAX_CLAIMS),
+})
+
+/** Two peers swap claims, and the responder refers to the others that it knows. Released peers reject a status with a new field. */
+const PROTOCOL = declareProtocol({
+  id: '/murmuration/partitions/1.0.0',
+  schemas: { question: askSchema, answer: answerSchema },
+  deadlineMs: 5000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
 })
 
 /** Which data partition this peer and the others that it has heard of train on, or intend to. */
@@ -49,29 +53,25 @@ export class PartitionClaims {
   }
 
   async serve(): Promise<void> {
-    await this.#transport.handle(PROTOCOL, (channel, signal) =>
-      withDeadline(this.#clock, TIMEOUT_MS, 'answering a partition claim', signal, async inner => {
-        const { run, claim } = await receiveMessage(channel, askSchema, inner)
-        if (run !== this.#run) return
-        this.#note(channel.peer, claim)
-        await sendMessage(channel, this.#answer(), inner)
-      }),
-    )
+    await answer({ transport: this.#transport, clock: this.#clock }, PROTOCOL, ({ run, claim }, peer) => {
+      if (run !== this.#run) return undefined
+      this.#note(peer, claim)
+      return this.#answer()
+    })
   }
 
   /** Swaps claims with a peer. Never rejects. @returns whether it answered */
   async swap(peer: PeerId, signal: AbortSignal): Promise<boolean> {
     const transport = this.#transport
-    const answer = await withDeadline(this.#clock, TIMEOUT_MS, 'claiming a partition', signal, async inner => {
+    const response = await inTime(this.#clock, PROTOCOL, peer, signal, async inner => {
       if (!transport.connected().includes(peer)) await transport.learn(peer, this.others.get(peer)?.addresses ?? [])
-      return await request(transport.open(peer, PROTOCOL, inner), async channel => {
-        await sendMessage(channel, { run: this.#run, claim: this.#stated() }, inner)
-        return await receiveMessage(channel, answerSchema, inner)
-      })
+      return await request(transport.open(peer, PROTOCOL.id, inner), channel =>
+        askOn(channel, PROTOCOL, { run: this.#run, claim: this.#stated() }, inner),
+      )
     }).catch(() => undefined) // a bootstrap node, an observer, an earlier release, or gone
-    if (!answer) return false
-    this.#note(peer, answer.claim)
-    for (const [other, claim] of answer.referrals) {
+    if (!response) return false
+    this.#note(peer, response.claim)
+    for (const [other, claim] of response.referrals) {
       // Hearsay never displaces what a peer said itself.
       const isNew = other !== transport.id && !this.others.has(other)
       if (isNew && this.others.size < MAX_CLAIMS) this.#note(other, { ...claim, revision: 0 })
@@ -94,8 +94,8 @@ export class PartitionClaims {
   }
 
   #answer(): z.infer<typeof answerSchema> {
-    const answer = { claim: this.#stated(), referrals: this.live() }
-    while (new TextEncoder().encode(JSON.stringify(answer)).length > MAX_MESSAGE_BYTES) answer.referrals.pop()
-    return answer
+    const response = { claim: this.#stated(), referrals: this.live() }
+    while (new TextEncoder().encode(JSON.stringify(response)).length > MAX_MESSAGE_BYTES) response.referrals.pop()
+    return response
   }
 }

@@ -1,16 +1,19 @@
 import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import { request } from '../../../network/request.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
+import { converse } from '../../../network/request.ts'
 import { MAX_MESSAGE_BYTES, type PeerId, type Transport } from '../../../network/transport.ts'
 import { parseCanonical } from '../../../run/specification/canonical.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
-const RUN_PROTOCOL = '/murmuration/run/1.0.0'
-
-/** Milliseconds for a few kilobytes, over a slow link too. */
-const TIMEOUT = 15_000
+const RUN_PROTOCOL = declareProtocol({
+  id: '/murmuration/run/1.0.0',
+  schemas: {},
+  deadlineMs: 15_000,
+  discloses: 'setup',
+  inSecureRun: 'allowed',
+})
 
 /**
  * Sends the run's specification to peers that ask: one message, the canonical specification in UTF-8.
@@ -25,7 +28,7 @@ export async function serveRun(transport: Transport, canonicalText: string): Pro
       details: { bytes: message.length },
     })
   }
-  await transport.handle(RUN_PROTOCOL, (channel, signal) => channel.send(message, signal))
+  await transport.handle(RUN_PROTOCOL.id, (channel, signal) => channel.send(message, signal))
 }
 
 /**
@@ -40,8 +43,8 @@ export async function fetchRun(
   expected: string | undefined,
   signal: AbortSignal,
 ): Promise<RunSpecification> {
-  const bytes = await withDeadline(clock, TIMEOUT, `asking ${peer} for its run`, signal, inner =>
-    request(transport.open(peer, RUN_PROTOCOL, inner), channel => channel.receive(inner)),
+  const bytes = await converse({ transport, clock }, RUN_PROTOCOL, peer, signal, (channel, inner) =>
+    channel.receive(inner),
   )
   const specification = parseCanonical(decode(bytes, peer))
   const run = runId(specification)

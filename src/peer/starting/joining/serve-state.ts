@@ -36,7 +36,7 @@ export interface ServeStateComponents extends SnapshotComponents {
 /** Sends this peer's shards to joiners: a few joiners at a time, all from one copy. */
 export async function serveState(components: ServeStateComponents): Promise<void> {
   const source = new StateSource(components)
-  await components.transport.handle(STATE_PROTOCOL, (channel, signal) => source.answer(channel, signal))
+  await components.transport.handle(STATE_PROTOCOL.id, (channel, signal) => source.answer(channel, signal))
 }
 
 /** Milliseconds in which a joiner that has the manifest says what it wants: it holds one of few places. */

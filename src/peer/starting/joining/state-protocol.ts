@@ -3,25 +3,11 @@ import type { Clock } from '../../../core/clock.ts'
 import { MAX_SHARDS, type ParameterLayout, type Shard } from '../../../core/layout.ts'
 import { logCounts } from '../../../core/log-counts.ts'
 import { hashLong, type LongSource } from '../../../core/long-vector.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { sha256Of } from '../../../core/sha256.ts'
 import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { float32 } from '../../../exchange/compression/float32.ts'
 import { messages } from '../../../network/messages.ts'
-
-/**
- * The messages by which a joiner gets parameters, as JSON. One stream, in this order (bulk in brackets):
- *
- *     joiner      ask                    want                       want ...
- *     source             manifest | refused         [float32 values]
- *
- * An `ask` names shards, and the manifest lists those that the source hosts with the same layout. A `want` names one of
- * them. The source keeps the copy that the manifest describes until the stream ends, and a little longer if it breaks. A joiner resumes
- * by naming the manifest's `snapshot` in its next `ask`, and the number of values that it has in its `want`. Earlier releases name no snapshot.
- *
- * A source says `preparing` to a `patient` joiner until its copy is ready. Where the manifest has `compares`, a `want` may list the
- * digests of the blocks that the joiner holds: the source then answers `differs`, and sends those blocks alone.
- */
-export const STATE_PROTOCOL = '/murmuration/state/2.0.0'
 
 /** Milliseconds without a sign of progress. */
 export const ANSWER_TIMEOUT = 30_000
@@ -100,7 +86,29 @@ export type Manifest = z.infer<typeof manifest>
 export type Want = z.infer<typeof want>
 export type Refusal = z.infer<typeof refused>
 
-export const stateMessages = messages(z.discriminatedUnion('type', [ask, refused, preparing, manifest, want, differs]))
+/**
+ * The messages by which a joiner gets parameters, as JSON. One stream, in this order (bulk in brackets):
+ *
+ *     joiner      ask                    want                       want ...
+ *     source             manifest | refused         [float32 values]
+ *
+ * An `ask` names shards, and the manifest lists those that the source hosts with the same layout. A `want` names one of
+ * them. The source keeps the copy that the manifest describes until the stream ends, and a little longer if it breaks. A joiner resumes
+ * by naming the manifest's `snapshot` in its next `ask`, and the number of values that it has in its `want`. Earlier releases name no snapshot.
+ *
+ * A source says `preparing` to a `patient` joiner until its copy is ready. Where the manifest has `compares`, a `want` may list the
+ * digests of the blocks that the joiner holds: the source then answers `differs`, and sends those blocks alone.
+ */
+export const STATE_PROTOCOL = declareProtocol({
+  id: '/murmuration/state/2.0.0',
+  schemas: { message: z.discriminatedUnion('type', [ask, refused, preparing, manifest, want, differs]) },
+  deadlineMs: ANSWER_TIMEOUT,
+  discloses: 'model',
+  audit: { sender: 'responder', content: 'parameters' },
+  inSecureRun: 'allowed', // reads `CommonModel.shown`
+})
+
+export const stateMessages = messages(STATE_PROTOCOL.schemas.message)
 
 /**
  * Identifies what each value of a shard means, wherever the shard lies in a peer's vector: SHA-256 of its tensors' names and

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../core/clock.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { random } from '../../../core/random.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
@@ -46,7 +47,7 @@ export async function takePartition(components: Components, init: PartitionInit,
   claims.claim(fixed === undefined ? preferred : fixed, fixed !== undefined)
   await claims.serve()
   const partition = fixed === undefined ? await negotiate(components, claims, { ...init, preferred }, signal) : fixed
-  watch(components, claims, { ...init, partition }, signal).catch(() => {}) // the peer has stopped
+  watch(components, claims, { ...init, partition }, signal).catch(discard('watching partitions')) // the peer has stopped
   return partition ?? 0
 }
 

@@ -1,29 +1,20 @@
 import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { MAX_SHARDS, type ParameterLayout, type Shard } from '../../../core/layout.ts'
 import { type LongSource, readRange } from '../../../core/long-vector.ts'
 import { type ParameterHost, type Stamp, sharedFloats } from '../../../core/parameters.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { type Random, random } from '../../../core/random.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { ask, serve } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { shardDigest } from './state-protocol.ts'
-
-/**
- * A joiner compares the parameters that one peer sent it with those of others, at places that it names when their hashes are fixed. That costs
- * a few kilobytes, however large the model is.
- */
-export const WITNESS_PROTOCOL = '/murmuration/witness/1.0.0'
 
 /** Values in a row that are compared, and how many rows. */
 const ROW = 16
 const ROWS = 32
-
-/** Milliseconds for an answer, which waits for the end of a step. */
-const TIMEOUT = 15_000
 
 /** Peers that are asked at most, all at once. */
 const MOST_ASKED = 8
@@ -48,6 +39,19 @@ const answerSchema = z.strictObject({
   values: z.array(z.number()).length(ROW * ROWS),
 })
 
+/**
+ * A joiner compares the parameters that one peer sent it with those of others, at places that it names when their hashes are fixed. That costs
+ * a few kilobytes, however large the model is.
+ */
+export const WITNESS_PROTOCOL = declareProtocol({
+  id: '/murmuration/witness/1.0.0',
+  schemas: { question: askSchema, answer: answerSchema },
+  deadlineMs: 15_000,
+  discloses: 'model',
+  audit: { sender: 'responder', content: 'samples' },
+  inSecureRun: 'allowed', // reads `CommonModel.shown`
+})
+
 interface ServingComponents {
   transport: Transport
   clock: Clock
@@ -64,33 +68,31 @@ export async function serveWitness(components: ServingComponents): Promise<void>
   const { transport, clock, parameters, run } = components
   const turns = new Semaphore(1)
   const values = sharedFloats(ROW * ROWS)
-  await transport.handle(WITNESS_PROTOCOL, (channel, signal) =>
-    withDeadline(clock, TIMEOUT, `a request from ${channel.peer}`, signal, async inner => {
-      const ask = await receiveMessage(channel, askSchema, inner)
-      const { layout, ready } = components
-      const offsets = ask.rows.map(([index, place]) => {
-        const asked = ask.shards[index]
-        const shard = layout.shards.find(({ name }) => name === asked?.name)
-        const isOurs = shard && place + ROW <= shard.length && shardDigest(layout, shard) === asked?.layout
-        if (isOurs && ask.run === run && ready()) return shard.offset + place
-        throw new MurmurError({
-          code: 'RUN_MISMATCH',
-          message: `This peer has no parameters to compare with ${channel.peer}`,
-        })
+  await serve({ transport, clock }, WITNESS_PROTOCOL, async (channel, inner) => {
+    const question = await receiveMessage(channel, askSchema, inner)
+    const { layout, ready } = components
+    const offsets = question.rows.map(([index, place]) => {
+      const asked = question.shards[index]
+      const shard = layout.shards.find(({ name }) => name === asked?.name)
+      const isOurs = shard && place + ROW <= shard.length && shardDigest(layout, shard) === asked?.layout
+      if (isOurs && question.run === run && ready()) return shard.offset + place
+      throw new MurmurError({
+        code: 'RUN_MISMATCH',
+        message: `This peer has no parameters to compare with ${channel.peer}`,
       })
-      await turns.run(async () => {
-        const read = () =>
-          Promise.all(
-            offsets.map((offset, i) => parameters.snapshot(offset, values.subarray(i * ROW, (i + 1) * ROW), inner)),
-          )
-        // A step may end while they are read. A GPU ends one during every attempt.
-        let stamps = await read()
-        if (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
-        const [{ step }] = stamps as [Stamp]
-        await sendMessage(channel, { step, values: [...values] }, inner)
-      }, inner)
-    }),
-  )
+    })
+    await turns.run(async () => {
+      const read = () =>
+        Promise.all(
+          offsets.map((offset, i) => parameters.snapshot(offset, values.subarray(i * ROW, (i + 1) * ROW), inner)),
+        )
+      // A step may end while they are read. A GPU ends one during every attempt.
+      let stamps = await read()
+      if (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
+      const [{ step }] = stamps as [Stamp]
+      await sendMessage(channel, { step, values: [...values] }, inner)
+    }, inner)
+  })
 }
 
 interface AskingComponents extends Pick<ServingComponents, 'transport' | 'clock' | 'run' | 'layout'> {
@@ -122,16 +124,12 @@ export async function askWitnesses(
   const { transport, clock, run, layout, peers } = components
   const begun = clock.now()
   let answeredAt = begun
-  const ask = async ({ peer, shards: hosted }: AskingComponents['peers'][number]): Promise<Witness> => {
+  const compare = async ({ peer, shards: hosted }: AskingComponents['peers'][number]): Promise<Witness> => {
     const shards = layout.shards.filter(({ name, length }) => hosted.includes(name) && length >= ROW)
     const rows = drawRows(shards, random(`${digest} ${transport.id} ${peer}`))
     const named = shards.map(shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
-    const { step, values: theirs } = await withDeadline(clock, TIMEOUT, `${peer} to compare`, signal, inner =>
-      request(transport.open(peer, WITNESS_PROTOCOL, inner), async channel => {
-        await sendMessage(channel, { run, shards: named, rows }, inner)
-        return await receiveMessage(channel, answerSchema, inner)
-      }),
-    )
+    const question = { run, shards: named, rows }
+    const { step, values: theirs } = await ask(components, WITNESS_PROTOCOL, { peer, question }, signal)
     answeredAt = clock.now()
     const own = new Float32Array(ROW * ROWS)
     for (const [i, [index, place]] of rows.entries())
@@ -147,7 +145,7 @@ export async function askWitnesses(
   const enough = Promise.withResolvers<void>()
   const over = new AbortController()
   const asking = asked.map(async each => {
-    const answer = await ask(each)
+    const answer = await compare(each)
     answers.push(answer)
     const alike = answers.filter(({ agrees }) => agrees === answer.agrees).length
     if (2 * alike > asked.length) enough.resolve() // the others, some of which may be dead, cannot change it

@@ -27,7 +27,7 @@ export async function fetchModel(
 }
 
 class ModelFetch implements Wanted {
-  readonly protocol = MODEL_PROTOCOL
+  readonly protocol = MODEL_PROTOCOL.id
   readonly #components: SourcesComponents
   readonly #init: FetchModelInit
   readonly #sources: Sources

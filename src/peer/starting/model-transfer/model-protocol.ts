@@ -1,16 +1,7 @@
 import * as z from 'zod'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { messages } from '../../../network/messages.ts'
-
-/**
- * The messages by which a joiner gets a model's file, as JSON. One stream, in this order (bulk in brackets):
- *
- *     joiner      want                       want ...
- *     source             piece [bytes]              piece [bytes] ... | refused
- *
- * A `want` names a file by its hash, and where a piece of it begins. The file is checked as a whole.
- */
-export const MODEL_PROTOCOL = '/murmuration/model/1.0.0'
 
 /** Milliseconds for an answer. */
 export const ANSWER_TIMEOUT = 15_000
@@ -32,4 +23,21 @@ const refused = z.strictObject({ type: z.literal('refused'), reason: z.enum(['bu
 export type Want = z.infer<typeof want>
 export type Refusal = z.infer<typeof refused>
 
-export const modelMessages = messages(z.discriminatedUnion('type', [want, piece, refused]))
+/**
+ * The messages by which a joiner gets a model's file, as JSON. One stream, in this order (bulk in brackets):
+ *
+ *     joiner      want                       want ...
+ *     source             piece [bytes]              piece [bytes] ... | refused
+ *
+ * A `want` names a file by its hash, and where a piece of it begins. The file is checked as a whole.
+ */
+export const MODEL_PROTOCOL = declareProtocol({
+  id: '/murmuration/model/1.0.0',
+  schemas: { message: z.discriminatedUnion('type', [want, piece, refused]) },
+  deadlineMs: ANSWER_TIMEOUT,
+  discloses: 'setup',
+  audit: { sender: 'responder', content: 'base' },
+  inSecureRun: 'allowed',
+})
+
+export const modelMessages = messages(MODEL_PROTOCOL.schemas.message)

@@ -35,7 +35,7 @@ const WANT_MS = 5000
 /** Sends models to joiners, a few joiners at a time. Memory does not depend on the size of a model. */
 export async function serveModels(components: ServeModelsComponents): Promise<void> {
   const source = new ModelSource(components)
-  await components.transport.handle(MODEL_PROTOCOL, (channel, signal) => source.answer(channel, signal))
+  await components.transport.handle(MODEL_PROTOCOL.id, (channel, signal) => source.answer(channel, signal))
 }
 
 class ModelSource {

@@ -1,4 +1,5 @@
 import type { StepReport } from '../../../compute/trainer/trainer.ts'
+import { discard } from '../../../core/debug-log.ts'
 import type { SumOutcome } from '../../../core/parameters.ts'
 import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { type RunResult, warn } from '../../../core/telemetry.ts'
@@ -468,7 +469,7 @@ export class RunProgress {
 
   #follow(): void {
     if (!this.roster.isLarge) this.#followNow()
-    else if (!this.#isFollowingSoon) void this.#followSoon().catch(() => {}) // this peer has ended
+    else if (!this.#isFollowingSoon) void this.#followSoon().catch(discard('following sites')) // this peer has ended
   }
 
   async #followSoon(): Promise<void> {

@@ -1,4 +1,5 @@
 import * as z from 'zod'
+import { declareProtocol, declareTopic } from '../../../core/protocols.ts'
 import { finalShards, partClaims } from '../../../run/checkpoint/part-claims.ts'
 import {
   deliverySchema,
@@ -10,8 +11,6 @@ import {
 } from '../../../run/records/report-schema.ts'
 import { claimSchema } from '../../recovery/claim.ts'
 import { vitalsSchema } from '../comparison/vitals.ts'
-
-export const SITE_PROTOCOL = '/murmuration/site/1.0.0'
 
 export const MOST_LISTED = 64
 
@@ -106,4 +105,24 @@ export const siteReport = z.object({
 export type SiteReport = z.output<typeof siteReport>
 
 /** Opens a stream. The answer is a report, and with `follow` another one whenever there is news. */
-export const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), report: siteReport })
+const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), report: siteReport })
+
+/** A follower that asks for `deltas` gets only the names of the fields that are the `same` as in the stream's last report. */
+const deltaRequest = reportRequest.extend({ deltas: z.boolean().optional() })
+const delta = siteReport.extend({ same: z.array(z.string()).optional() })
+
+export const SITE_PROTOCOL = declareProtocol({
+  id: '/murmuration/site/1.0.0',
+  schemas: { question: deltaRequest, answer: delta },
+  deadlineMs: 15_000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
+
+/** Carries the rare reports that all sites of a large swarm need. */
+export const SITE_TOPIC = declareTopic({
+  name: 'site',
+  schemas: { report: siteReport },
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})

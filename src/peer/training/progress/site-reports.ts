@@ -1,19 +1,15 @@
-import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
 import { Condition } from '../../../core/condition.ts'
 import { withDeadline } from '../../../core/deadline.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { parseJson, receiveMessage, sendMessage } from '../../../network/messages.ts'
 import { Quota } from '../../../network/quota.ts'
-import { request } from '../../../network/request.ts'
+import { longRequest } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
-import { reportRequest, SITE_PROTOCOL, type SiteReport, siteReport } from './site-report.ts'
+import { SITE_PROTOCOL, SITE_TOPIC, type SiteReport, siteReport } from './site-report.ts'
 
-/** Milliseconds: least and most between two reports on a stream, for an answer, and until a broken stream is opened again. */
-const MS = { least: 10, most: 5000, answer: 15_000, retry: 500 }
-
-/** A follower that asks for `deltas` gets only the names of the fields that are the `same` as in the stream's last report. */
-const deltaRequest = reportRequest.extend({ deltas: z.boolean().optional() })
-const delta = siteReport.extend({ same: z.array(z.string()).optional() })
+/** Milliseconds: least and most between two reports on a stream, and until a broken stream is opened again. */
+const MS = { least: 10, most: 5000, retry: 500 }
 
 /** Fields that every message holds, so that it is a valid report by itself. */
 const ALWAYS_SENT = ['version', 'plan', 'progress']
@@ -47,7 +43,7 @@ export class SiteReports {
   }
 
   async start(): Promise<void> {
-    await this.#c.transport.handle(SITE_PROTOCOL, (channel, signal) =>
+    await this.#c.transport.handle(SITE_PROTOCOL.id, (channel, signal) =>
       this.#answer(channel, AbortSignal.any([signal, this.#stopped.signal])),
     )
   }
@@ -82,7 +78,7 @@ export class SiteReports {
   }
 
   get #topic(): string {
-    return `murmuration/${this.#c.run}/site`
+    return SITE_TOPIC.idIn(this.#c.run)
   }
 
   /** Asks a member whether the run has no room for this site. */
@@ -101,7 +97,7 @@ export class SiteReports {
     for (const peer of peers.filter(each => !this.#followed.has(each))) {
       const following = new AbortController()
       this.#followed.set(peer, following)
-      this.#keepFollowing(peer, following.signal).catch(() => {}) // no longer followed
+      this.#keepFollowing(peer, following.signal).catch(discard('following a site')) // no longer followed
     }
   }
 
@@ -132,15 +128,16 @@ export class SiteReports {
     purpose: 'swap' | 'compare' | 'follow',
     signal: AbortSignal,
   ): Promise<SiteReport | undefined> {
-    const { transport, clock, run, onReport } = this.#c
+    const { clock, run, onReport } = this.#c
     const follow = purpose === 'follow'
     let answer: SiteReport | undefined
-    const stream = this.#soon(signal, inner => transport.open(peer, SITE_PROTOCOL, inner))
-    await request(stream, async channel => {
+    await longRequest(this.#c, SITE_PROTOCOL, { peer }, signal, async channel => {
       const own = this.#reportFor(peer, purpose === 'compare')
       await this.#soon(signal, inner => sendMessage(channel, { run, follow, deltas: true, report: own }, inner))
       for (let last: [string, unknown][] = []; ; ) {
-        const { same, ...changed } = await this.#soon(signal, inner => receiveMessage(channel, delta, inner))
+        const { same, ...changed } = await this.#soon(signal, inner =>
+          receiveMessage(channel, SITE_PROTOCOL.schemas.answer, inner),
+        )
         const report = { ...Object.fromEntries(last.filter(([field]) => same?.includes(field))), ...changed }
         last = Object.entries(report)
         onReport(peer, report)
@@ -156,7 +153,7 @@ export class SiteReports {
     const { clock, run, onReport } = this.#c
     const { peer } = channel
     if (!this.#quota.admits(peer)) return
-    const asked = await this.#soon(signal, inner => receiveMessage(channel, deltaRequest, inner))
+    const asked = await this.#soon(signal, inner => receiveMessage(channel, SITE_PROTOCOL.schemas.question, inner))
     if (asked.run !== run) return
     onReport(peer, asked.report)
     const full = !asked.follow && !asked.report.progress && this.#c.isFull?.() && { isFull: true }
@@ -181,7 +178,7 @@ export class SiteReports {
   }
 
   #soon<T>(signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return withDeadline(this.#c.clock, MS.answer, 'a site report', signal, task)
+    return withDeadline(this.#c.clock, SITE_PROTOCOL.deadlineMs, 'a site report', signal, task)
   }
 }
 

@@ -7,6 +7,7 @@ import { AuditLog, type AuditLogComponents } from '../../../run/audit/audit-log.
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 import { EventLog } from '../../../run/records/event-log.ts'
 import { type RecordSink, recorder } from '../../../run/records/recorder.ts'
+import { logState } from './log-state.ts'
 
 export interface RecordAuthor extends Pick<AuditLogComponents, 'sign' | 'protection'> {
   paths: RunPaths
@@ -32,7 +33,7 @@ export async function openRecords(
   )
   await audit.start()
   resources.defer(() => audit.close())
-  telemetry = recorder({ clock: systemClock, sinks: [log, audit, ...sinks] }, peer)
+  telemetry = recorder({ clock: systemClock, sinks: [log, audit, { write: logState }, ...sinks] }, peer)
   resources.defer(
     onRenewalFailure(paths.lock, code =>
       warn(

@@ -1,30 +1,31 @@
-import type { Telemetry, TransferEvent } from '../../../core/telemetry.ts'
-import { deriveTransport } from '../../../network/derived-transport.ts'
+import { findProtocol } from '../../../core/protocols.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
 import type { Transport } from '../../../network/transport.ts'
-
-/** The protocols by which a member asks for parameters. */
-const CONTENTS = new Map<string | undefined, TransferEvent['content']>([
-  ['state', 'parameters'],
-  ['adopted', 'parameters'],
-  ['witness', 'samples'],
-  ['copy', 'expert'],
-])
+import { watchStreams } from '../../../network/watch-streams.ts'
 
 /** A refusal is shorter. */
 const LEAST_BYTES = 64
 
-/** The same transport, which records who has read this peer's parameters, also if the transfer broke off. */
+/** The same transport, which records each transfer that a protocol declares for the audit, also if it broke off. */
 export function withTransferEvents(transport: Transport, telemetry: Telemetry): Transport {
-  return deriveTransport(transport, {
-    handle(protocol, handler) {
-      const content = CONTENTS.get(protocol.split('/')[2])
-      if (!content) return transport.handle(protocol, handler)
-      return transport.handle(protocol, (channel, signal) =>
-        handler(channel, signal).finally(() => {
-          const { peer: partner, address, bytesSent: bytes } = channel
-          if (bytes >= LEAST_BYTES) telemetry.record({ type: 'transfer', partner, address, content, bytes })
-        }),
-      )
-    },
+  return watchStreams(transport, (id, role, partner) => {
+    const { name: protocol, audit } = findProtocol(id) ?? {}
+    if (typeof audit !== 'object' || audit.sender !== role) return undefined
+    // An initiator begins with an offer, which may be declined. Its values follow as bulk bytes.
+    let isOnlyOffered = role === 'initiator'
+    return {
+      onOpen(channel) {
+        const { sendBulk } = channel
+        channel.sendBulk = (...given) => {
+          isOnlyOffered = false
+          return sendBulk.apply(channel, given)
+        }
+      },
+      onEnd(channel) {
+        if (!channel || isOnlyOffered || channel.bytesSent < LEAST_BYTES) return
+        const { address, bytesSent: bytes } = channel
+        telemetry.record({ type: 'transfer', partner, address, protocol, content: audit.content, bytes })
+      },
+    }
   })
 }

@@ -18,7 +18,7 @@ export async function measureLink(
   peer: PeerId,
   signal: AbortSignal,
 ): Promise<MeasuredLink> {
-  const stream = transport.open(peer, RESOURCES_PROTOCOL, signal, MEASURED_BYTES)
+  const stream = transport.open(peer, RESOURCES_PROTOCOL.id, signal, MEASURED_BYTES)
   return await request(stream, async channel => {
     let roundTrip = Infinity
     for (let i = 0; i < ROUND_TRIPS; i++) {

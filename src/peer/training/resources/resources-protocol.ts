@@ -1,12 +1,9 @@
 import * as z from 'zod'
 import type { Clock } from '../../../core/clock.ts'
-import { withDeadline } from '../../../core/deadline.ts'
+import { declareProtocol } from '../../../core/protocols.ts'
 import { messages } from '../../../network/messages.ts'
-import { request } from '../../../network/request.ts'
+import { converse } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
-
-/** What a peer has for a model: `murmur plan` asks for it. Two peers measure their link on the same protocol. */
-export const RESOURCES_PROTOCOL = '/murmuration/resources/1.0.0'
 
 /** Bytes of a measurement: enough for a connection to reach its speed. */
 export const MEASURED_BYTES = 1024 * 1024
@@ -36,13 +33,19 @@ const ask = z.strictObject({ type: z.literal('ask') })
 /** The answer has the same number, or 0 of a peer that has sent enough; then so many bytes follow. */
 const echo = z.strictObject({ type: z.literal('echo'), bytes: z.int().min(0).max(MEASURED_BYTES) })
 
-export const resourceMessages = messages(z.discriminatedUnion('type', [ask, resources, echo]))
+/** What a peer has for a model: `murmur plan` asks for it. Two peers measure their link on the same protocol. */
+export const RESOURCES_PROTOCOL = declareProtocol({
+  id: '/murmuration/resources/1.0.0',
+  schemas: { message: z.discriminatedUnion('type', [ask, resources, echo]) },
+  deadlineMs: 20_000, // the peer may have to try several links first
+  discloses: 'timing',
+  inSecureRun: 'allowed',
+})
+
+export const resourceMessages = messages(RESOURCES_PROTOCOL.schemas.message)
 
 export type MeasuredLink = z.infer<typeof link>
 export type PeerResources = Omit<z.infer<typeof resources>, 'type'>
-
-/** Milliseconds for an answer: the peer may have to try several links first. */
-const ANSWER_TIMEOUT = 20_000
 
 /**
  * Asks a peer what it has for a model. Nothing proves what it says.
@@ -53,11 +56,9 @@ export async function askForResources(
   peer: PeerId,
   signal: AbortSignal,
 ): Promise<PeerResources> {
-  return await withDeadline(clock, ANSWER_TIMEOUT, `asking ${peer} for its resources`, signal, inner =>
-    request(transport.open(peer, RESOURCES_PROTOCOL, inner), async channel => {
-      await resourceMessages.send(channel, { type: 'ask' }, inner)
-      const { type: _, ...found } = await resourceMessages.receive(channel, ['resources'], inner)
-      return found
-    }),
-  )
+  return await converse({ transport, clock }, RESOURCES_PROTOCOL, peer, signal, async (channel, inner) => {
+    await resourceMessages.send(channel, { type: 'ask' }, inner)
+    const { type: _, ...found } = await resourceMessages.receive(channel, ['resources'], inner)
+    return found
+  })
 }

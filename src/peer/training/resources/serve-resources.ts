@@ -39,7 +39,7 @@ export class ResourceServer {
   }
 
   async start(): Promise<void> {
-    await this.#c.transport.handle(RESOURCES_PROTOCOL, async (channel, signal) => {
+    await this.#c.transport.handle(RESOURCES_PROTOCOL.id, async (channel, signal) => {
       const ms = (1 + TRIED) * MEASURING_MS
       await withDeadline(this.#c.clock, ms, "reporting this peer's resources", signal, inner =>
         this.#answer(channel, inner),

@@ -1,39 +1,31 @@
 import { MurmurError } from '../../../core/errors.ts'
+import { findProtocol, findTopic } from '../../../core/protocols.ts'
 import { deriveTransport } from '../../../network/derived-transport.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
-// The one place that decides what leaves a site in a secure run.
-
-/** A protocol that is not named here is neither answered nor opened, so a new one leaks nothing by default. */
-const ALLOWED = new Set([
-  // Masked values and the common mean.
-  'secure',
-  // The common mean, and its scores.
-  'candidate',
-  // These read `CommonModel.shown`.
-  ...['state', 'witness'],
-  // No trained values: the run's files, membership, progress and scores.
-  ...['run', 'tokenizer', 'tensors', 'layout', 'model', 'partitions', 'resources', 'probe', 'site', 'result'],
-])
-
-/** Under all-reduce, parameters and optimizer are made of sums alone: see `SummingAverager` and `CommonStatistics`. */
-const ALLOWED_WITH_GRADIENTS = new Set([...ALLOWED, 'optimizer', 'final-mean'])
-
-/** The transport that a site of this run may use. */
+/**
+ * The transport that a site of this run may use. A secure run neither answers nor opens a protocol unless its declaration allows that, so
+ * a new one leaks nothing by default. Nor does it use a topic whose declaration refuses it.
+ */
 export function confined(transport: Transport, run: RunSpecification): Transport {
   if (!runFeatures(run).secure) return transport
-  const allowed = runFeatures(run).gradientAveraging ? ALLOWED_WITH_GRADIENTS : ALLOWED
-  const isAllowed = (protocol: string): boolean => allowed.has(protocol.split('/')[2] ?? '')
+  const allowed = ['allowed', ...(runFeatures(run).gradientAveraging ? ['summed-gradients'] : [])]
+  const isAllowed = (protocol: string): boolean => allowed.includes(findProtocol(protocol)?.inSecureRun ?? 'refused')
+  const isTopicAllowed = (topic: string): boolean => allowed.includes(findTopic(topic)?.inSecureRun ?? 'allowed')
+  const refusal = (id: string) =>
+    new MurmurError({ code: 'PROTOCOL_MISMATCH', message: `A secure run does not use ${id}` })
   return deriveTransport(transport, {
     async handle(protocol, handler) {
       if (isAllowed(protocol)) await transport.handle(protocol, handler)
     },
     async open(peer, protocol, ...rest) {
       if (isAllowed(protocol)) return await transport.open(peer, protocol, ...rest)
-      throw new MurmurError({ code: 'PROTOCOL_MISMATCH', message: `A secure run does not use ${protocol}` })
+      throw refusal(protocol)
     },
+    subscribe: (topic, validate) => (isTopicAllowed(topic) ? transport.subscribe(topic, validate) : Promise.resolve()),
+    publish: (topic, data) => (isTopicAllowed(topic) ? transport.publish(topic, data) : Promise.reject(refusal(topic))),
   })
 }
 

@@ -81,7 +81,7 @@ test('a keeper that does nothing is replaced by the next one', async t => {
     if (components.transport.id !== 'peer-000') return easgd({ codec: 'float32', timeout: 1 })(components)
     const silent = noAveraging()(components)
     silent.start = () =>
-      components.transport.handle(AVERAGE_PROTOCOL, (_, over) => abortable(new Promise(() => {}), over))
+      components.transport.handle(AVERAGE_PROTOCOL.id, (_, over) => abortable(new Promise(() => {}), over))
     return silent
   }
   const swarm = await averagingSwarm({ peers: 4, groups: [100], factory })

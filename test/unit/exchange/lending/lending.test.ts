@@ -137,7 +137,7 @@ test('a borrower that breaks the rules loses its stream, and reads nothing that 
   const transport = await started(t, network, 'eve')
   await transport.dial('/memory/lender', never)
   const open = async (): Promise<Channel> => {
-    const channel = await transport.open('lender', LENDING_PROTOCOL, never)
+    const channel = await transport.open('lender', LENDING_PROTOCOL.id, never)
     await lendingMessages.send(channel, { type: 'open', model, sequences: 2, context: CONTEXT }, never)
     await lendingMessages.receive(channel, ['opened'], never) // also a sign that its earlier stream has made room
     return channel
@@ -172,7 +172,7 @@ test('a borrower that comes again several times while its step is computed keeps
   const transport = await started(t, network, 'greedy')
   await transport.dial('/memory/lender', never)
   const open = async () => {
-    const channel = await transport.open('lender', LENDING_PROTOCOL, never)
+    const channel = await transport.open('lender', LENDING_PROTOCOL.id, never)
     await lendingMessages.send(channel, { type: 'open', model, sequences: 1, context: CONTEXT }, never)
     return channel
   }

@@ -71,7 +71,7 @@ for (const [what, [expected, handler]] of Object.entries(responders)) {
       factory: components => {
         if (components.transport.id === 'peer-000') return gossip(expected === 'timed-out' ? 0.1 : 20)(components)
         const rogue = noAveraging()(components)
-        rogue.start = () => components.transport.handle(AVERAGE_PROTOCOL, handler)
+        rogue.start = () => components.transport.handle(AVERAGE_PROTOCOL.id, handler)
         return rogue
       },
     })
@@ -96,7 +96,7 @@ const offers: Record<string, [string, Record<string, unknown>]> = {
 for (const [what, [expected, change]] of Object.entries(offers)) {
   test(`an offer of ${what}: ${expected}`, async t => {
     const pair = await averagingSwarm({ peers: 2, groups: [LENGTH], factory: gossip() })
-    const channel = await pair.peers[0]!.transport.open(pair.peers[1]!.id, AVERAGE_PROTOCOL, signal)
+    const channel = await pair.peers[0]!.transport.open(pair.peers[1]!.id, AVERAGE_PROTOCOL.id, signal)
     await say(channel, { ...offer(), ...change })
     t.deepEqual(await hear(channel), { type: 'refused', reason: expected })
     await pair.peers[1]!.averager.stop(signal)
@@ -108,7 +108,7 @@ for (const [what, [expected, change]] of Object.entries(offers)) {
 test('values that are not finite are refused, and the next exchange goes well', async t => {
   const pair = await averagingSwarm({ peers: 2, groups: [LENGTH], factory: gossip() })
   const [a, b] = pair.peers
-  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
   await say(channel, offer())
   t.like(await hear(channel), { type: 'ready' })
   await swap(channel, raw(Number.NaN))
@@ -122,7 +122,7 @@ test('garbage resets the stream and nothing else', async t => {
   const pair = await averagingSwarm({ peers: 2, groups: [LENGTH], factory: gossip() })
   const [a, b] = pair.peers
   for (const message of ['', 'null', '{"type":"offer"}', JSON.stringify({ ...offer(), id: 'no-uuid' })]) {
-    const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+    const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
     await say(channel, message)
     await t.throwsAsync(channel.receive(signal), { code: 'CHANNEL_BROKEN' })
   }
@@ -134,7 +134,7 @@ test('a delta is applied for its own initiator only, and only while it is prepar
   const pair = await averagingSwarm({ peers: 3, groups: [LENGTH], factory: gossip() })
   const [a, b, thief] = pair.peers
   const message = offer()
-  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
   await say(channel, message)
   await hear(channel)
   await swap(channel, raw(0))
@@ -142,7 +142,7 @@ test('a delta is applied for its own initiator only, and only while it is prepar
   // Before: the stream breaks, and somebody else tries to commit.
   channel.abort(new Error('gone'))
   const ask = async (from: typeof a) => {
-    const again = await from!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+    const again = await from!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
     await say(again, commit)
     return await hear(again)
   }
@@ -163,12 +163,12 @@ test('a commit that crossed the refusal of implausible values is refused without
   const pair = await averagingSwarm({ peers: 3, groups: [LENGTH], factory: gossip() })
   const [a, b] = pair.peers
   const message = offer()
-  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+  const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
   await say(channel, message)
   await hear(channel)
   await swap(channel, raw(1e6))
   await hear(channel).catch(() => {})
-  const again = await a!.transport.open(b!.id, AVERAGE_PROTOCOL, signal)
+  const again = await a!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
   await say(again, { type: 'commit', id: message.id, weight: 1 })
   t.deepEqual(await hear(again), { type: 'refused', reason: 'invalid' })
   await pair.stop()
@@ -178,7 +178,7 @@ test('partners wait for their turn; further ones are refused as busy', async t =
   const pair = await averagingSwarm({ peers: 7, groups: [LENGTH], factory: gossip() })
   const responder = pair.peers[0]!
   const channels = await Promise.all(
-    pair.peers.slice(1).map(peer => peer.transport.open(responder.id, AVERAGE_PROTOCOL, signal)),
+    pair.peers.slice(1).map(peer => peer.transport.open(responder.id, AVERAGE_PROTOCOL.id, signal)),
   )
   for (const channel of channels) await say(channel, offer())
   t.deepEqual(await hear(channels[0]!), { type: 'ready' })

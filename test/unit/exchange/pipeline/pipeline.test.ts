@@ -207,7 +207,7 @@ for (const { lie, loss = 0, byte = 0, reason } of [
   test(`a peer that answers ${lie} does no more than waste a call`, async t => {
     const { network, of, peers } = await pipeline(t, ['a', 'b', 'c'])
     const liar = await impostor(t, { network, of, peers })
-    await liar.handle(STAGE_PROTOCOL, async (channel, signal) => {
+    await liar.handle(STAGE_PROTOCOL.id, async (channel, signal) => {
       await stageMessages.receive(channel, ['pass'], signal)
       for await (const _ of channel.receiveBulk(STAGE_CODECS.int8.activations.encodedLength(LENGTH), signal));
       await sendMessage(channel, { type: 'passed', loss }, signal)
@@ -252,7 +252,7 @@ test('calls of another run, stage or form are refused, and too many at once', as
   await stranger.learn('b', of('b').transport.addresses())
   const good = { type: 'pass', run: 'r', id: randomUUID(), owner: 'stranger', stage: 1, trains: true } as const
   const ask = async (changes: object) => {
-    const channel = await stranger.open('b', STAGE_PROTOCOL, forever)
+    const channel = await stranger.open('b', STAGE_PROTOCOL.id, forever)
     await stageMessages.send(channel, { ...good, ...changes }, forever)
     return channel
   }
@@ -263,7 +263,7 @@ test('calls of another run, stage or form are refused, and too many at once', as
     await t.throwsAsync(stageMessages.receive(await ask(changes), ['refused'], forever), { code: 'CHANNEL_BROKEN' })
   }
   for (let i = 0; i < 3 * MOST_CALLS.ofPeer; i++) await ask({}) // and sends no activations
-  const channel = await stranger.open('b', STAGE_PROTOCOL, forever)
+  const channel = await stranger.open('b', STAGE_PROTOCOL.id, forever)
   t.like(await stageMessages.receive(channel, ['refused'], forever), { reason: 'busy' })
   t.is(of('b').stage.calls.length, 0)
   t.is((await send(of('a'))).loss, 1.5, 'others are served')
@@ -278,8 +278,8 @@ test('the last stage calls nobody but hosts of the first one, whoever is said to
   }
   await stranger.learn('c', of('c').transport.addresses())
   await of('c').transport.learn('victim', victim.addresses())
-  await victim.handle(STAGE_PROTOCOL, async () => t.fail())
-  const channel = await stranger.open('c', STAGE_PROTOCOL, forever)
+  await victim.handle(STAGE_PROTOCOL.id, async () => t.fail())
+  const channel = await stranger.open('c', STAGE_PROTOCOL.id, forever)
   const call = { type: 'pass', run: 'r', id: randomUUID(), owner: 'victim', stage: 2, trains: false } as const
   await stageMessages.send(channel, call, forever)
   await sendValues(channel, STAGE_CODECS.int8.activations, new Float32Array(LENGTH), systemClock, forever)
@@ -291,7 +291,7 @@ for (const names of ['abc', 'abcdef']) {
     const clock = virtualClock(100)
     const swarm = await pipeline(t, [...names], clock)
     const silent = await impostor(t, swarm, 'c')
-    await silent.handle(STAGE_PROTOCOL, async (_, signal) => await once(signal, 'abort').then(() => {}))
+    await silent.handle(STAGE_PROTOCOL.id, async (_, signal) => await once(signal, 'abort').then(() => {}))
     const sent = send(swarm.of('a'))
     await clock.advance(700_000)
     t.is((await sent).loss, 1.5)
@@ -305,7 +305,7 @@ test('a host that is lost without a word costs a micro-batch seconds, and not th
   const clock = virtualClock(100)
   const swarm = await pipeline(t, ['a', 'b', 'c'], clock)
   const silent = await impostor(t, swarm)
-  await silent.handle(STAGE_PROTOCOL, async (_, signal) => await once(signal, 'abort').then(() => {}))
+  await silent.handle(STAGE_PROTOCOL.id, async (_, signal) => await once(signal, 'abort').then(() => {}))
   const sent = send(swarm.of('a'))
   await clock.advance(5000)
   t.deepEqual(warningsOf(swarm.of('a')), [])
@@ -333,7 +333,7 @@ test('a peer that sleeps past the deadline of a micro-batch blames no host, and 
 /** Answers the way that an honest host would, but for the size of the gradient. */
 async function answerWith(liar: Transport, { of }: Awaited<ReturnType<typeof pipeline>>, size: number) {
   let calls = 0
-  await liar.handle(STAGE_PROTOCOL, async (channel, signal) => {
+  await liar.handle(STAGE_PROTOCOL.id, async (channel, signal) => {
     calls++
     const { id } = await stageMessages.receive(channel, ['pass'], signal)
     for await (const _ of channel.receiveBulk(STAGE_CODECS.int8.activations.encodedLength(LENGTH), signal));
@@ -370,9 +370,9 @@ test('micro-batches that never end leave their places to those of others', async
   peers.set('hostile', { ...of('a'), id: 'hostile' }) // a host of the first stage, to which the way leads back
   await of('c').transport.learn('hostile', hostile.addresses())
   await hostile.learn('b', of('b').transport.addresses())
-  await hostile.handle(STAGE_PROTOCOL, async (_, signal) => await once(signal, 'abort').then(() => {}))
+  await hostile.handle(STAGE_PROTOCOL.id, async (_, signal) => await once(signal, 'abort').then(() => {}))
   for (let i = 0; i < 8; i++) {
-    const channel = await hostile.open('b', STAGE_PROTOCOL, forever)
+    const channel = await hostile.open('b', STAGE_PROTOCOL.id, forever)
     const call = { type: 'pass', run: 'r', id: randomUUID(), owner: 'hostile', stage: 1, trains: true } as const
     await stageMessages.send(channel, call, forever)
     await sendValues(channel, STAGE_CODECS.int8.activations, new Float32Array(LENGTH), clock, forever)

@@ -49,7 +49,7 @@ function lying(transport: Transport, victims: readonly string[], slanders: boole
     get(target, key: keyof Transport) {
       if (key === 'open') {
         return async (...[peer, protocol, signal]: Parameters<Transport['open']>) => {
-          if (protocol === ROUND_PROTOCOL && victims.includes(peer))
+          if (protocol === ROUND_PROTOCOL.id && victims.includes(peer))
             await new Promise((_, end) => signal.addEventListener('abort', end))
           return await target.open(peer, protocol, signal)
         }

@@ -27,7 +27,7 @@ async function post({ clock = systemClock, patience = 20_000 }: { clock?: Clock;
     const box = new Mailbox(
       { transport: await open(id), clock, run: 'run' },
       {
-        protocol: ROUND_PROTOCOL,
+        protocol: ROUND_PROTOCOL.id,
         longest: 1000,
         patience,
         onBytes: peer => bytes.push(`${id} ${peer}`),
@@ -39,7 +39,7 @@ async function post({ clock = systemClock, patience = 20_000 }: { clock?: Clock;
   }
   const [a, b] = [await boxOf('a'), await boxOf('b')]
   const stranger = await open('stranger')
-  return { a, b, overtaken, bytes, stranger: () => stranger.open('b', ROUND_PROTOCOL, never) }
+  return { a, b, overtaken, bytes, stranger: () => stranger.open('b', ROUND_PROTOCOL.id, never) }
 }
 
 const head = (changes: object = {}) => ({
@@ -222,8 +222,8 @@ async function boxTo(handler: (channel: Channel) => Promise<void>): Promise<Mail
   const [near, far] = [network.transport('near'), network.transport('far')]
   for (const transport of [near, far]) await transport.start()
   await near.learn('far', ['/memory/far'])
-  await far.handle(ROUND_PROTOCOL, handler)
-  const init = { protocol: ROUND_PROTOCOL, longest: 10, patience: 1000, onBytes() {}, onOvertaken() {} }
+  await far.handle(ROUND_PROTOCOL.id, handler)
+  const init = { protocol: ROUND_PROTOCOL.id, longest: 10, patience: 1000, onBytes() {}, onOvertaken() {} }
   return new Mailbox({ transport: near, clock: systemClock, run: 'run' }, init)
 }
 
@@ -234,7 +234,7 @@ test('a stream is opened for many messages, which together are worth a lane', as
     expected.push(bytes)
     throw new Error('closed')
   }
-  const init = { protocol: ROUND_PROTOCOL, longest: 1e5, patience: 1000, onBytes() {}, onOvertaken() {} }
+  const init = { protocol: ROUND_PROTOCOL.id, longest: 1e5, patience: 1000, onBytes() {}, onOvertaken() {} }
   const box = new Mailbox({ transport, clock: systemClock, run: 'run' }, init)
   await t.throwsAsync(box.send('far', subject(1), new Float32Array(1e5), [], never), { message: 'closed' })
   box.announceRound(['far'], 2) // a message without values

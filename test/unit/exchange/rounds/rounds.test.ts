@@ -242,7 +242,7 @@ test('the receiver of a lost message need not wait for it', async t => {
 
 /** A message as a malicious peer may send it. */
 async function forge(from: Transport, to: string, round: number, length = 1): Promise<void> {
-  const channel = await from.open(to, ROUND_PROTOCOL, never)
+  const channel = await from.open(to, ROUND_PROTOCOL.id, never)
   const values = { length, bytes: 4 * length, format: 'float32' }
   const head = { version: 1, run: 'run', round, group: '', part: '', ...values, notes: [] }
   await channel.send(new TextEncoder().encode(JSON.stringify(head)), never)
@@ -264,7 +264,7 @@ test('an absurd round number from a needed peer skips a bounded number of rounds
   const [a, b, bad] = peers as [Peer, Peer, Peer]
   await start([a, b])
   const messages: Promise<void>[] = []
-  await bad.transport.handle(ROUND_PROTOCOL, async channel => {
+  await bad.transport.handle(ROUND_PROTOCOL.id, async channel => {
     await channel.receive(never)
     messages.push(forge(bad.transport, 'a', Number.MAX_SAFE_INTEGER))
     await channel.send(
@@ -288,7 +288,7 @@ test('a needed peer that announces a round out of reach stops no clock', async t
   const { peers } = await swarmOf(['a', 'bad'], { timeout: 300 })
   const [a, bad] = peers as [Peer, Peer]
   await start([a])
-  await bad.transport.handle(ROUND_PROTOCOL, async (_, signal) => {
+  await bad.transport.handle(ROUND_PROTOCOL.id, async (_, signal) => {
     await new Promise(resolve => signal.addEventListener('abort', resolve))
   })
   await forge(bad.transport, 'a', Number.MAX_SAFE_INTEGER, 0)

@@ -169,7 +169,7 @@ test('a micro-batch that is only measured waits for no host', async t => {
 test('calls of another run or slice are refused', async t => {
   const { first, members } = await group(t, ['b1', 'c2'])
   for (const changes of [{ run: 'other' }, { slice: 2 }]) {
-    const channel = await first.open('b1', SLICE_PROTOCOL, forever)
+    const channel = await first.open('b1', SLICE_PROTOCOL.id, forever)
     await sliceMessages.send(channel, { type: 'begin', run: 'r', slice: 1, trains: true, ...changes }, forever)
     t.like(await sliceMessages.receive(channel, ['refused'], forever), { reason: 'mismatch' })
   }
@@ -210,7 +210,7 @@ test('a caller that keeps all places for long leaves one to the next caller, and
   await other.learn('b1', ['/memory/b1'])
   const begun: string[] = []
   const ask = async (transport: Transport, name: string) => {
-    const channel = await transport.open('b1', SLICE_PROTOCOL, forever)
+    const channel = await transport.open('b1', SLICE_PROTOCOL.id, forever)
     await sliceMessages.send(channel, { type: 'begin', run: 'r', slice: 1, trains: true }, forever)
     await sliceMessages.receive(channel, ['ready'], forever)
     begun.push(name)

@@ -189,7 +189,7 @@ const liar = (answer: (channel: Channel, signal: AbortSignal) => Promise<void>, 
   async start(transport) {
     const offer = { model: 'liar', parameters: 1e9, context: 100, tokens: TOKENS, free: 9 }
     await serveOffer({ transport, clock }, () => offer)
-    await transport.handle(ANSWER_PROTOCOL, answer)
+    await transport.handle(ANSWER_PROTOCOL.id, answer)
   },
 })
 

@@ -184,7 +184,7 @@ test('a source waits for a joiner to whom a piece takes a minute to travel', asy
   const joiner = await pair(async function* (begin, end) {
     yield content.subarray(begin, end)
   }, time)
-  const channel = await joiner.open('a', MODEL_PROTOCOL, signal)
+  const channel = await joiner.open('a', MODEL_PROTOCOL.id, signal)
   let begin = 0
   while (begin < content.length) {
     await modelMessages.send(channel, { type: 'want', sha256, begin }, signal)

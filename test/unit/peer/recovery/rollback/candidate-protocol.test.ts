@@ -38,9 +38,11 @@ async function transfer(sent: Float32Array): Promise<number> {
     digests: () => digestsOf(link, sent),
     affords: (bytes: number) => asked.push(bytes) > 0,
   }
-  await a.handle(CANDIDATE_PROTOCOL, channel => sendCandidate({ ...link, channel }, source, signal))
+  await a.handle(CANDIDATE_PROTOCOL.id, channel => sendCandidate({ ...link, channel }, source, signal))
   const own = { values: MODEL.with(-1, 0), model: hashOfModel(MODEL), holds: 'some' as const }
-  await request(b.open('a', CANDIDATE_PROTOCOL, signal), channel => receiveCandidate({ ...link, channel }, own, signal))
+  await request(b.open('a', CANDIDATE_PROTOCOL.id, signal), channel =>
+    receiveCandidate({ ...link, channel }, own, signal),
+  )
   return asked[0]!
 }
 

@@ -247,7 +247,7 @@ test('a hand-over is refused while another peer trains the expert', async t => {
 test('changes are refused by a peer that has named no version', async t => {
   const { open } = swarm(t)
   const liar = await open('liar', 1)
-  await liar.transport.handle(COPY_PROTOCOL, async (channel, inner) => {
+  await liar.transport.handle(COPY_PROTOCOL.id, async (channel, inner) => {
     await copyMessages.receive(channel, ['ask'], inner)
     const published = { version: { series: crypto.randomUUID(), number: 0 }, wait: 0 }
     await copyMessages.send(channel, { type: 'changes', step: 1, published, count: 0 }, inner)

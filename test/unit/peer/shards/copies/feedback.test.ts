@@ -71,7 +71,7 @@ async function play({
       addresses.set(id, other.addresses())
       return other
     }
-    await (await open('silent')).handle(FEEDBACK_PROTOCOL, (_, signal) => abortable(new Promise(() => {}), signal))
+    await (await open('silent')).handle(FEEDBACK_PROTOCOL.id, (_, signal) => abortable(new Promise(() => {}), signal))
     await open('deaf')
     for (const host of ['a', 'b']) {
       const applyFeedback = async (expert: string, values: Float32Array, weight: number) => {
@@ -104,7 +104,7 @@ async function play({
     const { subject } = new ExpertSubjects({ run, layout }).named('expert-0')
     for (const staller of stallers) await staller.learn('a', addresses.get('a')!)
     const stall = async (staller: Transport) => {
-      const channel = await staller.open('a', FEEDBACK_PROTOCOL, stopped.signal)
+      const channel = await staller.open('a', FEEDBACK_PROTOCOL.id, stopped.signal)
       await feedbackMessages.send(channel, { type: 'feedback', ...subject }, stopped.signal)
     }
     sender.follow(EXPERTS, step)

@@ -85,7 +85,8 @@ async function share(peers: Readonly<Record<string, Role>>, seconds: number): Pr
           { copyEvery: COPY_EVERY, feedback: false, interval: 500, timeout: 2000, pinned: [] },
         )
         if (!claims) await hosting.start(false, signal)
-        if (stalls) await transport.handle(COPY_PROTOCOL, (_, inner) => abortable(new Promise<void>(() => {}), inner))
+        if (stalls)
+          await transport.handle(COPY_PROTOCOL.id, (_, inner) => abortable(new Promise<void>(() => {}), inner))
         return { id, parameters, hosting, membership, claims, leaves }
       }),
     )

@@ -54,7 +54,7 @@ async function joinOver(
     const reputation = new Reputation(clock)
     const ready = () => !id.startsWith('busy')
     await serveState({ ...serving, ready, reputation, progress: () => ({ tokens: 0, counts: {} }) })
-    if (id.startsWith('silent')) await transport.handle(WITNESS_PROTOCOL, () => clock.sleep(1e6))
+    if (id.startsWith('silent')) await transport.handle(WITNESS_PROTOCOL.id, () => clock.sleep(1e6))
     else await serveWitness(serving)
   }
   const transport = await start('joiner')

@@ -167,7 +167,7 @@ for (const [what, handler] of Object.entries(rogues)) {
     const { network, hosts, joiner } = await swarm(1)
     const rogue = network.transport('rogue')
     await rogue.start()
-    await rogue.handle(STATE_PROTOCOL, handler)
+    await rogue.handle(STATE_PROTOCOL.id, handler)
     const { fetching, into } = await joiner('j', { candidates: () => ['rogue', 's0'] })
     const { sources, failures } = await fetching
     t.deepEqual(sources, ['s0'])
@@ -185,7 +185,7 @@ test('joiners that take the places and want nothing keep no other one out', asyn
     await transport.start()
     await transport.learn('s0', ['/memory/s0'])
     for (;;) {
-      const channel = await transport.open('s0', STATE_PROTOCOL, signal)
+      const channel = await transport.open('s0', STATE_PROTOCOL.id, signal)
       await stateMessages.send(channel, { type: 'ask', run: 'run', shards }, signal)
       while (await channel.receive(signal).catch(() => false));
       await clock.sleep(100)

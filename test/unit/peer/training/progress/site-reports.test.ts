@@ -37,7 +37,7 @@ async function twoSites(t: ExecutionContext) {
 
 async function onTheWire(t: ExecutionContext, asked: object): Promise<unknown[]> {
   const { transport, publishAll } = await twoSites(t)
-  const channel = await transport.open('a', SITE_PROTOCOL, signal)
+  const channel = await transport.open('a', SITE_PROTOCOL.id, signal)
   await sendMessage(channel, { run: 'run', follow: true, report: at(0), ...asked }, signal)
   const messages = Array.fromAsync(REPORTS, () => receiveMessage(channel, z.unknown(), signal))
   await publishAll()

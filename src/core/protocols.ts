@@ -1,0 +1,79 @@
+import type * as z from 'zod'
+import type { CategoryName } from './disclosure-categories.ts'
+import type { TransferEvent } from './telemetry.ts'
+
+// Each protocol and gossip topic is declared once, beside its messages. Transports carry only ids, by which the secure boundary, the
+// audit and the debug log find the declaration. A user's own averager may use ids that have none.
+
+export type Role = 'initiator' | 'responder'
+
+type Schemas = Readonly<Record<string, z.ZodType>>
+
+/** How the audit log learns who received a model: from the averager's exchange events, or from each stream as a transfer. */
+type Audit = 'exchanges' | { sender: Role; content: TransferEvent['content'] }
+
+type Traits<S extends Schemas> = {
+  /** The JSON messages. `ask` and `answer` in network/request.ts need a `question` and an `answer`. */
+  schemas: S
+  /** `summed-gradients`: allowed only under all-reduce, where a site's parameters and optimizer are made of sums alone. */
+  inSecureRun: 'allowed' | 'refused' | 'summed-gradients'
+} & Disclosed
+
+/** The category of the bytes that follow the messages, or else of the subject. Whatever carries the model must be audited. */
+type Disclosed = { discloses: 'model'; audit: Audit } | { discloses: Exclude<CategoryName, 'model'>; audit?: Audit }
+
+type Deadline = number | 'adaptive'
+
+type ProtocolInit<S extends Schemas, D extends Deadline> = Traits<S> & {
+  id: `/murmuration/${string}`
+  /** For an answer, or in a long stream for the next sign of progress. `adaptive`: the caller derives it from link, model or settings. */
+  deadlineMs: D
+  /** Whether a peer contributes nothing to a swarm that speaks another version. */
+  isEssential?: true
+}
+
+export type Protocol<S extends Schemas = Schemas, D extends Deadline = Deadline> = ProtocolInit<S, D> & { name: string }
+
+type TopicInit = Traits<Schemas> & {
+  name: string
+  /** What follows the run in the topic's id. @default the name */
+  segment?: string
+}
+
+export type Topic = TopicInit & { idIn(run: string): string }
+
+const protocols = new Map<string, Protocol>()
+const protocolsByName = new Map<string | undefined, Protocol>()
+const topics = new Map<string, Topic>()
+
+const nameIn = (id: string): string | undefined => /^\/murmuration\/([^/]+)/.exec(id)?.[1]
+
+export function declareProtocol<S extends Schemas, D extends Deadline>(init: ProtocolInit<S, D>): Protocol<S, D> {
+  if (protocols.has(init.id)) throw new Error(`${init.id} is declared twice`)
+  const protocol = { ...init, name: nameIn(init.id)! }
+  protocols.set(protocol.id, protocol)
+  protocolsByName.set(protocol.name, protocol)
+  return protocol
+}
+
+export function declareTopic(init: TopicInit): Topic {
+  const { segment = init.name } = init
+  if (topics.has(segment)) throw new Error(`The topic ${init.name} is declared twice`)
+  const topic = { ...init, idIn: (run: string) => `murmuration/${run}/${segment}` }
+  topics.set(segment, topic)
+  return topic
+}
+
+/** An id that is derived from a declared one, as for a round's roll call or a group's final mean, is found by its name. */
+export const findProtocol = (id: string): Protocol | undefined => protocols.get(id) ?? protocolsByName.get(nameIn(id))
+
+export function findTopic(id: string): Topic | undefined {
+  const [prefix, _run, ...segments] = id.split('/')
+  return prefix === 'murmuration' ? segments.map(each => topics.get(each)).find(Boolean) : undefined
+}
+
+/** The declarations of the modules that are loaded. */
+export const declarations = (): { protocols: Protocol[]; topics: Topic[] } => ({
+  protocols: [...protocols.values()],
+  topics: [...topics.values()],
+})
