@@ -20,7 +20,7 @@ export function openDebugLog(logger: (namespace: string) => Logger): void {
 }
 
 /** An error's code or class, and where it was thrown: "TIMED_OUT at deadline.ts:26". */
-export function failureOf(error: unknown): string {
+export function describeFailure(error: unknown): string {
   if (!(error instanceof Error) || error.name === 'AbortError' || isErrorCode(error, 'CANCELLED')) return 'CANCELLED'
   const { code, name, message, stack = '' } = error as Error & { code?: unknown }
   const kind = typeof code === 'string' && /^[A-Z_]+$/.test(code) ? code : name
@@ -32,6 +32,7 @@ export function failureOf(error: unknown): string {
 /** A `catch` handler for a failure that the peer can go on after. Logs it, unless the task was merely stopped. */
 export function discard(task: string): (error: unknown) => undefined {
   return error => {
-    if (debug.discarded && failureOf(error) !== 'CANCELLED') debug.discarded('%s: %s', task, failureOf(error))
+    if (debug.discarded && describeFailure(error) !== 'CANCELLED')
+      debug.discarded('%s: %s', task, describeFailure(error))
   }
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../core/clock.ts'
-import { debug, discard, failureOf } from '../core/debug-log.ts'
+import { debug, describeFailure, discard } from '../core/debug-log.ts'
 import { findProtocol, findTopic } from '../core/protocols.ts'
 import { deriveTransport } from './derived-transport.ts'
 import type { ProtocolBytes } from './protocol-bytes.ts'
@@ -46,7 +46,7 @@ export function withDebugLog(given: Transport, clock: Clock, bytes: ProtocolByte
       const dialling = given.dial(address, signal)
       // A mistyped address may still hold the invitation's secret.
       const peer = /\/p2p\/(12D3KooW\w{44})$/.exec(address)?.[1] ?? 'an address'
-      dialling.catch(error => debug.connection?.('dialling %s: %s', peer, failureOf(error)))
+      dialling.catch(error => debug.connection?.('dialling %s: %s', peer, describeFailure(error)))
       return dialling
     },
   })
@@ -60,7 +60,7 @@ function logRequests(transport: Transport, clock: Clock): Transport {
     debug.request?.('%s begins', stream)
     return {
       onEnd(channel, failure) {
-        const [outcome, ms] = [failure ? failureOf(failure.error) : 'ok', Math.round(clock.now() - begun)]
+        const [outcome, ms] = [failure ? describeFailure(failure.error) : 'ok', Math.round(clock.now() - begun)]
         const { bytesSent = 0, bytesReceived = 0 } = channel ?? {}
         debug.request?.('%s ends: %s, %d ms, sent %d B, received %d B', stream, outcome, ms, bytesSent, bytesReceived)
       },
@@ -79,7 +79,7 @@ function logTopics(transport: Transport, bytes: ProtocolBytes): Transport {
           bytes.add(name, { bytesSent: length, bytesReceived: 0 })
           debug.topic?.('%s: published %d B', name, length)
         },
-        error => debug.topic?.('%s: %s', name, failureOf(error)),
+        error => debug.topic?.('%s: %s', name, describeFailure(error)),
       )
       return publishing
     },

@@ -3,9 +3,11 @@ import { join } from 'node:path'
 import test from 'ava'
 import { conflictsOf } from '../../src/core/combinations/conflicts.ts'
 import { maySend } from '../../src/core/disclosure-categories.ts'
+import { findProtocol, findTopic } from '../../src/core/protocols.ts'
+import { allDeclarations } from '../support/declarations.ts'
 import { openSource } from '../surface/source-facts.ts'
-import { findMessages, findProtocols } from './find-messages.ts'
-import { type Classified, FIELDS, PROTOCOLS } from './messages.ts'
+import { findIds, findMessages } from './find-messages.ts'
+import { type Classified, FIELDS } from './messages.ts'
 import { withWhatTravels } from './what-travels.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -28,8 +30,15 @@ test('every field of every message has a category', t => {
   t.deepEqual(mismatch(found, classified), [], ADVICE)
 })
 
-test('every protocol has a category', t => {
-  t.deepEqual(mismatch([...findProtocols(program, source)], namesOf(PROTOCOLS)), [], ADVICE)
+test('every protocol and topic is declared, and so has a category', async t => {
+  await allDeclarations()
+  const ids = findIds(program, source)
+  t.true(ids.length > 30)
+  t.deepEqual(
+    ids.filter(id => !findProtocol(id) && !findTopic(id)),
+    [],
+    'Use declareProtocol or declareTopic',
+  )
 })
 
 test('a private site runs no feature that sends activations', t => {

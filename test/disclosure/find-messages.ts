@@ -47,6 +47,10 @@ export function findMessages(program: ts.Program, source: string): Map<string, S
     const output = schema && checker.getTypeAtLocation(schema).getProperty('_output')
     if (output) add(checker.getTypeOfSymbol(output))
     else if (isDecoded) add(checker.getTypeAtLocation(node))
+    if (ts.isPropertyAssignment(node) && node.name.getText() === 'schemas') {
+      for (const declared of checker.getTypeAtLocation(node.initializer).getProperties())
+        add(checker.getTypeOfSymbol(checker.getTypeOfSymbol(declared).getProperty('_output')!))
+    }
     ts.forEachChild(node, visit)
   }
 
@@ -54,17 +58,11 @@ export function findMessages(program: ts.Program, source: string): Map<string, S
   return found
 }
 
-/** The names of protocols and topics, and of the files that members serve. */
-export function findProtocols(program: ts.Program, source: string): Set<string> {
-  const patterns = [
-    /['`]\/murmuration\/([a-z-]+)\//g,
-    /`murmuration\/\$\{[\w.]+\}\/([a-z-]+)/g,
-    /serve(?:File|Json)\([^')]*'(\w+)'/g,
-  ]
+/** The ids of protocols and topics that the source spells out, in string literals or templates. */
+export function findIds(program: ts.Program, source: string): string[] {
   const files = program.getSourceFiles().filter(({ fileName }) => !relative(source, fileName).startsWith('..'))
-  return new Set(
-    files.flatMap(({ text }) => patterns.flatMap(each => Array.from(text.matchAll(each), match => match[1]!))),
-  )
+  const id = /(?<=['`])(\/murmuration\/[a-z-]+\/|murmuration\/\$\{[^}]+\}\/[a-z-]+)/g
+  return files.flatMap(({ text }) => text.match(id) ?? [])
 }
 
 function schemaOf({ expression, arguments: [first, second] }: ts.CallExpression): ts.Node | undefined {
@@ -76,5 +74,6 @@ function schemaOf({ expression, arguments: [first, second] }: ts.CallExpression)
 /** With the fields around it, such as `plan.steps`. */
 function pathOf(declaration: ts.Declaration): string {
   const outer = ts.findAncestor(declaration.parent, ts.isPropertyAssignment)
-  return `${outer ? `${pathOf(outer)}.` : ''}${ts.getNameOfDeclaration(declaration)!.getText()}`
+  const isMessage = outer && ts.findAncestor(outer.parent, ts.isPropertyAssignment)?.name.getText() === 'schemas'
+  return `${outer && !isMessage ? `${pathOf(outer)}.` : ''}${ts.getNameOfDeclaration(declaration)!.getText()}`
 }

@@ -1,23 +1,10 @@
 import type { CategoryName } from '../../src/core/disclosure-categories.ts'
 
-// Every field and protocol has a category. For a new one, ask what its value is computed from. If a private site must withhold it, its
+// Every field has a category. For a new one, ask what its value is computed from. If a private site must withhold it, its
 // sender asks `Disclosure.allows`, and test/simulation/disclosure.test.ts checks that.
 
 /** Names, with spaces between them. */
 export type Classified = Partial<Record<CategoryName, string>>
-
-/** By the bytes that follow a protocol's messages, or else by its subject. Gossip topics and the files of a run are among them. */
-export const PROTOCOLS: Classified = {
-  protocol:
-    'access announcement collect detour experts fragment-receipt instance keep lane partitions peers relay result site status tunnel webrtc',
-  setup: 'language layout model offer run tokenizer',
-  model:
-    'adopted average candidate centre copy final-mean fragment optimizer push-sum round secure sparse state witness',
-  buffers: 'tensors',
-  timing: 'probe resources',
-  activations: 'feedback router slice stage',
-  inference: 'answer lending',
-}
 
 /** By the file below src/ that declares them. A field that only holds others counts as `protocol`. */
 export const FIELDS: Record<string, Classified> = {
@@ -29,6 +16,7 @@ export const FIELDS: Record<string, Classified> = {
   'core/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest' },
   'core/model-version': {
     protocol: 'rollbacks position sites sites.steps sites.gap from to steps done',
+    amount: 'work',
     decisions: 'reason sites.isLeftBehind',
   },
   'exchange/averaging/fragment-message': { protocol: 'version step start length confirmer publisher shard' },
@@ -156,7 +144,8 @@ export const FIELDS: Record<string, Classified> = {
   'peer/training/progress/site-report': {
     protocol: `version plan progress progress.step progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped departures peer signature parts finalShards result result.missing
-      result.missing.peer result.missing.name result.quorum result.scores run follow report`,
+      result.missing.peer result.missing.name result.quorum result.scores run follow report same deltas
+      doneWithin isFull`,
     amount: 'plan.steps plan.examples plan.weight',
     timing: 'progress.stepMs progress.waitsForNetwork',
     model: 'progress.steppingFrom start result.model',
@@ -164,7 +153,6 @@ export const FIELDS: Record<string, Classified> = {
     training: 'gradientNorm',
     validation: 'validation validation.step validation.loss',
   },
-  'peer/training/progress/site-reports': { protocol: 'same deltas' },
   'run/records/report-schema': {
     protocol: 'reason sites peer name more steps measuredLate id share delivery stoppedBy shards version host',
     setup: 'withheld privacy epsilon',

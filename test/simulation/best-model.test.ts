@@ -41,7 +41,10 @@ for (const [isSent, averaging] of [
     // These sites share their validation data, so only equal parameters give equal losses.
     for (const { hash, named, losses } of best.a!) t.deepEqual([named, losses], [hash, Array(4).fill(losses[0])])
     t.is(best.a!.at(-1)!.hash, result('a').model)
-    t.is(all('a', 'transfer').length > 0, isSent)
+    t.is(
+      all('a', 'transfer').some(({ protocol }) => protocol === 'candidate'),
+      isSent,
+    )
   })
 }
 

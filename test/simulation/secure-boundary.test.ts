@@ -1,4 +1,3 @@
-import { globSync, readFileSync } from 'node:fs'
 import test from 'ava'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
 import { rawBytes } from '../../src/core/raw-bytes.ts'
@@ -12,32 +11,37 @@ import { askWitnesses } from '../../src/peer/starting/joining/witnesses.ts'
 import { confined } from '../../src/peer/training/secure/boundary.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
+import { allDeclarations } from '../support/declarations.ts'
 import { ordered } from '../support/orders.ts'
 import { tapped } from '../support/tapped-transport.ts'
 import { trainSites } from '../support/virtual-sites.ts'
 
 const never = new AbortController().signal
 
-for (const [algorithm, expected] of [
-  ['local-sgd', 'candidate model partitions probe refusal resources run secure site state witness'],
-  ['all-reduce', 'candidate final-mean model partitions probe refusal resources run secure site state witness'],
+const CONNECTING = 'access detour instance lane peers relay tunnel webrtc'
+const UNTRAINED = 'announcement layout model partitions probe resources result run site tensors tokenizer'
+
+for (const [algorithm, withModel] of [
+  ['local-sgd', 'adopted candidate secure state witness'],
+  ['all-reduce', 'adopted candidate final-mean optimizer secure state witness'],
 ])
   test(`of all protocols in the source, secure ${algorithm} answers and opens only those without own parameters`, async t => {
-    const sources = globSync('src/**/*.ts').map(path => readFileSync(path, 'utf8'))
-    const names = new Set(
-      sources.flatMap(text => [...text.matchAll(/['`]\/murmuration\/([a-z-]+)\//g)].map(([, name]) => name!)),
-    )
-    const served: string[] = []
+    const { protocols, topics } = await allDeclarations()
+    const served = new Set<string>()
     const plain = deriveTransport(memoryNetwork().transport('a'), {
-      handle: async protocol => void served.push(protocol.split('/')[2]!),
+      handle: async protocol => void served.add(protocol.split('/')[2]!),
+      publish: async () => {},
     })
     const transport = confined(plain, parseSpecification(`averaging: {algorithm: ${algorithm}, secure: true}`))
-    for (const name of names) {
-      const protocol = `/murmuration/${name}/1.0.0`
-      await transport.handle(protocol, async () => {})
-      if (!served.includes(name)) await t.throwsAsync(transport.open('b', protocol, never), { message: /secure run/ })
+    for (const { id, name } of [...protocols, { id: '/murmuration/undeclared/1.0.0', name: 'undeclared' }]) {
+      await transport.handle(id, async () => {})
+      if (!served.has(name)) await t.throwsAsync(transport.open('b', id, never), { message: /secure run/ })
     }
-    t.is(served.sort().join(' '), expected!)
+    t.deepEqual([...served].sort(), `${CONNECTING} ${UNTRAINED} ${withModel}`.split(' ').sort())
+    const refused: string[] = []
+    for (const { name, idIn } of topics)
+      await transport.publish(idIn('run'), new Uint8Array()).catch(() => refused.push(name))
+    t.deepEqual(refused, ['fragment', 'fragment-receipt'])
   })
 
 test('a site that stands still with steps of its own shows only the last mean, on any stream', async t => {

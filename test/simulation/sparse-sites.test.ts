@@ -85,7 +85,7 @@ test('a site whose missing updates only trickle in fetches the model instead', a
       deriveTransport(inner, {
         async open(peer, protocol, ...rest) {
           const channel = await inner.open(peer, protocol, ...rest)
-          if (protocol !== SPARSE_PROTOCOL || time.now() < 60_000 || time.now() > 65_000) return channel
+          if (protocol !== SPARSE_PROTOCOL.id || time.now() < 60_000 || time.now() > 65_000) return channel
           return deriveChannel(channel, {
             async *receiveBulk(length, signal) {
               await time.sleep(1000, signal)
@@ -175,7 +175,7 @@ const unreliable =
         if (stream.integer(150) === 0) await time.sleep(stream.integer(6000))
         return stream.integer(60) === 0
       })
-      const by = (protocol: string) => (protocol === SPARSE_PROTOCOL ? faulty : transport)
+      const by = (protocol: string) => (protocol === SPARSE_PROTOCOL.id ? faulty : transport)
       return deriveTransport(transport, {
         open: (peer, protocol, signal) => by(protocol).open(peer, protocol, signal),
         handle: (protocol, handler) => by(protocol).handle(protocol, handler),

@@ -12,7 +12,7 @@ import { ExchangeRefused, failureOf } from '../failure.ts'
 import { branchesOf, type Gaps, type Survey } from './gaps.ts'
 import type { SparseState } from './inbox.ts'
 import { inTurns, type Range } from './parts.ts'
-import { ask, type Holdings, receiveBytes, SILENCE_MS, sendBytes, whileMoving } from './protocol.ts'
+import { ask, type Holdings, receiveBytes, SILENCE_MS, SPARSE_PROTOCOL, sendBytes, whileMoving } from './protocol.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
 /** Milliseconds between two questions to the sites that are not ready. */
@@ -97,7 +97,12 @@ export class Agreement {
       const theirs = new TextDecoder().decode(await receiveBytes(channel, own.length, inner))
       const differ = Uint8Array.from(this.#pieces, (_, i) => Number(nth(theirs, i) !== nth(own, i)))
       await sendBytes(channel, differ, inner)
-      for (const { start, end } of this.#pieces.filter((_, i) => differ[i]))
+      const sent = this.#pieces.filter((_, i) => differ[i])
+      // A repair is no exchange of updates, so the audit needs an event of its own.
+      const bytes = sent.reduce((sum, { start, end }) => sum + 4 * (end - start), 0)
+      const recipient = { partner: channel.peer, address: channel.address, protocol: SPARSE_PROTOCOL.name }
+      if (bytes > 0) this.#c.telemetry.record({ type: 'transfer', ...recipient, content: 'parameters', bytes })
+      for (const { start, end } of sent)
         await sendBytes(channel, rawBytes(this.#c.sum.values.subarray(start, end)), inner)
     })
   }

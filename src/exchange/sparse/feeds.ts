@@ -1,3 +1,4 @@
+import { discard } from '../../core/debug-log.ts'
 import { lowerMedian } from '../../core/median.ts'
 import { receiveMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
@@ -130,7 +131,7 @@ export class Feeds {
     for (const site of sites.filter(each => !this.#feeds.has(each))) {
       const feed = { over: new AbortController(), confirmed: 0, confirmedAt: -Infinity, failures: 0, hasRefused: false }
       this.#feeds.set(site, feed)
-      this.#keepFeeding(site, feed).catch(() => {}) // no longer followed
+      this.#keepFeeding(site, feed).catch(discard('feeding sparse updates')) // no longer followed
     }
   }
 

@@ -1,11 +1,16 @@
 import * as z from 'zod'
-import { withDeadline } from '../../core/deadline.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
+import { serve } from '../../network/request.ts'
 import type { AveragerComponents } from '../averager.ts'
 
-const FORMER_PROTOCOL = '/murmuration/sparse/1.0.0'
-
-const ANSWER_MS = 15_000
+const FORMER_PROTOCOL = declareProtocol({
+  id: '/murmuration/sparse/1.0.0',
+  schemas: { question: z.object({ type: z.string() }) },
+  deadlineMs: 15_000,
+  discloses: 'protocol',
+  inSecureRun: 'refused',
+})
 
 const NO_HASH = '0'.repeat(16)
 
@@ -21,12 +26,10 @@ export async function answerFormerRelease(
 ): Promise<void> {
   const { transport, clock, shards, partners, training } = components
   const { name } = shards[0]!
-  await transport.handle(FORMER_PROTOCOL, (channel, signal) =>
-    withDeadline(clock, ANSWER_MS, `a request of ${channel.peer}`, signal, async inner => {
-      const { type } = await receiveMessage(channel, z.object({ type: z.string() }), inner)
-      // At its end it would wait for the vote of every site that answers.
-      const hasFinished = partners(name).includes(channel.peer) && !training(name).includes(channel.peer)
-      if (type === 'holdings' && !hasFinished) await sendMessage(channel, OUT_OF_REACH, inner)
-    }),
-  )
+  await serve({ transport, clock }, FORMER_PROTOCOL, async (channel, inner) => {
+    const { type } = await receiveMessage(channel, FORMER_PROTOCOL.schemas.question, inner)
+    // At its end it would wait for the vote of every site that answers.
+    const hasFinished = partners(name).includes(channel.peer) && !training(name).includes(channel.peer)
+    if (type === 'holdings' && !hasFinished) await sendMessage(channel, OUT_OF_REACH, inner)
+  })
 }

@@ -1,26 +1,16 @@
 import * as z from 'zod'
-import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { freeBytes } from '../../core/free-bytes.ts'
 import { countsByLog, logCounts, shortHash } from '../../core/log-counts.ts'
 import { progressClock } from '../../core/progress-clock.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { sendMessage } from '../../network/messages.ts'
-import { request } from '../../network/request.ts'
+import { inTime, longRequest } from '../../network/request.ts'
 import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
 import type { SparseComponents } from './shared-sum.ts'
 import { mostBytes } from './update.ts'
 import type { SignedUpdate } from './update-store.ts'
-
-/**
- * A stream begins with one of four requests (bulk in brackets):
- *
- *     feed      ->  position, then for each [update] of the author a byte: TAKEN, or not
- *     holdings  ->  holdings
- *     fill      ->  range, [updates]
- *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
- */
-export const SPARSE_PROTOCOL = '/murmuration/sparse/3.0.0'
 
 /** Milliseconds without progress after which a stream is given up. */
 export const SILENCE_MS = 30_000
@@ -52,6 +42,24 @@ export const holdingsSchema = logCounts.extend({
   digest: shortHash.optional(),
 })
 
+/**
+ * A stream begins with one of four requests (bulk in brackets):
+ *
+ *     feed      ->  position, then for each [update] of the author a byte: TAKEN, or not
+ *     holdings  ->  holdings
+ *     fill      ->  range, [updates]
+ *     repair, [digests of pieces]  ->  [a byte a piece: whether it differs], [those pieces]
+ */
+export const SPARSE_PROTOCOL = declareProtocol({
+  id: '/murmuration/sparse/3.0.0',
+  schemas: { request: requestSchema, position: positionSchema, range: rangeSchema, holdings: holdingsSchema },
+  deadlineMs: SILENCE_MS,
+  discloses: 'model',
+  audit: 'exchanges',
+  inSecureRun: 'refused',
+  isEssential: true,
+})
+
 export type Holdings = z.output<typeof holdingsSchema>
 export type Request<Type = string> = Extract<z.output<typeof requestSchema>, { type: Type }>
 
@@ -60,7 +68,8 @@ export const signedBytes = (
   run: string,
   base: string,
   { log, number, body }: Omit<SignedUpdate, 'signature'>,
-): Uint8Array => new TextEncoder().encode(JSON.stringify([SPARSE_PROTOCOL, run, base, log.id, number, sha256Of(body)]))
+): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify([SPARSE_PROTOCOL.id, run, base, log.id, number, sha256Of(body)]))
 
 /** Opens a stream with a request, and closes it after `talk`. */
 export function ask<T>(
@@ -71,10 +80,7 @@ export function ask<T>(
   talk: (channel: Channel) => Promise<T>,
 ): Promise<T> {
   const expectedBytes = message.type === 'holdings' ? 0 : parts[0]!.length
-  const stream = withDeadline(clock, SILENCE_MS, `a stream to ${peer}`, signal, inner =>
-    transport.open(peer, SPARSE_PROTOCOL, inner, expectedBytes),
-  )
-  return request(stream, async channel => {
+  return longRequest({ transport, clock }, SPARSE_PROTOCOL, { peer, expectedBytes }, signal, async channel => {
     await whileMoving({ clock }, channel, signal, inner => sendMessage(channel, message, inner))
     return await talk(channel)
   })
@@ -88,7 +94,7 @@ export function whileMoving<T>(
   task: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const progress = progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
-  return withDeadline(progress, SILENCE_MS, `sparse updates with ${channel.peer}`, signal, task)
+  return inTime(progress, SPARSE_PROTOCOL, channel.peer, signal, task)
 }
 
 const PREFIX_BYTES = 5

@@ -1,3 +1,4 @@
+import { discard } from '../../core/debug-log.ts'
 import type { Delivery } from '../../core/delivery.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { LOGS, type LogCounts, updatesIn } from '../../core/log-counts.ts'
@@ -127,10 +128,10 @@ export class SparseAverager implements Averager, SharedModel {
   async start(): Promise<void> {
     await this.#renew()
     this.#running = new AbortController()
-    this.#gossip(this.#running.signal).catch(() => {}) // stopped
+    this.#gossip(this.#running.signal).catch(discard('comparing holdings')) // stopped
     if (this.#isServing) return
     this.#isServing = true
-    await this.#c.transport.handle(SPARSE_PROTOCOL, (channel, signal) => this.#answer(channel, signal))
+    await this.#c.transport.handle(SPARSE_PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
     await answerFormerRelease(this.#c)
   }
 
@@ -151,7 +152,7 @@ export class SparseAverager implements Averager, SharedModel {
     if (sites().length === 0 && !joining?.() && !this.#isShared) {
       this.#state = this.#isOutdated || clock.now() > this.#lentAt + MS.joiner ? 'outdated' : 'held-for-joiner'
     } else if (this.#isOutdated)
-      this.#renew().catch(() => {}) // the trainer says why
+      this.#renew().catch(discard('renewing the shared model')) // the trainer says why
     else {
       if (sites().length > 0) this.#state = 'partnered'
       this.#feeds.follow(sites())

@@ -10,6 +10,7 @@ import { declareProtocol } from '../../core/protocols.ts'
 import { remember } from '../../core/remember.ts'
 import { deriveTransport } from '../derived-transport.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
+import { askOn, inTime } from '../request.ts'
 import type { Channel, PeerId, TopicValidator, Transport } from '../transport.ts'
 import { type Admitted, checkCredential, credentialLength, makeCredential } from './credential.ts'
 import {
@@ -219,8 +220,8 @@ export class RunAccess {
     })
     if (!channel) return
     try {
-      await sendMessage(channel, { credential: own && encodeBase64(own), revocations: this.#revocations }, signal)
-      const { refused, credential, revocations } = await receiveMessage(channel, answer, signal)
+      const shown = { credential: own && encodeBase64(own), revocations: this.#revocations }
+      const { refused, credential, revocations } = await askOn(channel, ACCESS_PROTOCOL, shown, signal)
       if (refused) throw refusedBy(peer, refused)
       this.adopt(revocations)
       if (this.#ticket && this.#judgeText(peer, credential))
@@ -233,12 +234,8 @@ export class RunAccess {
   }
 
   async #answer(own: Uint8Array | undefined, channel: Channel, signal: AbortSignal): Promise<void> {
-    const { credential, revocations } = await withDeadline(
-      this.#clock,
-      ACCESS_PROTOCOL.deadlineMs,
-      'waiting for a credential',
-      signal,
-      inner => receiveMessage(channel, introduction, inner),
+    const { credential, revocations } = await inTime(this.#clock, ACCESS_PROTOCOL, channel.peer, signal, inner =>
+      receiveMessage(channel, introduction, inner),
     )
     this.adopt(revocations)
     const refused = this.#ticket && this.#judgeText(channel.peer, credential)

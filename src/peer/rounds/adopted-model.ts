@@ -2,13 +2,13 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { systemClock as clock } from '../../core/clock.ts'
-import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { hashLong, type LongSource, type LongVector, pagesOf, release, writeRange } from '../../core/long-vector.ts'
 import { progressClock } from '../../core/progress-clock.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
-import { request } from '../../network/request.ts'
+import { askOn, inTime, longRequest } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
@@ -37,15 +37,20 @@ import { resultOf } from './round-result.ts'
 // A site that missed a round fetches its result from any other. Only parameters travel: those whose hash the key has signed, and the
 // result of the announced round, which an organizer that was away needs before it can sign.
 
-const ADOPTED_PROTOCOL = '/murmuration/adopted/1.0.0'
-
-/** Milliseconds for checking a checkpoint, and for a transfer that has stalled. */
-const TIMEOUT_MS = 120_000
 /** Values that are received at a time. */
 const PAGE = 2 ** 20
 
 const wish = z.object({ credential: z.base64().max(256), parameters: modelHash })
 const offer = z.object({ length: z.int().min(0) })
+
+const ADOPTED_PROTOCOL = declareProtocol({
+  id: '/murmuration/adopted/1.0.0',
+  schemas: { question: wish, answer: offer },
+  deadlineMs: 120_000, // the sender first checks its checkpoint
+  discloses: 'model',
+  audit: { sender: 'responder', content: 'parameters' },
+  inSecureRun: 'allowed', // the result of a finished round
+})
 
 type AdoptedModel = NonNullable<Announcement['adopted']>
 
@@ -76,8 +81,8 @@ export async function serveAdopted(announcer: Announcer, transport: Transport, p
     return (await readPagedCheckpoint(kept.checkpoint, { runId: kept.run })).parameters
   }
   let isSending = false
-  await transport.handle(ADOPTED_PROTOCOL, (channel, outer) =>
-    withDeadline(moving(channel), TIMEOUT_MS, 'sending the adopted model', outer, async signal => {
+  await transport.handle(ADOPTED_PROTOCOL.id, (channel, outer) =>
+    inTime(moving(channel), ADOPTED_PROTOCOL, channel.peer, outer, async signal => {
       const asked = await receiveMessage(channel, wish, signal)
       if (isSending) return await sendMessage(channel, { length: 0 }, signal)
       isSending = true
@@ -190,13 +195,11 @@ function receive(
   into: LongVector,
   outer: AbortSignal,
 ): Promise<boolean> {
-  const opening = withDeadline(clock, TIMEOUT_MS, 'asking for the adopted model', outer, signal =>
-    announcer.transport.open(peer, ADOPTED_PROTOCOL, signal, 4 * into.length),
-  )
-  return request(opening, channel =>
-    withDeadline(moving(channel), TIMEOUT_MS, 'fetching the adopted model', outer, async signal => {
-      await sendMessage(channel, { credential: announcer.credential, parameters: adopted.parameters }, signal)
-      if ((await receiveMessage(channel, offer, signal)).length !== into.length) return false
+  const link = { transport: announcer.transport, clock }
+  return longRequest(link, ADOPTED_PROTOCOL, { peer, expectedBytes: 4 * into.length }, outer, channel =>
+    inTime(moving(channel), ADOPTED_PROTOCOL, channel.peer, outer, async signal => {
+      const question = { credential: announcer.credential, parameters: adopted.parameters }
+      if ((await askOn(channel, ADOPTED_PROTOCOL, question, signal)).length !== into.length) return false
       const page = new Float32Array(Math.min(PAGE, into.length))
       const bytes = rawBytes(page)
       let [offset, filled] = [0, 0]

@@ -2,8 +2,10 @@ import * as z from 'zod'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { PEER_NAME } from '../../core/peer-name.ts'
+import { declareProtocol } from '../../core/protocols.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { checkCredential, makeCredential } from '../../network/access/credential.ts'
 import { isSignedBy } from '../../network/access/signatures.ts'
@@ -18,7 +20,7 @@ import {
 import { statusTopic } from '../../network/membership/membership.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { relaysOf } from '../../network/reach.ts'
-import { request } from '../../network/request.ts'
+import { askOn, request, serve } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { isGenuineDeparture, signDeparture } from '../ending/steering/departure.ts'
@@ -36,11 +38,8 @@ import { hasDeparted, noteEnrolledSite, readEnrolledSites, readMetSites, readRem
 import { type Enrolment, readAdmission, saveAdmission } from './enrolment.ts'
 import { MOST_NAMED_SITES, type SiteResult, type SiteState, siteResult, siteState } from './site-state.ts'
 
-/** One question, one answer, and the announcement if the asking site lacks it. Each side shows its credential. */
-const ANNOUNCEMENT_PROTOCOL = '/murmuration/announcement/1.0.0'
-
-/** Milliseconds: for one question, between two looks, after which a site is asked again, and the longest pause between two dials. */
-const MS = { question: 20_000, look: 500, again: 60_000, redial: 30_000 }
+/** Milliseconds: between two looks, after which a site is asked again, and the longest pause between two dials. */
+const MS = { look: 500, again: 60_000, redial: 30_000 }
 
 /** Sites that are dialled, at two addresses each. The others hear it from these. */
 const MOST_DIALLED = 32
@@ -65,6 +64,15 @@ const answer = z.union([
   z.object({ refused: z.base64().max(88) }),
   card.extend({ bytes: z.int().min(1).max(MOST_ANNOUNCED_BYTES).optional(), ticket: z.string().max(256).optional() }),
 ])
+
+/** One question, one answer, and the announcement if the asking site lacks it. Each side shows its credential. */
+const ANNOUNCEMENT_PROTOCOL = declareProtocol({
+  id: '/murmuration/announcement/1.0.0',
+  schemas: { question, answer },
+  deadlineMs: 20_000,
+  discloses: 'protocol',
+  inSecureRun: 'allowed',
+})
 
 type Card = z.output<typeof card>
 
@@ -117,10 +125,8 @@ export class Announcer implements AsyncDisposable {
 
   async start(): Promise<void> {
     const { signal } = this.#over
-    await this.transport.handle(ANNOUNCEMENT_PROTOCOL, (channel, outer) =>
-      withDeadline(this.#clock, MS.question, 'passing on an announcement', outer, inner =>
-        this.#answer(channel, inner),
-      ),
+    await serve({ transport: this.transport, clock: this.#clock }, ANNOUNCEMENT_PROTOCOL, (channel, inner) =>
+      this.#answer(channel, inner),
     )
     // A bootstrap node introduces the subscribers of a topic to each other.
     await this.transport.subscribe(statusTopic(this.#init.enrolment.group), () => 'ignore')
@@ -131,7 +137,7 @@ export class Announcer implements AsyncDisposable {
     signal.addEventListener('abort', unwatch)
     this.#running = (async () => {
       while (!signal.aborted) {
-        await this.#look().catch(() => {}) // whoever uses the files reports their damage
+        await this.#look().catch(discard('looking for announcements')) // whoever uses the files reports their damage
         await this.#clock.sleep(MS.look, signal).catch(() => {})
       }
     })()
@@ -234,7 +240,10 @@ export class Announcer implements AsyncDisposable {
   #once(subject: string, task: (signal: AbortSignal) => Promise<unknown>): void {
     if (this.#busy.has(subject)) return
     const done = (): void => void this.#busy.delete(subject)
-    this.#busy.set(subject, withDeadline(this.#clock, MS.question, subject, this.#over.signal, task).then(done, done))
+    this.#busy.set(
+      subject,
+      withDeadline(this.#clock, ANNOUNCEMENT_PROTOCOL.deadlineMs, subject, this.#over.signal, task).then(done, done),
+    )
   }
 
   /** A site with a full disk must go on answering, to say so. @param write resolves with false if it had nothing to write */
@@ -313,9 +322,8 @@ export class Announcer implements AsyncDisposable {
     const { paths, enrolment, name } = this.#init
     const run = name !== undefined && own?.round?.isOver === false ? own.round.run : undefined
     const wantsTicket = run && !enrolment.key && !(await readAdmission(paths, run)) ? run : undefined
-    await request(this.transport.open(peer, ANNOUNCEMENT_PROTOCOL, signal), async channel => {
-      await sendMessage(channel, { ...shown, wantsTicket }, signal)
-      const got = await receiveMessage(channel, answer, signal)
+    await request(this.transport.open(peer, ANNOUNCEMENT_PROTOCOL.id, signal), async channel => {
+      const got = await askOn(channel, ANNOUNCEMENT_PROTOCOL, { ...shown, wantsTicket }, signal)
       this.answered.add(peer)
       if ('refused' in got) {
         if (isSignedBy(enrolment.publicKey, removal(this.transport.id), decodeBase64(got.refused)))

@@ -106,7 +106,7 @@ test('a site that resumes among another sparse version gives up before it trains
   const telemetry = { record: (event: unknown) => events.push(event) }
   const watch = new VersionWatch({ transport, clock: systemClock, telemetry, members: () => members }, { joins: true })
   const joining = watch.follow(
-    Promise.allSettled(members.map(peer => watch.transport.open(peer, SPARSE_PROTOCOL, signal))).then(() => {}),
+    Promise.allSettled(members.map(peer => watch.transport.open(peer, SPARSE_PROTOCOL.id, signal))).then(() => {}),
   )
   await t.throwsAsync(joining, { code: 'PROTOCOL_MISMATCH' })
   t.deepEqual(events, [])

@@ -71,7 +71,7 @@ async function openSwarm(time: VirtualTime, init: Partial<SwarmInit>, isCut = (_
       const part = cutParts(layout.tensors)[0]!
       const session = `${size} ${scale} ${count}`
       const body = encodeUpdate({ ...(await updateOf(part, noise(part.length, `${to}`, size), 0.1)), scale })
-      const channel = await transport.open(peers[to]!.id, SPARSE_PROTOCOL, signal)
+      const channel = await transport.open(peers[to]!.id, SPARSE_PROTOCOL.id, signal)
       await sendMessage(channel, { type: 'feed', run: 'run', base, session }, signal)
       await channel.receive(signal)
       for (let number = 0; number < count; number++) {
