@@ -2,7 +2,7 @@ import type { Clock } from '../core/clock.ts'
 import { debug, describeFailure, discard } from '../core/debug-log.ts'
 import { findProtocol, findTopic } from '../core/protocols.ts'
 import { deriveTransport } from './derived-transport.ts'
-import type { ProtocolBytes } from './protocol-bytes.ts'
+import { ProtocolBytes } from './protocol-bytes.ts'
 import type { Transport } from './transport.ts'
 import { watchStreams } from './watch-streams.ts'
 
@@ -11,9 +11,14 @@ const TRAFFIC_EVERY_MS = 10_000
 /** Numbers the streams of this process, so that a reader can match their beginnings and ends. */
 let streams = 0
 
+/** A node is wrapped for its own services and again for its user. Both add to one count. */
+const counts = new WeakMap<Transport, ProtocolBytes>()
+
 /** The same transport, which writes its connections, requests, topics and traffic to the debug log. Unwrapped if these are off. */
-export function withDebugLog(given: Transport, clock: Clock, bytes: ProtocolBytes): Transport {
+export function withDebugLog(given: Transport, clock: Clock): Transport {
   if (!debug.connection && !debug.request && !debug.topic && !debug.traffic) return given
+  const bytes = counts.get(given) ?? new ProtocolBytes()
+  counts.set(given, bytes)
   const transport = logTopics(logRequests(bytes.watch(given), clock), bytes)
   const stopped = new AbortController()
   const logTraffic = (): void => {

@@ -15,8 +15,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'core/log-counts': { protocol: 'base counts retired retired.logs retired.updates retired.digest' },
   'core/model-version': {
-    protocol: 'rollbacks position sites sites.steps sites.gap from to steps done',
-    amount: 'work',
+    protocol: 'rollbacks position sites sites.steps sites.gap from to steps done work',
     decisions: 'reason sites.isLeftBehind',
   },
   'exchange/averaging/fragment-message': { protocol: 'version step start length confirmer publisher shard' },
@@ -51,6 +50,7 @@ export const FIELDS: Record<string, Classified> = {
     model: 'fingerprint needsRange',
   },
   'exchange/slices/protocol': { protocol: 'type run slice trains', activations: 'loss' },
+  'exchange/sparse/entries': { model: 'count low high places codes' },
   'exchange/sparse/former-release': { protocol: 'type' },
   'exchange/sparse/parts': {
     setup: 'index offset length blocks columns tensor start end chunks tensors matrices statistics',
@@ -64,7 +64,7 @@ export const FIELDS: Record<string, Classified> = {
     amount: 'weight',
     timing: 'affordable steps',
     buffers: 'statistics',
-    model: 'size scale change count low high places codes sketches directions sums',
+    model: 'size scale change sketches directions sums',
   },
   'exchange/sums/sliced-sums': { timing: 'ownRate weakestRate wantsMeasuring' },
   'exchange/transfer/protocol': { protocol: 'step format type id', decisions: 'weight', model: 'distance' },
@@ -96,7 +96,7 @@ export const FIELDS: Record<string, Classified> = {
   'network/libp2p/tls-listener': { protocol: 'identity key' },
   'network/membership/status': {
     protocol: `version sequence startedAt state shards step addresses name region exchanges id partner shard calls
-      ok failed intervalMs quorum`,
+      ok failed intervalMs quorum suspect peer`,
     amount: 'tokens',
     training: 'loss',
     timing: 'staleness tokensPerSecond backend ago ms bytesSent bytesReceived',

@@ -15,7 +15,6 @@ import { FramedChannel } from '../framed-channel.ts'
 import { withDebugLog } from '../logged-transport.ts'
 import { Offences } from '../offences.ts'
 import { Problems } from '../problems.ts'
-import { ProtocolBytes } from '../protocol-bytes.ts'
 import { protocolMismatch } from '../protocol-mismatch.ts'
 import { relaysOf } from '../reach.ts'
 import {
@@ -114,11 +113,10 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
   const own = { listen: listen.map(String), relays }
   const problems = new Problems()
   problems.watch(({ message }) => init.onWarning?.(message))
-  const bytes = new ProtocolBytes()
   const transport = new Libp2pTransport({ node, lanes, connections, offences, problems }, own, inner => {
     const components = {
       node,
-      transport: admission.guard(withDebugLog(inner, systemClock, bytes)),
+      transport: admission.guard(withDebugLog(inner, systemClock)),
       random: random(seed),
       problems,
     }
@@ -131,7 +129,7 @@ export async function libp2pTransport(init: Libp2pTransportInit = {}): Promise<T
     }
   })
   const signatures = { sign: async (data: Uint8Array) => await privateKey.sign(data), verify: isSignedBy }
-  return deriveTransport(admission.guard(withDebugLog(transport, systemClock, bytes)), { signatures })
+  return deriveTransport(admission.guard(withDebugLog(transport, systemClock)), { signatures })
 }
 
 function atLeast(option: string, value: number, least: number): number {

@@ -4,8 +4,8 @@ import type { Telemetry, TelemetryEvent } from '../../core/telemetry.ts'
 import type { Transport } from '../../network/transport.ts'
 import { AuditLog } from '../../run/audit/audit-log.ts'
 import { type RunPaths, readRunSpecification } from '../../run/checkpoint/run-directory.ts'
-import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
+import { rulesOf } from '../common-model/rules.ts'
 import { withTransferEvents } from '../training/recording/transfers.ts'
 
 /**
@@ -56,7 +56,7 @@ export class TransferAudit implements AsyncDisposable {
 
   async #append({ id, signatures }: Transport, event: TelemetryEvent): Promise<void> {
     const specification = (await readRunSpecification(this.#paths))!
-    const protection = () => ({ masked: Boolean(runFeatures(specification).secure), privacy: null })
+    const protection = () => ({ masked: rulesOf(specification).isMasked, privacy: null })
     const log = new AuditLog(
       { clock, sign: signatures?.sign, protection, warn: this.#warn },
       { path: this.#paths.audit, peer: id, run: runId(specification) },

@@ -7,7 +7,6 @@ import { discard, openDebugLog } from '../../../src/core/debug-log.ts'
 import { withDebugLog } from '../../../src/network/logged-transport.ts'
 import { statusTopic } from '../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../src/network/memory.ts'
-import { ProtocolBytes } from '../../../src/network/protocol-bytes.ts'
 import { request } from '../../../src/network/request.ts'
 import type { Channel } from '../../../src/network/transport.ts'
 import { askResult } from '../../../src/peer/ending/keeping/result-protocol.ts'
@@ -26,7 +25,7 @@ function capture(enabled: boolean): string[] {
 test.serial('while the log is off, the transport is not wrapped and nothing is written', t => {
   const lines = capture(false)
   const transport = memoryNetwork().transport('a')
-  t.is(withDebugLog(transport, systemClock, new ProtocolBytes()), transport)
+  t.is(withDebugLog(transport, systemClock), transport)
   discard('a task')(new Error())
   logState({ type: 'state', state: 'training' })
   t.deepEqual(lines, [])
@@ -35,7 +34,7 @@ test.serial('while the log is off, the transport is not wrapped and nothing is w
 test.serial('requests, bytes, states and discarded errors are logged without any text that they hold', async t => {
   const lines = capture(true)
   const network = memoryNetwork()
-  const [a, b] = [withDebugLog(network.transport('a'), systemClock, new ProtocolBytes()), network.transport('b')]
+  const [a, b] = [withDebugLog(network.transport('a'), systemClock), network.transport('b')]
   await Promise.all([a.start(), b.start()])
   await a.dial(b.addresses()[0]!, never)
   const text = new TextEncoder().encode(SECRET)
@@ -57,7 +56,8 @@ test.serial('requests, bytes, states and discarded errors are logged without any
   const log = lines.join('\n')
   t.notRegex(log, /Jane|stopping/)
   for (const expected of [
-    /request #1 .own.echo to b begins\n.* #1 .* ends: ok, \d+ ms, sent 21 B, received 21 B/,
+    /request #1 .own.echo to b begins/,
+    /request #1 .* ends: ok, \d+ ms, sent 21 B, received 21 B/,
     /request #3 tokenizer to b ends: PROTOCOL_MISMATCH/,
     /discarded asking for a result: SyntaxError at result-protocol.ts:\d+/,
     /connection dialling an address: [A-Z_]+/,

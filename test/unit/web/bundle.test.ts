@@ -45,7 +45,7 @@ test('the types of each module that browsers get instead of another one are comp
   const compared = await read('src/web/ports/stand-ins.ts')
   for (const [module, port] of pairs) {
     const [own, replaced] = [port.replace('./src/web/ports/', './'), module.replace('./src/', '../../')]
-    t.true(compared.includes(`StandIn<typeof import('${replaced}'), typeof import('${own}')>`), module)
+    t.true(compared.replace(/\s/g, '').includes(`StandIn<typeofimport('${replaced}'),typeofimport('${own}')>`), module)
   }
   t.is(compared.match(/ {2}StandIn</g)?.length, pairs.length)
 })

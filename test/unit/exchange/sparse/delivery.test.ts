@@ -140,6 +140,8 @@ test('values beyond the range of the grid end as one model too', t =>
     t.is(new Set(versions.map(updatesIn)).size, 1)
     t.true(new Set(sums.map(String)).size > 1, 'the same updates gave different sums, so a repair is needed')
     t.is(await swarm.end(), 1)
+    const transfer = swarm.peers.flatMap(({ events }) => events).find(({ type }) => type === 'transfer')
+    t.like(transfer, { protocol: 'sparse', content: 'parameters' })
   }))
 
 test('of two unrelated models, neither replaces the other at the end', t =>
