@@ -17,6 +17,8 @@ test('DEBUG=murmur:* shows what a real peer does, but not its ticket, name or pa
   t.regex(err, /murmur:request #\d+ state to 12D3\w+ ends: ok/)
   t.regex(err, /murmur:state state {"state":"training"}/)
   t.regex(err, /murmur:traffic site: sent [1-9]/)
-  for (const secret of [invitation!.slice(-20), 'clinic', folder]) t.false(err.includes(secret), secret)
+  // The terminal's ordinary messages show the invitation.
+  const log = err.match(/^.* murmur:[a-z].*$/gm)!.join('\n')
+  for (const secret of [invitation!.slice(-20), 'clinic', folder]) t.false(log.includes(secret), secret)
   t.notRegex((await founder.ended).err, /murmur:\w/)
 })

@@ -46,6 +46,7 @@ export type StandIns = [
   StandIn<typeof import('../../network/libp2p/key-file.ts'), typeof import('./key-file.ts')>,
   StandIn<typeof import('../../network/libp2p/lanes.ts'), typeof import('./lanes.ts')>,
   StandIn<typeof import('../../network/logged-transport.ts'), typeof import('./logged-transport.ts')>,
+  StandIn<typeof import('../../peer/training/recording/transfers.ts'), typeof import('./transfers.ts')>,
   StandIn<typeof import('../../core/free-memory.ts'), typeof import('./free-memory.ts')>,
   StandIn<typeof import('../../peer/common-model/masked-mean-model.ts'), typeof import('./masked-mean-model.ts')>,
   StandIn<
