@@ -2,7 +2,7 @@ import type { StepReport } from '../../compute/trainer/trainer.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { Delivery } from '../../core/delivery.ts'
 import type { LogCounts } from '../../core/log-counts.ts'
-import type { LongSource, LongVector, RangeHash } from '../../core/long-vector.ts'
+import type { LongSource, LongVector } from '../../core/long-vector.ts'
 import { hashLong, release } from '../../core/long-vector.ts'
 import type { ModelVersion } from '../../core/model-version.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
@@ -12,7 +12,7 @@ import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import type { Ending, EndingActions } from '../ending/ending.ts'
 import type { Claim, Holder } from '../recovery/claim.ts'
 import type { FetchedState } from '../starting/joining/fetch-state.ts'
-import type { Manifest } from '../starting/joining/state-protocol.ts'
+import type { ModelLender } from '../starting/joining/state-snapshot.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
 
 /** What names a state of the common model beside its version. Only the family that wrote a field reads it. */
@@ -70,7 +70,7 @@ export interface CandidateSource {
  *
  * A site calls `open` and `onJoined` once. It then repeats `permit`, `train` and `synchronize`, and ends with `endSteps` and `finish`.
  */
-export interface CommonModel {
+export interface CommonModel extends ModelLender {
   /** Whether sites wait for each other in rounds, which give all the same steps. */
   readonly hasRounds: boolean
   /** Whether a site holds the common model beside its trainer's parameters. */
@@ -95,11 +95,6 @@ export interface CommonModel {
   /** The parameters that other members may read, and whether there are none yet. */
   readonly shown: Pick<ParameterHost, 'snapshot' | 'scratch'>
   readonly isEmpty: boolean
-  /** Copies the model for a joiner. @param copyShown copies `shown`, and returns its step */
-  lend(
-    into: LongVector,
-    copyShown: () => Promise<number>,
-  ): Promise<Pick<Manifest, 'step' | 'version' | 'checksum'> & { hashes?: readonly RangeHash[] | undefined }>
   /** @throws MurmurError `RUN_MISMATCH` if a joiner's plan does not fit the other sites' */
   requireFittingPlan(): void
 

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../core/clock.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
+import type { RangeHash } from '../../../core/long-vector.ts'
 import {
   copyLong,
   filling,
@@ -14,8 +15,15 @@ import { type ParameterHost, scratchOf } from '../../../core/parameters.ts'
 import { rawBytes } from '../../../core/raw-bytes.ts'
 import { startSha256 } from '../../../core/sha256.ts'
 import { allFinite } from '../../../core/vector.ts'
-import type { CommonModel } from '../../common-model/common-model.ts'
 import type { Manifest } from './state-protocol.ts'
+
+export interface ModelLender {
+  /** Copies the model for a joiner. @param copyShown copies `shown`, and returns its step */
+  lend(
+    into: LongVector,
+    copyShown: () => Promise<number>,
+  ): Promise<Pick<Manifest, 'step' | 'version' | 'checksum'> & { hashes?: readonly RangeHash[] | undefined }>
+}
 
 /** One copy of all parameters, at one step, with its manifest. */
 export interface StateSnapshot {
@@ -32,7 +40,7 @@ export interface SnapshotComponents {
   layout: ParameterLayout
   clock: Clock
   /** @default the parameters are sent as they are */
-  common?: Pick<CommonModel, 'lend'> | undefined
+  common?: ModelLender | undefined
   progress(): Pick<Manifest, 'tokens' | 'counts'>
 }
 
