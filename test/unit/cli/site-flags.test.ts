@@ -87,7 +87,7 @@ const OF_PEER: Record<string, Effect> = {
 /** These set a key of the run, whose settings later rounds inherit. */
 const OF_RUN: Record<string, string> = {
   '--secure': 'averaging.secure',
-  '--set=data.format=csv': 'data.format',
+  '--set=data.format=text': 'data.format',
   '--base=b': 'base',
   '--epochs=2': 'epochs',
   '--steps=2': 'steps',
@@ -177,7 +177,7 @@ async function isRefused(t: ExecutionContext, paths: RunPaths, flag: string, ...
 
 test('the tables have every flag of start and join', t => {
   const declared = ['start', 'join'].flatMap(name => commandOf(name).options.map(({ long }) => long))
-  t.deepEqual(new Set(declared), new Set(ALL.map(longOf)))
+  t.deepEqual([...new Set(declared).symmetricDifference(new Set(ALL.map(longOf)))], [])
 })
 
 for (const name of ['start', 'join'])
