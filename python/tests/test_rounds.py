@@ -39,16 +39,8 @@ def test_an_enrolled_site_runs_its_own_script_in_every_round(spawn):
             else:
                 invitation = json.loads(murmur("invite", "a", "--stay", "--json").stdout)["invitation"]
                 script = ["--run", shlex.join([sys.executable, "train.py"])]
-                place = [
-                    "-d",
-                    "b",
-                    "--listen",
-                    "/ip4/127.0.0.1/tcp/0",
-                    "--no-mdns",
-                    "--name",
-                    "b",
-                    "--no-share-metrics",
-                ]
+                place = ["-d", "b", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns"]
+                place += ["--name", "b", "--no-share-metrics"]
                 site = spawn(*murmur_command(), "join", invitation, "--stay", *script, *place)
             for _ in range(10):
                 swarm.step(train_step(model, optimizer))

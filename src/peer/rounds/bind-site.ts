@@ -75,7 +75,7 @@ async function optionsNow(paths: RunPaths, stored: SiteOptions | undefined, init
   const { name, shareMetrics, moments } = stored ?? {}
   // A site that joins by hand may be on another network each time. Its terms, ledger and data record keep its other protections.
   if (!isEnrolled(paths) && !init.nextRound && !init.enrols)
-    return { ...defined({ name, shareMetrics, moments }), ...chosen }
+    return { ...defined({ name, moments }), ...(shareMetrics === false && { shareMetrics }), ...chosen }
   const held = stored ?? (await formerOptions(paths))
   // A script's keywords are code, which its site's operator may not have written.
   const protections = init.external && !init.enrols && defined({ shareMetrics, moments })
