@@ -1287,11 +1287,12 @@ export function discountEntries(unsent: usize, places: usize, changes: usize, co
 }
 
 /** See `addUnsent` in src/exchange/sparse/unsent.ts. The count is a multiple of four. */
-export function addUnsent(target: usize, unsent: usize, count: i32, share: f32): void {
+export function addUnsent(target: usize, values: usize, unsent: usize, count: i32, share: f32): void {
   const shares = f32x4.splat(share)
   for (; count > 0; count -= 4) {
-    v128.store(target, f32x4.add(v128.load(target), f32x4.mul(shares, i32x4.shl(v128.load16x4_u(unsent), 16))))
+    v128.store(target, f32x4.add(v128.load(values), f32x4.mul(shares, i32x4.shl(v128.load16x4_u(unsent), 16))))
     target += 16
+    values += 16
     unsent += 8
   }
 }

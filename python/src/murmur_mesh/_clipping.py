@@ -105,7 +105,9 @@ class OwnClipping:
         own = _gradients(each for each in parameters if is_sharded(each) or self._site.is_leader)
         own = [each for each in own if each.numel() and not each.is_sparse]
         rounding = max((torch.finfo(each.dtype).eps for each in own), default=0)
-        squares, peak = self._site.sum(_norm(own, 2) ** 2, _norm(own, math.inf))
+        # On a CPU, the infinity norm of a long tensor takes several times as long as its extremes.
+        extremes = [torch.stack(torch.aminmax(each.abs() if each.is_complex() else each)) for each in own]
+        squares, peak = self._site.sum(_norm(own, 2) ** 2, _norm(extremes, math.inf))
         if 0 < squares < math.inf:
             seen.append((math.sqrt(squares), peak))
         if len(seen) < WATCHED_STEPS:

@@ -1,6 +1,7 @@
+import { readSync, writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
-import { readShared, writeShared } from '../../compute/pytorch/shared-memory.ts'
 import { abortable } from '../../core/abortable.ts'
+import { MurmurError } from '../../core/errors.ts'
 import type { Moments, SumName, SumOutcome } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import type {
@@ -258,9 +259,9 @@ export class RemoteTrainer implements ExternalTrainer {
     const shared = (into ?? sent)?.length ?? 0
     if (!memory || shared < LEAST_SHARED || this.lost.aborted) return await this.#send(request, { into, sent })
     this.#memory = undefined
-    if (sent) await writeShared(memory, rawBytes(sent))
+    if (sent) copyThrough(memory, sent, writeSync)
     const reply = await this.#send({ ...request, shared }, {})
-    if (into) await readShared(memory, rawBytes(into), 0)
+    if (into) copyThrough(memory, into, readSync)
     this.#memory = memory
     return reply
   }
@@ -318,6 +319,19 @@ export class RemoteTrainer implements ExternalTrainer {
           onStop()
       }
     }
+  }
+}
+
+/** A request's values take about a millisecond, so waking another thread for them would not pay. */
+function copyThrough(
+  { fd }: FileHandle,
+  values: Float32Array,
+  copy: (fd: number, bytes: Uint8Array, offset: number, length: number, position: number) => number,
+): void {
+  for (let at = 0, count = 0; at < values.byteLength; at += count) {
+    count = copy(fd, rawBytes(values), at, values.byteLength - at, at)
+    if (count === 0)
+      throw new MurmurError({ code: 'MESSAGE_INVALID', message: "The training program's shared memory is too short" })
   }
 }
 

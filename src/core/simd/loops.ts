@@ -123,7 +123,7 @@ export interface Loops {
   addOnGrid(values: number, places: number, changes: number, count: number, grid: number): void
   subtractEntries(values: number, places: number, changes: number, count: number, scale: number): void
   discountEntries(unsent: number, places: number, changes: number, count: number, scale: number): void
-  addUnsent(target: number, unsent: number, count: number, share: number): void
+  addUnsent(target: number, values: number, unsent: number, count: number, share: number): void
   rescaleRow(row: number, count: number, ratios: number, means: number, ratio: number, mean: number, most: number): void
   roundToBfloat16(values: number, count: number): void
   expandHalves(bytes: number, into: number, count: number, isBrain: boolean): void

@@ -12,7 +12,7 @@ import { signedBytes } from './protocol.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
-import { accumulate, addUnsent, narrow, widen } from './unsent.ts'
+import { accumulate, addUnsent, narrow, newUnsent, widen } from './unsent.ts'
 import { encodeUpdate, type Update } from './update.ts'
 import { growthOver } from './update-bound.ts'
 import type { SignedUpdate } from './update-store.ts'
@@ -69,7 +69,7 @@ export class OwnChange {
   #clipped = 0
 
   constructor(components: SparseComponents & SparseState) {
-    const allocate = (length: number): Vector => components.parameters.allocate(length)
+    const { allocate } = components.sum.memory
     this.#c = components
     this.#selector = new Selector(
       { ...components, allocate },
@@ -221,12 +221,17 @@ export class OwnChange {
     const { sum, parameters } = this.#c
     const account = this.#accounts.get(part)
     const base = this.#baseChunk.subarray(0, range.end - range.start)
-    copyVector(base, sum.of(part).subarray(range.start, range.end)) // into reach of the SIMD loops
+    const into = (start: number, end: number): Float32Array => base.subarray(start - range.start, end - range.start)
+    const shared = sum.of(part)
+    let filled = range.start
     for (const kept of account?.kept ?? []) {
       const [start, end] = [Math.max(kept.start, range.start), Math.min(kept.end, range.end)]
       if (start >= end || kept.share === 0) continue
-      addUnsent(base.subarray(start - range.start, end - range.start), account!.unsent.subarray(start, end), kept.share)
+      if (filled < start) copyVector(into(filled, start), shared.subarray(filled, start))
+      addUnsent(into(start, end), shared.subarray(start, end), account!.unsent.subarray(start, end), kept.share)
+      filled = end
     }
+    if (filled < range.end) copyVector(into(filled, range.end), shared.subarray(filled, range.end))
     // Published as a site's own change, a trainer's rounding to 16 bits would undo every update below that resolution.
     parameters.round?.(part.offset + range.start, base)
     return base
@@ -234,11 +239,13 @@ export class OwnChange {
 
   /** The task widens each chunk into `unsent` when it first needs it, and `#subtract` narrows it again: both while it is in the cache. */
   #withUnsent(part: Part, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
-    const { parameters, parts } = this.#c
+    const { sum, parts } = this.#c
     return this.#widening.run(async () => {
-      const account = this.#accounts.get(part) ?? newAccount(part, this.#newOuterStep(part))
+      const account =
+        this.#accounts.get(part) ??
+        newAccount(newUnsent(part.length, sum.memory.allocateLong), this.#newOuterStep(part))
       this.#accounts.set(part, account)
-      this.#widened ??= parameters.allocate(Math.max(...parts.map(({ length }) => length)))
+      this.#widened ??= sum.memory.allocate(Math.max(...parts.map(({ length }) => length)))
       account.outer.onUnsent(account.unsent, 1) // what was discounted, other sites have delivered
       return await task(this.#widened.subarray(0, part.length), account)
     })
@@ -355,8 +362,8 @@ export class OwnChange {
   }
 }
 
-const newAccount = (part: Part, outer: OuterStep): Account => ({
-  unsent: new Uint16Array(part.length),
+const newAccount = (unsent: Uint16Array, outer: OuterStep): Account => ({
+  unsent,
   kept: [],
   outer,
   steps: 0,

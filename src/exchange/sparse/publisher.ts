@@ -54,7 +54,7 @@ export class Publisher {
   constructor(components: SparseComponents & SparseState & { feeds: Feeds }) {
     this.#c = components
     this.#change = new OwnChange(components)
-    this.#moments = new MomentSums(components.parts, length => components.parameters.allocate(length), components.clock)
+    this.#moments = new MomentSums(components.parts, components.sum.memory.allocate, components.clock)
     this.#longest = Math.max(...components.parts.map(({ length }) => length))
     this.#history = components.parts.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
   }
@@ -167,9 +167,9 @@ export class Publisher {
   }
 
   #begin(part: Part, task: (buffers: Buffers) => Promise<void>): void {
-    const { parameters, telemetry, sum } = this.#c
+    const { telemetry, sum } = this.#c
     this.#late.delete(part)
-    const buffers = this.#free.pop() ?? { values: parameters.allocate(this.#longest) }
+    const buffers = this.#free.pop() ?? { values: sum.memory.allocate(this.#longest) }
     const report = (error: unknown): void => {
       // A trainer that has failed or diverged says so itself.
       if (this.#hasWarned || isErrorCode(error, 'TRAINER_FAILED') || isErrorCode(error, 'VALUES_INVALID')) return
@@ -237,9 +237,9 @@ export class Publisher {
   }
 
   async #readMoments(part: Part, buffers: Buffers): Promise<Vector | undefined> {
-    const { parameters, contribution } = this.#c
+    const { parameters, contribution, sum } = this.#c
     if ((contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
-    buffers.moments ??= parameters.allocate(this.#longest)
+    buffers.moments ??= sum.memory.allocate(this.#longest)
     const second = buffers.moments.subarray(0, part.length)
     return (await parameters.readMoments(part.offset, { first: second.subarray(0, 0), second })) ? second : undefined
   }

@@ -11,7 +11,6 @@ import {
   readRange,
   writeRange,
 } from '../../core/long-vector.ts'
-import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { remember } from '../../core/remember.ts'
 import { Semaphore } from '../../core/semaphore.ts'
@@ -20,6 +19,7 @@ import { copyVector, sumOfSquares } from '../../core/vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { addExactly } from './entries.ts'
+import { type SparseMemory, sparseMemory } from './memory.ts'
 import { cutRange, inTurns, type Part, TURN } from './parts.ts'
 import type { Update } from './update.ts'
 import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
@@ -43,9 +43,10 @@ type Claims = Pick<Update, 'weight' | 'affordable'>
 
 /** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
 export class SharedSum {
-  /** Without the updates in `pending`. Outside the host's arena, whose 4 GiB a large model would fill. */
+  readonly memory: SparseMemory
+  /** Without the updates in `pending`. */
   readonly values: Float32Array<SharedArrayBuffer>
-  /** The loops of the host's arena, if it has one. */
+  /** The loops of `memory`, if it is an arena. */
   readonly simd: Simd | undefined
   readonly pending: (Update & { author: PeerId })[][]
   /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
@@ -67,8 +68,10 @@ export class SharedSum {
   constructor(components: SparseComponents) {
     const { parts, clock } = components
     this.#c = components
-    this.values = sharedFloats(parts.reduce((sum, { length }) => sum + length, 0))
-    this.simd = simdFor(0, components.parameters.allocate(1))
+    const total = parts.reduce((sum, { length }) => sum + length, 0)
+    this.memory = sparseMemory(components.parameters, total)
+    this.values = this.memory.allocateLong(total)
+    this.simd = simdFor(0, this.memory.allocate(1))
     this.pending = parts.map(() => [])
     this.#notes = parts.map(() => new Map())
     this.changed = new Condition(clock)

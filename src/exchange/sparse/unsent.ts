@@ -1,4 +1,4 @@
-import { simdFor } from '../../core/arena.ts'
+import { type Simd, simdFor } from '../../core/arena.ts'
 import { copyBytes } from '../../core/copy-bytes.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 
@@ -10,14 +10,23 @@ export const HALF = 0x8000
 export const bitsOf = ({ buffer, byteOffset, length }: Float32Array): Int32Array =>
   new Int32Array(buffer, byteOffset, length)
 
+export function newUnsent(length: number, allocate: (length: number) => Float32Array): Uint16Array {
+  const { buffer, byteOffset } = allocate(Math.ceil(length / 2))
+  return new Uint16Array(buffer, byteOffset, length)
+}
+
+/** Where the loops can read these values: in place, or in a copy. */
+function addressOf(values: ArrayBufferView, simd: Simd, room: ArrayBufferView = simd.scratch): number {
+  if (simdFor(0, values) === simd) return values.byteOffset
+  copyBytes(rawBytes(room), 0, rawBytes(values))
+  return room.byteOffset
+}
+
 /** At most a chunk. */
 export function widen(unsent: Uint16Array, into: Float32Array): void {
   const [simd, bits] = [simdFor(0, into), bitsOf(into)]
   const whole = simd ? into.length & ~3 : 0
-  if (simd) {
-    copyBytes(simd.scratch, 0, rawBytes(unsent))
-    simd.loops.expandHalves(simd.scratch.byteOffset, into.byteOffset, whole, true)
-  }
+  simd?.loops.expandHalves(addressOf(unsent, simd), into.byteOffset, whole, true)
   for (let i = whole; i < bits.length; i++) bits[i] = unsent[i]! << 16
 }
 
@@ -29,15 +38,13 @@ export function widened(half: number): number {
   return one[0]!
 }
 
-/** target += share * unsent, for at most a chunk. */
-export function addUnsent(target: Float32Array, unsent: Uint16Array, share: number): void {
+/** target = values + share * unsent, for at most a chunk. */
+export function addUnsent(target: Float32Array, values: Float32Array, unsent: Uint16Array, share: number): void {
   const simd = simdFor(0, target)
   const whole = simd ? target.length & ~3 : 0
-  if (simd) {
-    copyBytes(simd.scratch, 0, rawBytes(unsent))
-    simd.loops.addUnsent(target.byteOffset, simd.scratch.byteOffset, whole, share)
-  }
-  for (let i = whole; i < target.length; i++) target[i]! += Math.fround(Math.fround(share) * widened(unsent[i]!))
+  simd?.loops.addUnsent(target.byteOffset, addressOf(values, simd, target), addressOf(unsent, simd), whole, share)
+  for (let i = whole; i < target.length; i++)
+    target[i] = values[i]! + Math.fround(Math.fround(share) * widened(unsent[i]!))
 }
 
 /** At most a chunk. @param dither in [0, 1); a random one keeps changes that are below the resolution, on average */
@@ -46,8 +53,9 @@ export function narrow(values: Float32Array, unsent: Uint16Array, dither = 1 / 2
   const added = (2 * HALF * dither) | 0
   const whole = simd ? values.length & ~7 : 0
   if (simd) {
-    simd.loops.narrowUnsent(values.byteOffset, simd.scratch.byteOffset, whole, added)
-    copyBytes(rawBytes(unsent), 0, simd.scratch.subarray(0, 2 * whole))
+    const into = simdFor(0, unsent) === simd ? unsent : simd.scratch
+    simd.loops.narrowUnsent(values.byteOffset, into.byteOffset, whole, added)
+    if (into !== unsent) copyBytes(rawBytes(unsent), 0, simd.scratch.subarray(0, 2 * whole))
   }
   for (let i = whole; i < bits.length; i++) unsent[i] = (bits[i]! + added) >> 16
 }

@@ -6,7 +6,7 @@ import { rawBytes } from '../../../../src/core/raw-bytes.ts'
 import { addExactly, checkPlaces, discount, subtract } from '../../../../src/exchange/sparse/entries.ts'
 import { MomentSums } from '../../../../src/exchange/sparse/moment-sums.ts'
 import { cutParts, lengthOf } from '../../../../src/exchange/sparse/parts.ts'
-import { addUnsent, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
+import { addUnsent, narrow, newUnsent, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import { decodeUpdate, densityFor, encodeUpdate, mostBytes } from '../../../../src/exchange/sparse/update.ts'
 import { UpdateBound } from '../../../../src/exchange/sparse/update-bound.ts'
 import { logOf, UpdateStore } from '../../../../src/exchange/sparse/update-store.ts'
@@ -67,12 +67,16 @@ test('SIMD and plain loops apply entries and share moments to the same bits', as
   const arena = createArena()
   const odd = cutParts(tensorsOf([1301], [37, 499], [11, 64]))[0]!
   for (const density of [0.001, 0.03, 0.25, 1]) {
-    const results = [(length: number) => arena.floats(length), plainly].map(async allocate => {
-      const [values, shared, halves] = [
-        allocate(odd.length),
-        noise(odd.length, 'shared', 5),
-        new Uint16Array(odd.length),
-      ]
+    const inArena = (length: number): Float32Array => arena.floats(length)
+    const memories = [
+      [plainly, plainly],
+      [inArena, plainly],
+      [inArena, inArena],
+    ] as const
+    const [plain, ...others] = memories.map(async ([allocate, allocateLong]) => {
+      const [values, base] = [allocate(odd.length), allocate(odd.length)]
+      const [shared, halves] = [allocateLong(odd.length), newUnsent(odd.length, allocateLong)]
+      shared.set(noise(odd.length, 'shared', 5))
       values.set(noise(odd.length, 'c'))
       narrow(noise(odd.length, 'unsent'), halves)
       const { chunks } = await updateOf(odd, values, density, allocate)
@@ -81,14 +85,15 @@ test('SIMD and plain loops apply entries and share moments to the same bits', as
         discount(halves, chunk, 0.3, simdFor(0, values))
         subtract(values, chunk, 0.7)
       }
-      addUnsent(values, halves, 0.45)
+      addUnsent(base, shared, halves, 0.45)
+      narrow(values, halves)
       values.set(values.map(Math.abs))
       const sums = new MomentSums([odd], allocate, clock)
       const own = await sums.measure(odd, values)
       await sums.aimAtSwarm(odd, values, own, [own.codes.map((code, i) => code + 20 * Number(i % 30 === 0))])
-      return Buffer.concat([values, shared, halves, ...chunks.map(({ places }) => places)].map(rawBytes))
+      return Buffer.concat([values, base, shared, halves, ...chunks.map(({ places }) => places)].map(rawBytes))
     })
-    t.true((await results[0]!).equals(await results[1]!), `density ${density}`)
+    for (const other of others) t.true((await other).equals(await plain!), `density ${density}`)
   }
 })
 
