@@ -75,18 +75,19 @@ class Moments:
                     torch.from_numpy(part).copy_(self._copies[place.key][place.start : place.stop])
                 else:
                     part.fill(0)
-            found = self._downloaded(direct)
-            for place in direct:
-                if place in found:
-                    torch.div(*found[place], out=torch.from_numpy(parts[place]))
-                else:
-                    parts[place].fill(0)
+            for batch in batches(direct, _length):
+                found = self._downloaded(batch)
+                for place in batch:
+                    if place in found:
+                        torch.div(*found[place], out=torch.from_numpy(parts[place]))
+                    else:
+                        parts[place].fill(0)
             # Else a second exchange before the next step would correct the same difference again.
             for place in parts.keys() & self._shares.keys():
                 if not self._shares[place]:
                     parts[place] += self._stash.get(place)
-        if moment == "second":
-            torch.from_numpy(values).clamp_(min=0)
+                    if moment == "second":
+                        parts[place].clip(min=0, out=parts[place])
         return values
 
     def mix(self, moment: str, offset: int, values: Floats, share: float) -> None:

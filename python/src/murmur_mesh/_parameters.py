@@ -187,7 +187,11 @@ class Parameters:
 
     def _read(self, offset: int, length: int, into: Floats | None = None) -> Floats:
         values = np.empty(length, np.float32) if into is None else into
-        parts = self._own_parts(offset, values)
+        for parts in batches(self._own_parts(offset, values), lambda each: len(each[2])):
+            self._fill(parts)
+        return values
+
+    def _fill(self, parts: list[tuple[int, slice, Floats]]) -> None:
         held = download({i: _readable(self.pieces[i])[span] for i, span, _ in parts if not self._pending.get(i)})
         for index, span, part in parts:
             if index not in held:
@@ -198,7 +202,6 @@ class Parameters:
                 part += residual[span]
             if index in self._pending:
                 part += self._stash.get(index)[span]
-        return values
 
     def _commit(self, batch: list[int]) -> None:
         arrived, residuals = {}, {}

@@ -26,7 +26,7 @@ from ._worker.shared_memory import SharedMemory
 
 PROTOCOL_VERSION = 1
 PREFIX = struct.Struct("<II")
-MOST_VALUES = 2**20
+MOST_SHARED = 2**23
 # A live peer sends its status twice a second. This also bounds the queue of unsent steps.
 SILENCE_SECONDS = 120.0
 
@@ -97,7 +97,7 @@ class Peer:
         self._memory = SharedMemory()
         with suppress(OSError):  # without it, all values cross the socket
             if self._memory.address:
-                self._memory.view(4 * MOST_VALUES)
+                self._memory.view(4 * MOST_SHARED)
                 hello = {**hello, "memory": self._memory.address}
         self.send({"type": "hello", "version": PROTOCOL_VERSION, "pid": os.getpid(), **hello})
         tasks = (self._receive, self._transmit, lambda: self._print(quiet=quiet))

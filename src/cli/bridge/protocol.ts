@@ -13,6 +13,9 @@ export const BRIDGE_VERSION = 1
 /** Most float32 values in one message. */
 export const MAX_VALUES = 2 ** 20
 
+/** The same through shared memory. Each request has to wake both processes, and wait for the loop's interpreter. */
+export const MAX_SHARED = 2 ** 23
+
 const count = z.int().min(0)
 /** JSON has no NaN. */
 const real = z

@@ -4,6 +4,7 @@ import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Moments, SumName, SumOutcome } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
+import { Semaphore } from '../../core/semaphore.ts'
 import type {
   ExternalEvaluation,
   ExternalStep,
@@ -16,6 +17,7 @@ import type { Frames } from './frames.ts'
 import {
   type AnnouncedTrainer,
   clientMessageSchema,
+  MAX_SHARED,
   MAX_VALUES,
   type OptimizerNews,
   type PeerRequest,
@@ -73,8 +75,9 @@ export class RemoteTrainer implements ExternalTrainer {
   /** The loop's, as far as is known; undefined until it is ready. */
   #step: number | undefined
   #isSecure = false
-  /** The client's shared memory, while no request uses it. */
-  #memory: FileHandle | undefined
+  /** The client's shared memory, which one request uses at a time. */
+  readonly #memory: FileHandle | undefined
+  readonly #sharing = new Semaphore(1)
   #nextId = 0
   #running: Running | undefined
   #isFinished = false
@@ -127,31 +130,32 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 
   async read(start: number, values: Float32Array): Promise<void> {
-    for (const [offset, into] of chunks(start, values))
+    for (const [offset, into] of this.#chunks(start, values))
       await this.#ask({ type: 'read', offset, length: into.length }, { into })
   }
 
   async add(start: number, delta: Float32Array, scale: number): Promise<void> {
-    for (const [offset, sent] of chunks(start, delta)) await this.#ask({ type: 'add', offset, scale }, { sent })
+    for (const [offset, sent] of this.#chunks(start, delta)) await this.#ask({ type: 'add', offset, scale }, { sent })
   }
 
   async write(start: number, values: Float32Array): Promise<void> {
     if (!this.#running && this.#step !== undefined) this.#replace({})
-    for (const [offset, sent] of chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
+    for (const [offset, sent] of this.#chunks(start, values)) await this.#ask({ type: 'write', offset }, { sent })
   }
 
   async #readMoment(moment: keyof Moments, start: number, values: Float32Array): Promise<void> {
-    for (const [offset, into] of chunks(start, values))
+    for (const [offset, into] of this.#chunks(start, values))
       await this.#ask({ type: 'read-moment', moment, offset, length: into.length }, { into })
   }
 
   async mixMoment(moment: keyof Moments, start: number, values: Float32Array, share: number): Promise<void> {
-    for (const [offset, sent] of chunks(start, values))
+    for (const [offset, sent] of this.#chunks(start, values))
       await this.#ask({ type: 'mix-moment', moment, offset, share }, { sent })
   }
 
   async #addMoment(moment: keyof Moments, start: number, delta: Float32Array): Promise<void> {
-    for (const [offset, sent] of chunks(start, delta)) await this.#ask({ type: 'add-moment', moment, offset }, { sent })
+    for (const [offset, sent] of this.#chunks(start, delta))
+      await this.#ask({ type: 'add-moment', moment, offset }, { sent })
   }
 
   onFixed(data: Record<string, string>): void {
@@ -239,10 +243,10 @@ export class RemoteTrainer implements ExternalTrainer {
       this.#running?.averageGradient ?? (this.#isSecure && (async (own: Float32Array) => void own.fill(0)))
     if (average) {
       this.#gradient ??= new Float32Array(this.tensors.reduce((sum, { shape }) => sum + elements(shape), 0))
-      for (const [offset, into] of chunks(0, this.#gradient))
+      for (const [offset, into] of this.#chunks(0, this.#gradient))
         await this.#ask({ type: 'read-gradient', offset, length: into.length }, { into })
       await average(this.#gradient, { name, onOutcome: outcome => outcomes.push(outcome) })
-      for (const [offset, sent] of chunks(0, this.#gradient))
+      for (const [offset, sent] of this.#chunks(0, this.#gradient))
         await this.#ask({ type: 'write-gradient', offset }, { sent })
     }
     this.#frames.send({ type: 'averaged', id, ...(outcomes[0]?.isSkipped && { skipped: true }) })
@@ -257,13 +261,19 @@ export class RemoteTrainer implements ExternalTrainer {
   async #ask(request: PeerRequest, { into, sent }: Values = {}): Promise<ExternalEvaluation> {
     const memory = this.#memory
     const shared = (into ?? sent)?.length ?? 0
-    if (!memory || shared < LEAST_SHARED || this.lost.aborted) return await this.#send(request, { into, sent })
-    this.#memory = undefined
-    if (sent) copyThrough(memory, sent, writeSync)
-    const reply = await this.#send({ ...request, shared }, {})
-    if (into) copyThrough(memory, into, readSync)
-    this.#memory = memory
-    return reply
+    if (!memory || shared < LEAST_SHARED) return await this.#send(request, { into, sent })
+    return await this.#sharing.run(async () => {
+      this.lost.throwIfAborted()
+      if (sent) copyThrough(memory, sent, writeSync)
+      const reply = await this.#send({ ...request, shared }, {})
+      if (into) copyThrough(memory, into, readSync)
+      return reply
+    })
+  }
+
+  *#chunks(offset: number, values: Float32Array): Generator<[offset: number, values: Float32Array]> {
+    const most = this.#memory ? MAX_SHARED : MAX_VALUES
+    for (let at = 0; at < values.length; at += most) yield [offset + at, values.subarray(at, at + most)]
   }
 
   #send(request: PeerRequest & { shared?: number }, { into, sent }: Values): Promise<ExternalEvaluation> {
@@ -322,7 +332,7 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 }
 
-/** A request's values take about a millisecond, so waking another thread for them would not pay. */
+/** A request's values take a few milliseconds, so waking another thread for them would not pay. */
 function copyThrough(
   { fd }: FileHandle,
   values: Float32Array,
@@ -333,8 +343,4 @@ function copyThrough(
     if (count === 0)
       throw new MurmurError({ code: 'MESSAGE_INVALID', message: "The training program's shared memory is too short" })
   }
-}
-
-function* chunks(offset: number, values: Float32Array): Generator<[offset: number, values: Float32Array]> {
-  for (let at = 0; at < values.length; at += MAX_VALUES) yield [offset + at, values.subarray(at, at + MAX_VALUES)]
 }

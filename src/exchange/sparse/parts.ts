@@ -3,8 +3,11 @@ import type { TensorSlot } from '../../core/layout.ts'
 /** Values that share the two magnitudes of an update. */
 export const CHUNK = 16_384
 
+/** About the most values of a block. */
+const BLOCK = 2 ** 19
+
 /** Values between two turns of the event loop: a few milliseconds. */
-export const TURN = 2 ** 19
+export const TURN = 2 ** 21
 
 /** A model has this many parts, unless they would be shorter or longer than this. */
 const PARTS = { usual: 10, shortest: 2 ** 17, longest: 2 ** 24 }
@@ -64,7 +67,7 @@ export function cutParts(tensors: readonly Tensor[]): Part[] {
           statistics: [],
         })
       const part = parts.at(-1)!
-      const rows = Math.max(1, Math.ceil(Math.min(TURN, parts.length * size - at) / columns))
+      const rows = Math.max(1, Math.ceil(Math.min(BLOCK, parts.length * size - at) / columns))
       const range = { start: at - part.offset, end: Math.min(end, at + rows * columns) - part.offset }
       if (tensor.statistic) part.statistics.push(range)
       else addBlock(part, { ...range, columns }, at === tensor.offset || at === part.offset, isMatrix)

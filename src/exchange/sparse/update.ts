@@ -135,13 +135,16 @@ export function normOf({ chunks }: Update): number {
   return Math.sqrt(squares)
 }
 
-/** Set bits of each number below 16. */
-const ONES = Uint8Array.of(0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4)
-
 export function countHigh(codes: Uint8Array, count: number): number {
   let highs = 0
-  for (let i = 0; i < count >> 2; i++) highs += ONES[codes[i]! >> 4]!
-  for (let i = count & ~3; i < count; i++) highs += (codes[i >> 2]! >> (4 + (i & 3))) & 1
+  const words = new DataView(codes.buffer, codes.byteOffset, codes.length)
+  // Counts the upper four bits of four bytes at once.
+  for (let i = 0; i < count >> 4; i++) {
+    const bits = words.getInt32(4 * i, true) >>> 4
+    const pairs = (bits & 0x05050505) + ((bits >>> 1) & 0x05050505)
+    highs += Math.imul((pairs & 0x03030303) + ((pairs >>> 2) & 0x03030303), 0x01010101) >>> 24
+  }
+  for (let i = count & ~15; i < count; i++) highs += (codes[i >> 2]! >> (4 + (i & 3))) & 1
   return highs
 }
 
