@@ -1,3 +1,4 @@
+import hashlib
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -157,6 +158,34 @@ def test_one_site_leaves_and_the_organizer_ends_the_others_loops(algorithm):
     assert spread(*models[:2]) == 0
     assert list(swarms[0].result.missing.values()) == ["left"]
     assert swarms[2].result is None
+
+
+def test_shared_memory_and_the_socket_carry_the_same_model_into_a_valid_checkpoint(monkeypatch):
+    offered, withheld = _peer.SharedMemory(), _peer.SharedMemory()
+    withheld.address = None
+    monkeypatch.setattr(_peer, "SharedMemory", iter([offered, withheld]).__next__)
+    models = [torch.nn.Linear(256, 256) for _ in range(2)]
+    optimizers = [torch.optim.Adam(model.parameters(), 1e-3) for model in models]
+    start = vector(models[0])
+
+    def train(site):
+        for _ in range(12):
+            models[site](torch.ones(256)).sum().backward()
+            optimizers[site].step()
+            optimizers[site].zero_grad()
+            swarms[site].step(1.0)
+
+    with mesh(models, {"averaging.algorithm": "sparse", **EAGER}, optimizers, total_steps=12) as swarms:
+        assert torch.equal(vector(models[1]), start)
+        assert not offered.address or any(offered.view(64))
+        together(train, range(2))
+    final = vector(models[0])
+    assert torch.equal(final, vector(models[1]))
+    assert (final - start).mean() < -1e-3
+    assert swarms[0].result.model == hashlib.sha256(final.numpy().tobytes()).hexdigest()
+    checkpoints = sorted(swarms[1].directory.glob("checkpoints/*.safetensors"))
+    assert b"murmuration-checkpoint-3" in checkpoints[-1].read_bytes()
+    assert [murmur("inspect", path).returncode for path in checkpoints] == [0, 0]
 
 
 def test_another_model_is_refused_with_the_first_tensor_that_differs():

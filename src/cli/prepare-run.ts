@@ -39,6 +39,7 @@ export async function prepareRun(
   origin: RunOrigin & { directory: string },
   options: OwnData & RedactionOptions,
 ): Promise<{ identified: RunSpecification; files: OwnData }> {
+  if (given.base) context.output.line('Opening the base and reading the data')
   const located = locateFiles(given, { ...origin, data: options.data }, context.output)
   const files = await ownFiles(context, given, { ...origin, located }, options)
   const fetched = await fetchModels(context, given, { ...origin, located })

@@ -40,7 +40,6 @@ export async function fetchOwnModels(
   const stored = path !== undefined && isInRunDirectory(path) ? await readSources(dirname(path)) : undefined
   const earlier: ModelSources = directory === undefined ? {} : await readSources(directory)
   for (const { key, file } of models) {
-    init.onProgress?.({ task: `opening the ${key}` })
     const isOwn = !stored || overrides.some(override => sets(override, key, file))
     const named = { ...file, source: located[key]?.file }
     const model = isOwn ? resumed(named, earlier[key]) : await vouchedFor(file, stored[key], cache, path!)

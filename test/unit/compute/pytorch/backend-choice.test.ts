@@ -1,11 +1,17 @@
 import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
+import type { CommandContext } from '../../../../src/cli/command.ts'
+import { checkAfterTraining } from '../../../../src/cli/data/final-check.ts'
 import { pytorchFinding } from '../../../../src/cli/doctor/check-pytorch.ts'
+import { silentTask } from '../../../../src/cli/progress/task-view.ts'
+import { systemClock } from '../../../../src/core/clock.ts'
 import { hashFile } from '../../../../src/core/hash-file.ts'
 import { processorTime } from '../../../../src/core/processor-time.ts'
+import type { Listening } from '../../../../src/peer/run-peer.ts'
 import { folderToGguf } from '../../../../src/pretrained/gguf/folder-to-gguf.ts'
 import { describeGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
+import { readRunSpecification, runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { fileWith, folderWith, jsonl } from '../../../support/data-files.ts'
 import { murmurInProcess } from '../../../support/murmur-in-process.ts'
 import { optional } from '../../../support/prerequisites.ts'
@@ -127,4 +133,20 @@ test('the rehearsal has the length of the longest example, and a worker of revis
     )
     t.is(asked.includes('"float16":true'), revision === 2)
   }
+})
+
+test('the closing check for personal details uses the backend that trained', async t => {
+  const directory = folderWith({})
+  const rows = fileWith('b.jsonl', jsonl([1, 2, 3].map(i => ({ prompt: `cat ${i}`, completion: 'a@b.example' }))))
+  scriptPython({ load: {} })
+  const flags = ['--base', await tinyModelFolder(t), '--data', rows, '--steps', '1', '--threads', '1', '-d', directory]
+  t.regex(
+    (await murmurInProcess('train', ...flags, '--backend', 'cpu').ended).stderr,
+    /^Opening the base.*The model completes/s,
+  )
+  const output = { line() {}, warn() {}, taskProgress: async () => silentTask }
+  const context = { output, signal, clock: systemClock, interrupt: { describeStop() {} } } as unknown as CommandContext
+  const where = { directory, specification: await readRunSpecification(runPaths(directory)) } as Listening
+  await checkAfterTraining(context, where, { backend: 'pytorch' })
+  t.regex(readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1'), /"task":"review"/)
 })
