@@ -8,6 +8,7 @@ import { runPaths } from '../run/checkpoint/run-directory.ts'
 import { readRedaction } from '../run/own-data/data-record.ts'
 import { replacedText } from '../run/own-data/note-details.ts'
 import { costOf } from '../run/records/cost-totals.ts'
+import { wholeReport } from '../run/records/report-files.ts'
 import { resultLines } from '../run/records/result-text.ts'
 import { lengthFor, servesOthers } from '../run/records/run-length.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare, waitingShares } from '../run/records/summary.ts'
@@ -126,7 +127,7 @@ export async function showPeer(
     view.stop()
   }
   if (summary && where)
-    output.result({ type: 'summary', ...outcome(summary) }, outcomeText(summary, where, time, options?.train))
+    output.result({ type: 'summary', ...outcome(summary) }, await outcomeText(summary, where, time, options?.train))
   // A PyTorch script gets a new directory each time, unless it names one.
   const resumes = where?.specification.model.kind !== 'external' && summary?.checkpoint && !summary.result
   if (signal.aborted && resumes) output.line('To resume, run the same command again')
@@ -230,12 +231,13 @@ function outcome(summary: PeerSummary) {
   }
 }
 
-function outcomeText(
+async function outcomeText(
   summary: PeerSummary,
-  { specification, directory }: Listening,
+  { specification, directory, peer }: Listening,
   time: TimeSpent,
   trains = true,
-): () => string {
+): Promise<() => string> {
+  const report = summary.report && (await wholeReport(summary.report, directory))
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
@@ -252,7 +254,7 @@ function outcomeText(
       cost && costText(cost),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
-      summary.report?.sites.some(({ after }) => after) && `\n${reportText(summary.report)}`,
+      report?.sites.some(({ after }) => after) && `\n${reportText(report, peer)}`,
       trains && summary.report && notComparedText(summary.report, specification, directory),
     ]
       .filter(Boolean)

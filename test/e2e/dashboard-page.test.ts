@@ -1,7 +1,9 @@
 import test from 'ava'
 import type { Browser, Page } from 'playwright-core'
+import { Dashboard } from '../../src/dashboard/server/dashboard.ts'
 import { findChromium, launchChromium, type WatchedPage, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
+import { watchedSwarm } from '../support/large-swarm.ts'
 import { type StandInDashboard, standInDashboard } from '../support/stand-in-dashboard.ts'
 import { type SyntheticSwarmInit, syntheticSwarm } from '../support/synthetic-swarm.ts'
 import { until } from '../support/until.ts'
@@ -360,5 +362,21 @@ inBrowser("a peer's name never becomes markup", async t => {
   await page.locator('#peers tbody th button').first().click()
   await page.locator('#detail h2', { hasText: '<img src=x' }).waitFor()
   t.is(await page.locator('main img').count(), 0)
+  t.deepEqual(faults, [])
+})
+
+inBrowser('a large swarm opens on its distribution, whose outliers can be selected', async t => {
+  const { clock, source } = watchedSwarm(100, 130)
+  const dashboard = new Dashboard({ clock, source }, { port: 0, version: 'test' })
+  const { page, faults, close } = await watchedPage(browser, (await dashboard.start()).url)
+  t.teardown(async () => {
+    await close()
+    await dashboard.stop()
+  })
+  await page.locator('#overview button', { hasText: 'site-7' }).click()
+  await page.locator('#detail h2', { hasText: 'site-7' }).waitFor()
+  t.regex((await page.locator('#legend').textContent())!, /Partial view: 42 heard in 30s/)
+  await page.fill('#search', 'site-33')
+  await row(page, 'site-33').waitFor()
   t.deepEqual(faults, [])
 })

@@ -37,7 +37,7 @@ async function showReport(
 ): Promise<void> {
   const { readRunSpecification, runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const { readReport } = await import('../../run/records/report-files.ts')
-  const { aloneText, notComparedText, reportText } = await import('../report/report-text.ts')
+  const { aloneText, notComparedText, partnersText, reportText } = await import('../report/report-text.ts')
   const report = await readReport(path)
   const specification = await readRunSpecification(runPaths(path))
   if (!report) {
@@ -59,10 +59,17 @@ async function showReport(
   const protection = specification && (await readProtection(path, specification, report, signal))
   const result = { ...report, ...(internal && protection && { protection }) }
   const statement = protection && statementOf(protection, { isInternal: internal || html === undefined })
+  const partners = partnersText(report, protection)
   if (html === undefined) {
     const alone = arms ? aloneText(arms) : notComparedText(report, specification, path)
     return output.result(result, () =>
-      [`Model ${report.model.slice(0, 16)}`, reportText(report), alone ?? [], statement ? statementText(statement) : []]
+      [
+        `Model ${report.model.slice(0, 16)}`,
+        reportText(report, protection?.id),
+        partners ?? [],
+        alone ?? [],
+        statement ? statementText(statement) : [],
+      ]
         .flat()
         .join('\n'),
     )
@@ -73,6 +80,8 @@ async function showReport(
   const { runTimes } = await import('../report/run-times.ts')
   const own = {
     statement,
+    partners,
+    self: protection?.id,
     times: await runTimes(path, report.model, signal),
     arms: specification && (await mayShareArms(path, specification)) ? arms : undefined,
   }

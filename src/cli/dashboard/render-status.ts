@@ -1,14 +1,15 @@
 import type { Curves, Series } from '../../dashboard/api/curves.ts'
 import type { RunInfo } from '../../dashboard/api/run.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
+import { namesText } from '../../run/records/result-text.ts'
 import { costText } from '../cost-text.ts'
 import { formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
 import type { Paint } from '../paint.ts'
 import { sparkline } from '../progress/chart.ts'
 import { healthLine } from '../progress/health-line.ts'
 import { fitFields, pad, renderLine, type Span, span } from '../progress/line.ts'
-import { peerTable } from '../progress/peer-table.ts'
 import { renderMatrix } from './render-matrix.ts'
+import { caveatLines, notablePeers, overviewLines } from './render-overview.ts'
 
 export interface StatusRenderOptions {
   /** Width and height; nothing rendered exceeds them. */
@@ -36,21 +37,24 @@ export function renderStatus(
   curves: Curves,
   { columns, rows, paint }: StatusRenderOptions,
 ): string[] {
+  const { overview } = state
   const upper: Span[][] = [
     healthLine(state.health, state.time),
     headLine(run, state, columns),
     ...failedLines(run),
+    ...(overview ? caveatLines(overview, columns) : []),
     ...waitLines(state),
     ...alertLines(state),
+    ...(overview ? overviewLines(overview, columns) : []),
     ...curveLines(state, curves, columns),
     ...costLines(state),
     ...pathLines(state),
     [],
-    ...peerTable(state, columns),
+    ...notablePeers(state, columns),
   ]
   const room = Math.max(1, rows - 1)
   const left = room - upper.length - 1
-  const matrix = renderMatrix(state, columns, left < LEAST_MATRIX ? Number.POSITIVE_INFINITY : left)
+  const matrix = overview ? [] : renderMatrix(state, columns, left < LEAST_MATRIX ? Number.POSITIVE_INFINITY : left)
   const lines = [...upper, [], ...matrix]
   while (lines.at(-1)?.length === 0) lines.pop()
   return fitLines(lines, upper.length, room).map(line => renderLine(line, columns, paint).trimEnd())
@@ -124,10 +128,7 @@ function waitLines({ peers, time }: SwarmState): Span[][] {
   return [...waits].slice(0, MOST_ALERTS).map(([text, sites]) => {
     const { since, limitMs } = sites.reduce((a, b) => (b.since < a.since ? b : a))
     const length = `${formatDuration(time - since)}${limitMs === null ? '' : ` of at most ${formatDuration(limitMs)}`}`
-    return [
-      span(pad('waiting', LABEL + 1), 'faint'),
-      span(`${length} for ${text}; at ${sites.map(({ name }) => name).join(', ')}`),
-    ]
+    return [span(pad('waiting', LABEL + 1), 'faint'), span(`${length} for ${text}; at ${namesText(sites)}`)]
   })
 }
 
@@ -146,7 +147,7 @@ function pathLines({ edges, peers }: SwarmState): Span[][] {
   const { direct = [], relayed = [] } = Object.groupBy(edges, ({ path }) => path ?? 'unknown')
   if (direct.length + relayed.length === 0) return []
   const names = new Map(peers.map(({ id, name }) => [id, name]))
-  const pairs = relayed.map(({ a, b }) => `${names.get(a) ?? a} ↔ ${names.get(b) ?? b}`).join(', ')
+  const pairs = namesText(relayed.map(({ a, b }) => ({ name: `${names.get(a) ?? a} ↔ ${names.get(b) ?? b}` })))
   const counts = `${direct.length} direct, ${relayed.length} relayed`
   return [[span(pad('paths', LABEL), 'faint'), span(' '), span(counts, 'strong'), span(pairs && `: ${pairs}`)]]
 }

@@ -1,27 +1,19 @@
 import type { RunReport } from '../../core/run-report.ts'
-import { inlineSvg } from '../../experiment/figure/drawing.ts'
-import { type LineChart, lineChart } from '../../experiment/figure/line-chart.ts'
 import { element } from '../../experiment/figure/svg.ts'
 import { shareableReport } from '../../peer/training/disclosure/disclosure.ts'
+import { reportOverview } from '../../run/records/report-overview.ts'
+import type { ReportTable } from '../../run/records/report-table.ts'
 import { overallText, reportTable } from '../../run/records/report-table.ts'
 import { shardNotes } from '../../run/records/result-text.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { ARM_LEGEND } from '../compare/arm-comparison.ts'
 import { formatDuration } from '../format.ts'
 import { pageTable, plainPage, tag } from './plain-page.ts'
+import { reportFigures } from './report-figures.ts'
 import { type AloneSection, caveatsOf, notComparedText } from './report-text.ts'
 import { runFacts } from './run-facts.ts'
 import type { RunTimes } from './run-times.ts'
 import type { Statement } from './statement.ts'
-
-/** More lines in one chart cannot be told apart. */
-const LINES = 8
-
-/** Ratio of losses beyond which a linear axis would hide the end of the run. */
-const LOGARITHMIC = 20
-
-/** Losses are other sites' claims. Nearer to zero than this, an axis would have hundreds of decades, or no length. */
-const FAINTEST = 1e-9
 
 const COLUMNS = new Map([
   ['share', "Share is a site's part of all training steps."],
@@ -39,6 +31,8 @@ const COLUMNS = new Map([
 
 /** What only the site that writes the page knows. */
 interface SiteFacts {
+  self?: string | null | undefined
+  partners?: string | undefined
   times?: RunTimes | undefined
   arms?: AloneSection | undefined
   statement?: Statement | undefined
@@ -48,10 +42,12 @@ interface SiteFacts {
 export function reportPage(
   own: RunReport,
   specification: RunSpecification | undefined,
-  { times, arms, statement }: SiteFacts = {},
+  { times, arms, statement, self, partners }: SiteFacts = {},
 ): string {
   const report = shareableReport(own)
-  const { titles, rows, notes } = reportTable(report)
+  const all = reportTable(report)
+  const overview = reportOverview(report, self)
+  const { titles, rows, notes } = overview?.notable ?? all
   const title = specification ? `Training report: ${specification.name}` : 'Training report'
   const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
   const overall = overallText(report)
@@ -66,20 +62,38 @@ export function reportPage(
     ...(verdict ? [element('p', {}, tag('strong', verdict))] : []),
     ...(overall ? [tag('p', overall)] : []),
     tag('p', titles.flatMap(each => COLUMNS.get(each) ?? []).join(' '), { class: 'faint' }),
+    ...(overview ? [...distributionSection(overview.distribution), tag('h2', 'Sites that stand out')] : []),
     pageTable(titles, rows),
     ...[...notes.filter(note => !faults.includes(note)), ...caveatsOf(report)].map(note => tag('p', note)),
     ...(arms ? armSection(arms, site) : []),
-    ...figures(report),
+    ...reportFigures(report),
+    ...(partners ? [tag('h2', 'Topology'), tag('p', partners)] : []),
+    ...(overview
+      ? [
+          tag('h2', 'All sites'),
+          element('details', {}, tag('summary', `${all.rows.length} rows`), pageTable(all.titles, all.rows)),
+        ]
+      : []),
     ...(report.shards ? shardSection(report.shards) : []),
     tag('h2', 'The run'),
     factList(facts),
     ...(statement ? [tag('h2', statement.title), factList(statement.facts)] : []),
   ]
-  return plainPage(title, body, 'main{max-width:64rem}figure{margin-top:1.5rem}')
+  return plainPage(
+    title,
+    body,
+    'main{max-width:64rem}figure{margin-top:1.5rem}.distribution td:last-child{white-space:pre;font-family:monospace;color:var(--link)}',
+  )
 }
 
 const factList = (facts: readonly (readonly [string, string])[]): string =>
   element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + tag('dd', value)))
+
+const distributionSection = ({ titles, rows, notes }: ReportTable): string[] => [
+  tag('h2', 'Distribution over the sites'),
+  element('div', { class: 'distribution' }, pageTable(titles, rows)),
+  ...notes.map(note => tag('p', note)),
+]
 
 const shardSection = (shards: NonNullable<RunReport['shards']>): string[] => [
   tag('h2', 'Shards'),
@@ -101,39 +115,3 @@ const armSection = (arms: AloneSection, site: string): string[] => [
   ...arms.tables.flatMap(({ heading, titles, rows }) => [tag('p', heading), pageTable(titles, rows)]),
   ...arms.notes.map(note => tag('p', note)),
 ]
-
-/** Sites note one incident at slightly different steps. */
-function marksOf(sites: RunReport['sites'], last: number): LineChart['marks'] {
-  const all = sites.flatMap(({ incidents = [] }) => incidents).sort((a, b) => a.step - b.step)
-  return all
-    .filter((mark, i) => !all.slice(0, i).some(({ kind, step }) => kind === mark.kind && mark.step - step < last / 50))
-    .map(({ kind, step }) => ({ x: Math.min(step, last), label: kind === 'rollback' ? 'rollback to here' : kind }))
-}
-
-function figures({ sites }: RunReport): string[] {
-  const groups = Map.groupBy(
-    sites.filter(({ curve }) => curve.length > 0),
-    (_, i) => Math.floor(i / LINES),
-  )
-  return Array.from(groups.values(), group => {
-    const points = group.flatMap(({ curve }) => curve)
-    const [steps, losses] = [points.map(([step]) => step), points.map(([, loss]) => loss)]
-    const [low, high] = [Math.min(...losses), Math.max(...losses)]
-    const format = (value: number): string => String(Number(value.toPrecision(4)))
-    const chart: LineChart = {
-      title: 'Validation loss during training',
-      x: { label: 'step', kind: 'linear', domain: [0, Math.max(1, ...steps)], format },
-      y:
-        low >= FAINTEST && high > LOGARITHMIC * low
-          ? { label: 'loss, logarithmic', kind: 'log', domain: [low / 2, 2 * high], format }
-          : { label: 'loss', kind: 'linear', domain: [Math.min(0, low), 1.05 * Math.max(FAINTEST, high)], format },
-      marks: marksOf(group, Math.max(1, ...steps)),
-      lines: group.map(({ name, curve }, index) => ({
-        label: name,
-        index,
-        points: curve.map(([x, y]) => ({ x, y, low: y, high: y })),
-      })),
-    }
-    return element('figure', {}, inlineSvg(lineChart(chart, 800), 'wide'), inlineSvg(lineChart(chart, 360), 'narrow'))
-  })
-}

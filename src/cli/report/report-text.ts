@@ -1,9 +1,14 @@
 import type { RunReport } from '../../core/run-report.ts'
+import { areMany } from '../../core/spread.ts'
+import { allSitesText, reportOverview } from '../../run/records/report-overview.ts'
+import type { ReportTable } from '../../run/records/report-table.ts'
 import { NOT_COMPARED, reportTable } from '../../run/records/report-table.ts'
+import { namesText } from '../../run/records/result-text.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { commandName } from '../command.ts'
 import { printable } from '../progress/line.ts'
 import { table } from '../table.ts'
+import type { SiteProtection } from './site-protection.ts'
 
 export const SHARED_ROWS =
   'Not checked: whether another site trained on the same examples, which would overstate the scores.'
@@ -11,10 +16,24 @@ export const SHARED_ROWS =
 /** What no site can know of a report. */
 export const caveatsOf = ({ sites }: RunReport): string[] => (sites.length > 1 ? [SHARED_ROWS] : [])
 
-export function reportText(report: RunReport): string {
-  const { titles, rows, notes } = reportTable(report)
+/** @param self the id of the site that reads it */
+export function reportText(report: RunReport, self?: string | null): string {
+  const lines = ({ titles, rows, notes }: ReportTable): string[] => [...table(titles, rows), ...notes.map(printable)]
   const heading = "Before -> after training, on each site's own validation data:"
-  return [heading, ...table(titles, rows), ...notes.map(printable), ...caveatsOf(report)].join('\n')
+  const overview = reportOverview(report, self)
+  const body = overview
+    ? [...lines(overview.distribution), '', ...lines(overview.notable), allSitesText(report)]
+    : lines(reportTable(report))
+  return [heading, ...body, ...caveatsOf(report)].join('\n')
+}
+
+/** With whom one of many sites has exchanged, by its audit log. */
+export function partnersText({ sites }: RunReport, site: SiteProtection | undefined): string | undefined {
+  const partners = site?.recipients.flatMap(({ name, exchanges }) => (name && exchanges > 0 ? { name } : [])) ?? []
+  if (!areMany(sites.length) || partners.length === 0) return undefined
+  return printable(
+    `${site?.name ?? 'This site'} exchanged with ${partners.length} of the ${sites.length - 1} other sites: ${namesText(partners)}. A site records only its own partners; \`murmur dashboard\` draws the whole graph from all sites' directories.`,
+  )
 }
 
 /** A site's comparison of the run's model with training alone. */

@@ -3,6 +3,7 @@ import { epsilonOf, totalDivergences } from '../../compute/privacy/accountant.ts
 import { isErrorCode } from '../../core/errors.ts'
 import type { PersonalDetails } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee, RunReport } from '../../core/run-report.ts'
+import { areMany } from '../../core/spread.ts'
 import { roundedGuarantee } from '../../peer/training/disclosure/guarantee.ts'
 import type { AuditRecord, Protection } from '../../run/audit/audit-record.ts'
 import { readAudit } from '../../run/audit/verify-audit.ts'
@@ -13,7 +14,7 @@ import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-const MOST_RECIPIENTS = 1024
+const MOST_RECIPIENTS = 4096
 
 export interface Recipient {
   peer: string
@@ -58,6 +59,11 @@ export async function readProtection(
   // A site has one log for all of its rounds.
   const isEarlier = basename(dirname(paths.root)) === ROUNDS
   await log.read(isEarlier ? runPaths(dirname(dirname(paths.root))).audit : paths.audit, signal)
+  const isLarge = report !== undefined && areMany(report.sites.length)
+  // When hundreds join at once, the log names only the first.
+  if (isLarge && log.self) for (const { id } of report.sites) if (id !== log.self) log.addMember(id)
+  const recipients = [...log.recipients.values()]
+  if (isLarge) recipients.sort((a, b) => b.exchanges - a.exchanges || b.fetchedBytes - a.fetchedBytes)
   const row = (peer: string | null) => report?.sites.find(({ id }) => id === peer)
   const { secure, stages, slices, experts } = runFeatures(run)
   return {
@@ -68,7 +74,7 @@ export async function readProtection(
     sharesMetrics: !row(log.self)?.withheld,
     isSplit: Boolean(stages || slices || experts),
     details: (await readPersonalDetails(directory)) ?? null,
-    recipients: Array.from(log.recipients.values(), each => ({ ...each, name: row(each.peer)?.name ?? null })),
+    recipients: recipients.map(each => ({ ...each, name: row(each.peer)?.name ?? null })),
     audit: { head: log.head, problem: log.problem },
   }
 }
@@ -119,6 +125,10 @@ class AuditedRun {
     }
   }
 
+  addMember(peer: string): void {
+    this.#recipient(peer).isMember = true
+  }
+
   #add(record: AuditRecord): void {
     if ('unlisted' in record && record.unlisted > 0) this.problem = 'had no room for all names'
     switch (record.type) {
@@ -130,7 +140,7 @@ class AuditedRun {
         this.privacy = record.privacy ?? this.privacy
         break
       case 'membership':
-        for (const { peer } of record.listed) this.#recipient(peer).isMember = true
+        for (const { peer } of record.listed) this.addMember(peer)
         break
       case 'exchanges':
         for (const { partner, count } of record.listed) this.#recipient(partner).exchanges += count

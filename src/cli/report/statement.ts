@@ -75,8 +75,11 @@ function detailFacts(details: PersonalDetails | null, isInternal: boolean): Fact
 
 function recipientFacts(site: SiteProtection, isInternal: boolean): Fact[] {
   const { recipients, audit, privacy, sharesMetrics, isSplit } = site
-  const lines = recipients.slice(0, MOST_SHOWN).map(each => recipientText(each, isInternal))
-  if (recipients.length > MOST_SHOWN) lines.push(`${recipients.length - MOST_SHOWN} more: see \`murmur audit show\`.`)
+  const direct = recipients.filter(each => each.exchanges + each.fetchedBytes + each.answers > 0)
+  const shown = recipients.length > MOST_SHOWN ? direct.slice(0, MOST_SHOWN) : recipients
+  const lines = shown.map(each => recipientText(each, isInternal))
+  if (recipients.length > shown.length)
+    lines.push(`${recipients.length - shown.length} more: see \`murmur report --json --internal\`.`)
   if (audit.problem) lines.push(`There may be others: the audit log ${audit.problem}.`)
   if (lines.length === 0) return [['Recipients', 'None in this run.']]
   // Answers are counted for each recipient, and no record tells who read the files of --share-text.

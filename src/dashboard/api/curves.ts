@@ -45,5 +45,5 @@ export type CurveName =
   | 'bytesPerToken'
   /** In [0, 1]. */
   | 'trainingShare'
-  /** Peers with a record or heartbeat in the bucket or in the 10 s before. */
+  /** Peers with a record or heartbeat in the bucket or in the 10 s before; in a large swarm, within the time between two heartbeats. */
   | 'peers'

@@ -40,6 +40,8 @@ export interface RunInfo {
   thresholds: AlertThresholds
   /** The table that `murmur report` prints, as plain text; absent until a peer has finished. */
   result?: TextTable
+  /** Of more than 17 sites: the distribution of their scores. `result` then has the sites that stand out. */
+  resultDistribution?: TextTable
   /** The rounds and members that `murmur status` prints; only for a run directory that has some. */
   rounds?: TextTable
 }

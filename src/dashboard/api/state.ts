@@ -2,6 +2,7 @@ import type { ExchangeCounts } from '../../core/exchange-counts.ts'
 import type { Cost, DeliveryEvent, StateEvent } from '../../core/telemetry.ts'
 import type { Alert } from './alert.ts'
 import type { Health } from './health.ts'
+import type { Overview } from './overview.ts'
 
 /** `GET /api/state?at=<ms>`: the swarm at one moment; without `at`, the latest. */
 export interface SwarmState {
@@ -12,6 +13,8 @@ export interface SwarmState {
   peers: readonly PeerState[]
   edges: readonly EdgeState[]
   totals: Totals
+  /** Only of a large swarm. */
+  overview?: Overview
   alerts: readonly Alert[]
 }
 

@@ -2,6 +2,7 @@ import type { Alert } from './alert.ts'
 import type { Exchange } from './exchange.ts'
 import type { FeedEntry } from './feed.ts'
 import type { Health } from './health.ts'
+import type { Overview } from './overview.ts'
 import type { RunInfo } from './run.ts'
 import type { EdgeState, PeerState, SwarmState, Totals } from './state.ts'
 
@@ -42,6 +43,8 @@ export interface Delta {
   exchangesOmitted: number
   entries: readonly FeedEntry[]
   totals: Totals
+  /** Only of a large swarm. */
+  overview?: Overview
   /** All that stand. */
   alerts: readonly Alert[]
 }

@@ -11,9 +11,6 @@ export interface MetricsPage {
   text(view: RunView): Promise<string>
 }
 
-/** Peers that get series of their own; the swarm's are over all of them. */
-const MAX_PEERS = 256
-
 /** Gauges of prom-client's that are called totals, and are the sums of others that it has. */
 const MISNAMED = ['handles', 'requests', 'resources'].map(what => `murmur_dashboard_nodejs_active_${what}_total`)
 
@@ -101,7 +98,7 @@ function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
     registers,
   })
   for (const { kind } of alerts) standing.inc({ kind })
-  const shown = peers.filter(({ presence }) => presence !== 'left').slice(0, MAX_PEERS)
+  const shown = peers.filter(({ presence }) => presence !== 'left')
   peerMetrics(registers, shown)
   const costs = shown.map(({ id, name, cost }) => ({ cost, labels: { peer: id, name } }))
   return Registry.merge([registry, costMetrics('murmur_swarm', [totals]), costMetrics('murmur_peer', costs)])
@@ -121,6 +118,7 @@ function peerMetrics(registers: Registry[], shown: readonly PeerState[]): void {
     const metric = new Counter({ name, help, labelNames: ['peer', 'name'], registers })
     for (const peer of shown) metric.inc({ peer: peer.id, name: peer.name }, value(peer))
   }
+  const limited = Map.groupBy(shown, site => site.delivery?.limitedBy)
   gauge('murmur_peer_up', '1 if the peer is live, 0 if it is lost', ({ presence }) => (presence === 'live' ? 1 : 0))
   gauge(
     'murmur_peer_last_seen_timestamp_seconds',
@@ -165,7 +163,7 @@ function peerMetrics(registers: Registry[], shown: readonly PeerState[]): void {
   gauge(
     'murmur_peer_link_limited_sites',
     "Sites whose sparse updates this peer's link limits, itself included",
-    ({ id, delivery }) => shown.filter(site => site.delivery?.limitedBy === id).length || (delivery ? 0 : null),
+    ({ id, delivery }) => limited.get(id)?.length ?? (delivery ? 0 : null),
   )
   counter('murmur_peer_tokens_total', 'Tokens trained on', ({ tokens }) => tokens)
   counter('murmur_peer_bytes_sent_total', 'Bytes sent in exchanges', ({ bytesSent }) => bytesSent)

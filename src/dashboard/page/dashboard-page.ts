@@ -21,6 +21,7 @@ import { linkMemory } from './link-memory.ts'
 import type { LinkState, Selection } from './link-state.ts'
 import { alertsList } from './lists/alerts-list.ts'
 import { eventFeed } from './lists/event-feed.ts'
+import { overviewPanel } from './lists/overview-panel.ts'
 import { peersTable } from './lists/peers-table.ts'
 import { runPanel } from './lists/run-panel.ts'
 import { foundBy, pictureOf, summaryOf } from './picture-of.ts'
@@ -93,6 +94,7 @@ export function dashboardPage(): { start(): void } {
   }
   const showVerdict = verdict(byId('verdict', HTMLElement), attentionEvents)
   const table = peersTable(byId('peers', HTMLElement), id => showPeer(id))
+  const showOverview = overviewPanel(byId('overview', HTMLElement), id => showPeer(id))
   const showFeed = eventFeed(byId('events', HTMLElement))
   const showAlerts = alertsList(
     {
@@ -106,6 +108,7 @@ export function dashboardPage(): { start(): void } {
     byId('result', HTMLElement),
     "Result: before → after training, on each site's own validation data",
   )
+  const showScores = resultPanel(byId('result-distribution', HTMLElement), 'Result: distribution over the sites')
   const showRounds = resultPanel(byId('rounds', HTMLElement), 'Rounds and members')
   const showRun = runPanel(byId('run', HTMLElement))
   const panel = curvesPanel(byId('curves', HTMLElement))
@@ -164,6 +167,7 @@ export function dashboardPage(): { start(): void } {
     showChatLink(model.run)
     showJoin(model.run)
     showResult(model.run?.result)
+    showScores(model.run?.resultDistribution)
     showRounds(model.run?.rounds)
     showVitals(document, model)
     byId('search-field', HTMLElement).hidden = model.peers.size < MANY_PEERS && link.search === ''
@@ -196,12 +200,27 @@ export function dashboardPage(): { start(): void } {
       selected: selectedPeer(),
       search: link.search,
     })
+    offerOverview(model.overview !== undefined)
+    showOverview(model.overview)
     showFeed(model.feed, nameOf)
     if (model.time !== undefined) showAlerts(attention, model.time)
     showRun(model.run)
     panel.moveTo(model, source.phase === 'following', selectedPeer())
     detail.show(model, link.selection)
     memory.write({ ...link, at: source.phase === 'paused' ? (model.time ?? link.at) : undefined })
+  }
+
+  /** A large swarm opens on its distribution, unless the reader has turned to something else. */
+  function offerOverview(isLarge: boolean): void {
+    const tab = byId('tab-overview', HTMLElement)
+    if (tab.hidden !== isLarge) return
+    tab.hidden = !isLarge
+    if (isLarge && !byId('peers', HTMLElement).hidden && link.search === '') lists.open('overview')
+    if (!isLarge) leaveOverview()
+  }
+
+  function leaveOverview(): void {
+    if (!byId('overview', HTMLElement).hidden) lists.open('peers')
   }
 
   /** What the user did shows at once. */
@@ -253,8 +272,10 @@ export function dashboardPage(): { start(): void } {
       if (isColourBy(value)) link = { ...link, colourBy: value }
       showNow()
     })
+    document.querySelector('.skip')?.addEventListener('click', leaveOverview)
     search.addEventListener('input', () => {
       link = { ...link, search: search.value }
+      leaveOverview()
       showNow()
     })
     search.addEventListener('keydown', event => {

@@ -15,6 +15,7 @@ export function legend(root: HTMLElement): (colourBy: ColourBy, domain: Domain |
   return (colourBy, domain, picture) => {
     const entries = [
       ...(isAlone(picture) ? [element('p', {}, 'Only one peer: it averages as soon as another one joins.')] : []),
+      ...(picture.notes ? [element('p', {}, picture.notes.join(' '))] : []),
       ...partsLine(picture),
       ...ramp(colourBy, domain),
       ...marks(picture),

@@ -5,6 +5,7 @@ import { type ColourBy, measures } from './colour-by.ts'
 import type { Picture } from './graph/picture.ts'
 import { hostedParts, lackOf, partsText } from './hosted-parts.ts'
 import { matches } from './lists/columns.ts'
+import { outlierWords } from './outlier-words.ts'
 import type { SwarmModel } from './swarm-model.ts'
 
 /** Most connections drawn, the latest: beyond that a picture of lines is a grey disc. */
@@ -20,10 +21,12 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
   const edges = all.length <= MAX_DRAWN ? all : all.toSorted(([, x], [, y]) => y.lastAt - x.lastAt).slice(0, MAX_DRAWN)
   const most = edges.reduce((greatest, [, edge]) => Math.max(greatest, edge.bytes), 0)
   const parts = hostedParts(model)
+  const { overview } = model
+  const outliers = outlierWords(overview)
   const caption = (peer: PeerState): string => {
     if (attention.statusOf(peer) === 'lost') return 'lost'
     if (peer.presence === 'live' && peer.state === 'paused') return 'paused'
-    return value(peer) === null ? '' : format(value(peer))
+    return outliers.get(peer.id) ?? (value(peer) === null ? '' : format(value(peer)))
   }
   return {
     peers: Array.from(present.values(), peer => ({
@@ -43,6 +46,8 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       weight: most === 0 ? 0 : bytes / most,
     })),
     omitted: all.length - edges.length,
+    notes: overview && [overview.topology, ...overview.caveats],
+    outliers: [...outliers.keys()],
     range: measure?.range,
     shards: [...shards].toSorted(),
     parts,

@@ -1,6 +1,7 @@
 import type { Alert } from '../api/alert.ts'
 import type { Exchange } from '../api/exchange.ts'
 import type { FeedEntry } from '../api/feed.ts'
+import type { Overview } from '../api/overview.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { EdgeState, PeerState, SwarmState, Totals } from '../api/state.ts'
 import type { Delta } from '../api/stream.ts'
@@ -19,6 +20,7 @@ export interface SwarmModel {
   /** By `connectionKey`. */
   readonly edges: ReadonlyMap<string, EdgeState>
   readonly totals: Totals | undefined
+  readonly overview?: Overview | undefined
   readonly alerts: readonly Alert[]
   /** Newest first, bounded. */
   readonly feed: readonly FeedEntry[]
@@ -59,6 +61,7 @@ export function applyState(model: SwarmModel, state: SwarmState): SwarmModel {
     peers: new Map(state.peers.map(peer => [peer.id, peer])),
     edges: new Map(state.edges.map(edge => [connectionKey(edge.a, edge.b), edge])),
     totals: state.totals,
+    overview: state.overview,
     alerts: state.alerts,
     feed: model.feed.filter(entry => entry.time <= state.time),
   }
@@ -78,7 +81,15 @@ export function applyDelta(model: SwarmModel, delta: Delta): SwarmModel {
     for (const id of delta.forgotten) edges.delete(id)
     for (const [key, { a, b }] of edges) if (!peers.has(a) || !peers.has(b)) edges.delete(key)
   }
-  const moved = { ...model, time: delta.time, peers, edges, totals: delta.totals, alerts: delta.alerts }
+  const moved = {
+    ...model,
+    time: delta.time,
+    peers,
+    edges,
+    totals: delta.totals,
+    overview: delta.overview,
+    alerts: delta.alerts,
+  }
   return addEntries(addExchanges(moved, delta.exchanges), delta.entries)
 }
 

@@ -15,11 +15,12 @@ export function tabs(list: HTMLElement): { open(id: string): void } {
     if (tab) open(tab)
   })
   list.addEventListener('keydown', event => {
-    const at = all.indexOf(document.activeElement as HTMLButtonElement)
-    const to = { ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: all.length - 1 }[event.key]
+    const shown = all.filter(tab => !tab.hidden)
+    const at = shown.indexOf(document.activeElement as HTMLButtonElement)
+    const to = { ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: shown.length - 1 }[event.key]
     if (at < 0 || to === undefined) return
     event.preventDefault()
-    const tab = all[(to + all.length) % all.length]!
+    const tab = shown[(to + shown.length) % shown.length]!
     open(tab)
     tab.focus()
   })

@@ -21,8 +21,8 @@ export interface PeerDigest {
 /** Bytes read from the beginning: most peers join within them. */
 const HEAD = 32 << 10
 
-/** Bytes read from the end: more only if the latest step or evaluation is further back. */
-const TAILS = [32 << 10, 256 << 10]
+/** Bytes read from the end: more only if the latest step or evaluation is further back. A large swarm's farewells need the last. */
+const TAILS = [32 << 10, 256 << 10, 4 << 20]
 
 /** @param size of the file in bytes. @returns undefined if it has no event. @throws MurmurError `STORAGE_FAILED` */
 export async function readPeerDigest(path: string, size: number): Promise<PeerDigest | undefined> {
@@ -32,7 +32,7 @@ export async function readPeerDigest(path: string, size: number): Promise<PeerDi
   for (const bytes of TAILS) {
     const tail = (await readBytes(path, Math.max(0, size - bytes), bytes)).toString()
     const digest = digestOf(first, tail.split('\n').reverse(), path)
-    const complete = digest.validationLoss !== undefined && digest.step > 0
+    const complete = (digest.validationLoss !== undefined || bytes !== TAILS[0]) && digest.step > 0
     if (complete || bytes >= size || bytes === TAILS.at(-1))
       return { ...digest, peers: new Set([first.by, ...peersNamed(head), ...peersNamed(tail)]) }
   }

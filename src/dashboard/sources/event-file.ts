@@ -1,7 +1,7 @@
 import { open, stat } from 'node:fs/promises'
 import { isErrno, storageError } from '../../core/storage.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import { parseEvent } from '../../run/records/read-events.ts'
+import { MAX_LINE, parseEvent } from '../../run/records/read-events.ts'
 
 /** After a whole line of a file. */
 export interface FilePosition {
@@ -32,9 +32,6 @@ interface ReadPart {
 
 const NEWLINE = 0x0a
 
-/** A line longer than this is damaged; bytes. A file that has none for so long is passed over in pieces of this. */
-const MAX_LINE = 64 * 1024
-
 /**
  * Reads the whole lines of a part of an events.jsonl, of about `bytes` bytes; a line that is still being written is left
  * for later. @throws MurmurError `STORAGE_FAILED`
@@ -42,9 +39,10 @@ const MAX_LINE = 64 * 1024
 export async function readPart(path: string, from: FilePosition, bytes: number): Promise<ReadPart> {
   let chunk = await readBytes(path, from.offset, bytes)
   let ended = chunk.length < bytes
-  if (!ended && bytes < MAX_LINE && chunk.lastIndexOf(NEWLINE) < 0) {
-    chunk = await readBytes(path, from.offset, MAX_LINE)
-    ended = chunk.length < MAX_LINE
+  while (!ended && chunk.length < MAX_LINE && chunk.lastIndexOf(NEWLINE) < 0) {
+    const more = Math.min(MAX_LINE, 4 * (chunk.length + 1024))
+    chunk = await readBytes(path, from.offset, more)
+    ended = chunk.length < more
   }
   const end = chunk.lastIndexOf(NEWLINE) + 1
   if (end === 0) {

@@ -1,8 +1,10 @@
 import { stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
+import type { RunReport } from '../../core/run-report.ts'
+import { wholeReport } from '../../run/records/report-files.ts'
 import type { SourceInfo } from '../api/run.ts'
 import { emptySwarm, observe } from '../timeline/swarm-record.ts'
 import { Timeline } from '../timeline/timeline.ts'
@@ -49,8 +51,11 @@ export class RunDirectorySource implements Source {
   #bytes = { read: 0, all: 0 }
   #whole = false
   #grewAt = 0
+  /** The event for which `report` was read. */
+  #completed: RunReport | undefined
   #problem: string | null = null
   #reading: Promise<void> = Promise.resolve()
+  report: RunReport | undefined
   provisional: Provisional | undefined
   specification: ShownSpecification | undefined
 
@@ -228,12 +233,25 @@ export class RunDirectorySource implements Source {
         this.timeline.add(batch.observations, position, batch.bytes)
         if (this.#whole) this.#grewAt = this.#clock.date()
       }
+      await this.#readReport()
       this.#whole = true
       this.provisional = undefined
       onAll()
       await this.#clock.sleep(Math.max(FOLLOW_MS, MS_PER_FILE * this.#files.size), signal)
       if (look % SEARCH_EVERY === 0) await this.#search()
     }
+  }
+
+  async #readReport(): Promise<void> {
+    const cut = [...this.#files.keys()].flatMap(path => {
+      const event = this.timeline.head.peers.get(this.#log.author(path) ?? '')?.summary?.report
+      return event?.omitted ? { path, event } : []
+    })
+    const [fullest] = cut.sort((a, b) => b.event.omitted - a.event.omitted)
+    if (!fullest || fullest.event === this.#completed) return
+    const report = await wholeReport(fullest.event, dirname(fullest.path))
+    this.report = report === fullest.event ? undefined : report
+    if (this.report) this.#completed = fullest.event
   }
 
   #nameByFolder(): void {

@@ -1,3 +1,4 @@
+import type { RunReport } from '../../core/run-report.ts'
 import type { SourceInfo, TextTable } from '../api/run.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import type { Timeline } from '../timeline/timeline.ts'
@@ -5,6 +6,8 @@ import type { ShownSpecification } from './shown-specification.ts'
 
 /** Where the dashboard gets a swarm's observations. */
 export interface Source {
+  /** The stored report, where events hold only some of its sites. */
+  readonly report?: RunReport | undefined
   readonly timeline: Timeline<unknown>
   /** Share of the records that the timeline holds, in [0, 1]. */
   readonly indexed: number

@@ -1,3 +1,4 @@
+import { areMany } from '../../core/spread.ts'
 import {
   ALL_PEERS,
   type CallsEvent,
@@ -21,6 +22,8 @@ const FIRST_BUCKET_MS = 250
 /** Milliseconds in which a live peer sends something: steps and heartbeats may be longer than buckets. */
 const PRESENT_MS = 10_000
 
+/** Heartbeats and their samples grow apart by less than so many milliseconds for each peer. A longer gap is a pause. */
+const GAP_PER_PEER_MS = 3000
 /** A peer that reports no tokens for this many times its latest interval has stopped. */
 const STOPPED_AFTER = 3
 
@@ -50,6 +53,8 @@ export class CurveBuckets {
   readonly #serving = new Set<string>()
   #tokensSoFar = 0
   #latest = 0
+  /** Grows in a large swarm, whose peers are heard minutes apart. */
+  #presentMs = PRESENT_MS
 
   add(observation: Observation): void {
     const { by, time } = observation
@@ -105,6 +110,7 @@ export class CurveBuckets {
     const upTo = Math.floor(this.#reportedUpTo() / this.#bucketMs)
     const ratio = (part: number, whole: number) => (whole > 0 ? part / whole : null)
     const peers = this.#indices.size
+    const knowsBytes = !areMany(peers) || this.#indices.keys().every(peer => this.#reporters.records(peer))
     const swarm: Record<CurveName, Series> = {
       loss: series(({ loss }) => meanOf(loss)),
       validationLoss: series(({ validation }) => meanOf(validation)),
@@ -115,7 +121,7 @@ export class CurveBuckets {
       exchangeSuccess: series(({ ok, tried }) => ratio(ok, tried)),
       staleness: series(({ staleness }) => meanOf(staleness)),
       roundTripMs: series(({ ms }) => meanOf(ms)),
-      bytesPerToken: series(({ bytes, tokens }, number) => (number < upTo ? ratio(bytes, tokens) : null)),
+      bytesPerToken: series(({ bytes, tokens }, number) => (number < upTo && knowsBytes ? ratio(bytes, tokens) : null)),
       trainingShare: series(({ stepMs, wallMs }) => ratio(stepMs, wallMs)),
       peers: this.#present(numbers),
     }
@@ -135,7 +141,7 @@ export class CurveBuckets {
 
   /** Buckets for which a live peer may record nothing. */
   get #reach(): number {
-    return Math.ceil(PRESENT_MS / this.#bucketMs)
+    return Math.ceil(this.#presentMs / this.#bucketMs)
   }
 
   /** Numbers of the buckets that have something, with the first and the last empty one of each pause between them. */
@@ -177,13 +183,21 @@ export class CurveBuckets {
   #addStatus(
     bucket: Bucket,
     peer: string,
-    status: Pick<StatusEvent, 'loss' | 'tokens' | 'step' | 'shards'>,
+    status: Pick<StatusEvent, 'loss' | 'tokens' | 'step' | 'shards' | 'tokensPerSecond'> & { intervalMs?: number },
     time: number,
   ): void {
     const index = this.#markPresent(bucket, peer)
     if (!servesOthers({ shards: status.shards ?? [] })) bucket.step = Math.max(bucket.step, status.step)
     if (status.loss !== null) addLoss(bucket, index, status.loss)
-    this.#addTokens(peer, status.tokens, time, time - (this.#tokens.get(peer)?.time ?? time))
+    const { intervalMs = 0, tokens, tokensPerSecond } = status
+    const before = this.#tokens.get(peer)
+    const took = time - (before?.time ?? time)
+    const { size } = this.#indices
+    if (areMany(size))
+      this.#presentMs = Math.max(this.#presentMs, Math.min(Math.max(took, intervalMs), GAP_PER_PEER_MS * size))
+    // Without the tokens before a first, rare heartbeat, the swarm would seem to speed up while its peers are heard.
+    const presumed = !before && intervalMs > PRESENT_MS ? Math.min(tokens, (tokensPerSecond * intervalMs) / 1000) : 0
+    this.#addTokens(peer, tokens, time, presumed > 0 ? (1000 * presumed) / tokensPerSecond : took, presumed)
   }
 
   #addBytes(bucket: Bucket, { role, partner, bytesSent, bytesReceived }: CallsEvent | ExchangeEvent): void {
@@ -219,14 +233,14 @@ export class CurveBuckets {
   }
 
   /** Spreads them over the milliseconds in which they were trained on: a step may be longer than a bucket. May join buckets. */
-  #addTokens(by: string, tokens: number, time: number, took: number): void {
+  #addTokens(by: string, tokens: number, time: number, took: number, presumed = 0): void {
     const before = this.#tokens.get(by)
     this.#tokens.set(by, { tokens, time, took })
     // A peer that seems new may be a forgotten one that is back: the tokens of its first report may have been counted.
     this.#tokensSoFar += tokens - (before?.tokens ?? (this.#hasForgotten ? tokens : 0))
     this.#bucketAt(time).tokensSoFar = this.#tokensSoFar
     // The first report does not show when they were trained on.
-    const more = before ? Math.max(0, tokens - before.tokens) : 0
+    const more = before ? Math.max(0, tokens - before.tokens) : presumed
     if (more === 0) return
     while (took / this.#bucketMs > MAX_BUCKETS / 2) this.#join()
     const last = this.#numberOf(time)
@@ -234,7 +248,7 @@ export class CurveBuckets {
     for (let number = first; number <= last; number++) {
       const begin = Math.max(time - took, number * this.#bucketMs)
       const end = Math.min(time, (number + 1) * this.#bucketMs)
-      this.#bucket(number).tokens += first === last ? more : (more * Math.max(0, end - begin)) / took
+      this.#bucket(number).tokens += first === last && !presumed ? more : (more * Math.max(0, end - begin)) / took
     }
     while (this.#buckets.size > MAX_BUCKETS) this.#join()
   }

@@ -140,6 +140,13 @@ export function unreported(edge: EdgeRecord, reporting: ReadonlySet<string>): Ex
   return sides.flatMap(({ by, report }) => (report && !reporting.has(by) ? [report.counts] : []))
 }
 
+/** Whether parameters or micro-batches have passed between the two. */
+export function hasSucceeded({ fromA, fromB, calls }: EdgeRecord): boolean {
+  return (
+    Boolean(preferredReport(fromA)?.last ?? preferredReport(fromB)?.last) || eachOnce(calls).some(({ ok }) => ok > 0)
+  )
+}
+
 function lastExchangeAt({ fromA, fromB }: EdgeRecord): number {
   return Math.max(preferredReport(fromA)?.lastAt ?? 0, preferredReport(fromB)?.lastAt ?? 0)
 }

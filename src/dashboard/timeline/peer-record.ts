@@ -47,9 +47,13 @@ interface Published {
   readonly time: number
   /** Without addresses if another peer recorded it. */
   readonly status: Omit<StatusEvent, 'type' | 'peer'> &
-    Partial<Pick<Status, 'addresses' | 'intervalMs'>> & { wait?: Wait | undefined }
+    Partial<Pick<Status, 'addresses' | 'intervalMs' | 'sequence'>> & { wait?: Wait | undefined }
   /** Whether it was received here: then each of its heartbeats is, and silence means something. */
   readonly direct: boolean
+  /** In a large swarm: the usual interval at that time. A newcomer announces a short one, but its statuses spread no faster. */
+  readonly usualIntervalMs?: number
+  /** When a member first said, after this status, that it cannot reach the peer. */
+  readonly suspectedAt?: number
 }
 
 /** Whether another peer sees this one, by its latest record about it. */

@@ -1,6 +1,9 @@
+import { median } from '../../core/median.ts'
+import { areMany } from '../../core/spread.ts'
+import { allowedSilence } from '../../network/membership/status.ts'
 import type { Alert } from '../api/alert.ts'
 import { addAnswer, addCalls, addExchange, type EdgeRecord, edgeId } from './edge-record.ts'
-import type { Observation } from './observation.ts'
+import type { Heartbeat, Observation } from './observation.ts'
 import {
   addAnswered,
   addDelivery,
@@ -74,6 +77,7 @@ export function observe(
     if (!record && swarm.peers.size > limits.peers) forgetPeer(swarm, touched)
   }
   change(by, record => addObservation(record, observation))
+  if (observation.type === 'heartbeat') noteDeadlines(swarm, observation)
   if (observation.type === 'membership' && observation.peer !== by) {
     change(observation.peer, record => addSighting(record, observation))
   }
@@ -111,6 +115,25 @@ export function observe(
     } else if (swarm.peers.has(calls.partner)) change(calls.partner, record => addWitnessed(record, calls))
     changeEdge(calls.partner, edge => addCalls(edge, calls))
   }
+}
+
+/** Notes what members use to tell a lost peer from a rare heartbeat: see `Membership`. */
+function noteDeadlines(swarm: Swarm, { by, time, status: { intervalMs, suspect } }: Heartbeat): void {
+  const amend = (id: string, more: Partial<PeerRecord['heartbeat']>): void => {
+    const record = swarm.peers.get(id)
+    if (record?.heartbeat) swarm.peers.set(id, { ...record, heartbeat: { ...more, ...record.heartbeat } })
+  }
+  if (intervalMs && areMany(swarm.peers.size)) amend(by, { usualIntervalMs: usualInterval(swarm, time) })
+  if (suspect && swarm.peers.get(suspect.peer)?.heartbeat?.status.sequence === suspect.sequence)
+    amend(suspect.peer, { suspectedAt: time })
+}
+
+/** The median of the milliseconds between heartbeats, as the peers that are still heard announce them; 0 without any. */
+export function usualInterval({ peers }: Swarm, at: number): number {
+  const heard = [...peers.values()].flatMap(({ heartbeat }) =>
+    heartbeat && at < heartbeat.time + allowedSilence(heartbeat.status, 0) ? (heartbeat.status.intervalMs ?? []) : [],
+  )
+  return median(heard)
 }
 
 /** Evaluates the alerts before an observation is added, if an evaluation is due by its time. */

@@ -6,6 +6,7 @@ import { shortened } from '../timeline/feed-entry.ts'
 import type { PeerRecord } from '../timeline/peer-record.ts'
 import { lookBefore, raisedAt } from '../timeline/raised-alerts.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
+import { MOST_LOST } from './health.ts'
 import { medianStaleness } from './peer-state.ts'
 
 /** For runs whose specification sets no bound. docs/reference/dashboard.md gives the reasons. */
@@ -26,9 +27,6 @@ const ENOUGH_EXCHANGES = 16
 
 /** Alerts reported at a time, at most. */
 const MOST_ALERTS = 128
-
-/** Lost peers among them, those lost last: as they stay lost, they would in time leave no room for other alerts. */
-const MOST_LOST = 64
 
 /** Means that a curve must have before its quarters are compared: at the beginning healthy peers differ more and more. */
 const ENOUGH_MEANS = 64

@@ -8,6 +8,7 @@ import type { Swarm } from '../timeline/swarm-record.ts'
 import type { Follower } from '../timeline/timeline.ts'
 import { raiseAlerts } from './alerts.ts'
 import { healthOf } from './health.ts'
+import { overviewOf } from './overview.ts'
 import { leaderOf, peerState } from './peer-state.ts'
 import { presenceAt } from './presence.ts'
 import { type SwarmViewContext, withPlannedSteps } from './swarm-state.ts'
@@ -65,8 +66,8 @@ export class Changes implements Follower {
     const leader = leaderOf(swarm)
     for (const record of swarm.peers.values()) {
       const before = this.#states.get(record.id)
-      // A later stage's step changes with another peer's.
-      if (before && before.updates === undefined && !this.#peers.has(record.id)) {
+      // A later stage's step changes with another peer's, and a wait that was only heard of expires.
+      if (before && before.updates === undefined && !(before.wait && !record.summary) && !this.#peers.has(record.id)) {
         if (presenceAt(swarm, record, at, context.timeoutMs).presence === before.presence) continue
       }
       const state = peerState(swarm, record, at, context, leader)
@@ -89,6 +90,7 @@ export class Changes implements Follower {
       exchangesOmitted: this.#exchanges.next - exchanges.length,
       entries,
       totals: swarmTotals(swarm, states, context),
+      ...overviewOf(swarm, states, at, context.timeoutMs),
       alerts,
     }
     this.#peers = new Set()

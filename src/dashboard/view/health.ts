@@ -7,6 +7,9 @@ interface RunTotal {
   readonly totalTokens?: number | null | undefined
 }
 
+/** Lost peers that have an alert, those lost last: as they stay lost, they would in time leave no room for other alerts. */
+export const MOST_LOST = 64
+
 /** Losses within this many milliseconds happened "at" one time. */
 const TOGETHER_MS = 60_000
 
@@ -142,9 +145,11 @@ function reason(states: readonly PeerState[], alerts: readonly Alert[], { kind, 
   const latest = Math.max(...same.map(alert => alert.since))
   const when = kind === 'peer-lost' && latest - since < TOGETHER_MS ? 'at' : 'since'
   const only = same.length === 1 ? states.find(({ id }) => id === peer)?.name : undefined
+  const isCut = kind === 'peer-lost' && same.length === MOST_LOST
+  const { length } = isCut ? states.filter(({ presence }) => presence === 'lost') : same
   const others = alerts.length - same.length
   const more = others === 0 ? '' : `; ${others} more ${others === 1 ? 'alert' : 'alerts'}`
-  return { sentence: `${SENTENCES[kind](only ?? peers(same.length))} ${when} {since}${more}`, since }
+  return { sentence: `${SENTENCES[kind](only ?? peers(length))} ${when} {since}${more}`, since }
 }
 
 const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {

@@ -73,7 +73,7 @@ export function peerState(
     cost: summary?.cost ? costOf(summary.cost) : null,
     ...sitesState(record),
     ...deliveryState(record, context),
-    ...(presence === 'live' && waitState(record)),
+    ...(presence === 'live' && waitState(record, at)),
     ...waitingState(record, context),
     warnings: summary?.warnings.total ?? 0,
     lastWarning: summary?.warnings.last ? shortened(summary.warnings.last.message) : null,
@@ -122,9 +122,12 @@ function deliveryState({ summary, told }: PeerRecord, context: ViewContext): Pic
   return delivery ? { delivery: { ...delivery, limitText: limitText(delivery, peer => context.nameOf(peer)) } } : {}
 }
 
-function waitState({ summary, heartbeat }: PeerRecord): Pick<PeerState, 'wait'> {
+/** Milliseconds for which a wait that an observer heard of is shown. The next heartbeat may be minutes away. */
+const HEARD_WAIT_MS = 30_000
+
+function waitState({ summary, heartbeat }: PeerRecord, at: number): Pick<PeerState, 'wait'> {
   const wait = summary ? summary.waiting : heartbeat?.status.wait && { ...heartbeat.status.wait, time: heartbeat.time }
-  if (!wait) return {}
+  if (!wait || (!summary && at - wait.time > HEARD_WAIT_MS)) return {}
   const { reason, sites, time, waitedMs, limitMs = null } = wait
   return {
     wait: {
@@ -169,7 +172,9 @@ export function medianStaleness({ recentStaleness, heartbeat }: PeerRecord): num
   return recentStaleness.length > 0 ? median([...recentStaleness]) : heartbeat?.status.staleness
 }
 
-function exchangePeriod({ exchangeSteps, shards }: PeerRecord): number | undefined {
+function exchangePeriod({ exchangeSteps, shards, summary, heartbeat }: PeerRecord): number | undefined {
+  // A large swarm's heartbeats report only one exchange each.
+  if (!summary && heartbeat?.usualIntervalMs) return undefined
   const [first, last] = [exchangeSteps[0], exchangeSteps.at(-1)]
   if (first === undefined || last === undefined || last <= first) return undefined
   return (shards.length * (last - first)) / (exchangeSteps.length - 1)

@@ -53,7 +53,11 @@ function lostFrom(swarm: Swarm, record: PeerRecord, at: number, timeoutMs: numbe
 
 function patience({ heartbeat, memory }: PeerRecord, timeoutMs: number): number {
   const recordsMs = RECORDS_MS + 2 * (memory?.windowMs ?? 0)
-  return heartbeat?.direct ? allowedSilence(heartbeat.status, timeoutMs) : Math.max(timeoutMs, recordsMs)
+  if (!heartbeat?.direct) return Math.max(timeoutMs, recordsMs)
+  const { status, time, usualIntervalMs = 0, suspectedAt = Infinity } = heartbeat
+  const intervalMs = Math.max(status.intervalMs ?? 0, usualIntervalMs)
+  // The suspicion must reach the peer, and its answer the watcher.
+  return Math.min(allowedSilence({ intervalMs }, timeoutMs), suspectedAt - time + 2 * timeoutMs)
 }
 
 /** A peer known from others' records alone is what they last saw. Once these peers have ended, it counts as left. */

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import type { RunReport } from '../../core/run-report.ts'
+import { allSitesText, reportOverview } from '../../run/records/report-overview.ts'
 import { NOT_COMPARED, reportTable } from '../../run/records/report-table.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { SwarmState } from '../api/state.ts'
@@ -58,7 +59,7 @@ export class RunView {
       indexed: source.indexed,
       lostAfterMs: timeoutMs,
       thresholds,
-      ...resultOf(this.latest().swarm),
+      ...resultOf(this.latest().swarm, source.report),
       ...(source.rounds && { rounds: source.rounds }),
     }
   }
@@ -107,13 +108,15 @@ export class RunView {
 }
 
 /** The report of the peer that heard from most others. */
-function resultOf({ peers }: Swarm): Pick<RunInfo, 'result'> {
+function resultOf({ peers }: Swarm, stored: RunReport | undefined): Pick<RunInfo, 'result' | 'resultDistribution'> {
   const measured = ({ sites }: RunReport): number => sites.filter(({ after }) => after).length
   const reports = [...peers.values()].flatMap(({ summary }) => summary?.report ?? [])
-  const [fullest] = reports.sort((a, b) => measured(b) - measured(a))
+  const fullest = stored ?? reports.sort((a, b) => measured(b) - measured(a))[0]
   if (!fullest || measured(fullest) === 0) return {}
-  const result = reportTable(fullest)
+  const overview = reportOverview(fullest)
+  const result = overview?.notable ?? reportTable(fullest)
+  if (overview) result.notes.push(allSitesText(fullest))
   if (fullest.sites.length > 1)
     result.notes.push(`${NOT_COMPARED} \`murmur report\` shows a site's comparison, or how to make one.`)
-  return { result }
+  return { result, ...(overview && { resultDistribution: overview.distribution }) }
 }

@@ -5,6 +5,7 @@ import { edgeState } from '../timeline/edge-record.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import { raiseAlerts, thresholdsFor } from './alerts.ts'
 import { healthOf } from './health.ts'
+import { overviewOf } from './overview.ts'
 import { leaderOf, peerState, type ViewContext } from './peer-state.ts'
 import { presenceAt } from './presence.ts'
 import { swarmTotals } from './totals.ts'
@@ -51,6 +52,7 @@ export function swarmState(swarm: Swarm, at: number, given: SwarmViewContext): S
     peers,
     edges: edges.sort((one, other) => compare(one.a, other.a) || compare(one.b, other.b)),
     totals: swarmTotals(swarm, peers, context),
+    ...overviewOf(swarm, peers, at, context.timeoutMs),
     alerts,
   }
 }

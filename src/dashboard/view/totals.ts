@@ -1,4 +1,5 @@
 import { sumExchanges } from '../../core/exchange-counts.ts'
+import { areMany } from '../../core/spread.ts'
 import { costOf, noCost, sumCosts } from '../../run/records/cost-totals.ts'
 import { millisecondsLeft } from '../../run/records/run-length.ts'
 import { mergeStaleness } from '../../run/records/staleness-counts.ts'
@@ -30,6 +31,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   const outcomes = records.flatMap(record => record.recentOutcomes)
   const reporting = new Set(states.filter(({ exchanges }) => exchanges.tried > 0).map(({ id }) => id))
   const summaries = records.flatMap(({ summary }) => summary ?? [])
+  const knowsBytes = !areMany(records.length) || summaries.length === records.length
   const waited = (cause: 'sites' | 'network'): number =>
     mean(counted.map(state => (state.trainingShare === null ? null : (state.waitingShares?.[cause] ?? 0)))) ?? 0
   return {
@@ -64,7 +66,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     recentSuccess: outcomes.length > 0 ? outcomes.filter(Boolean).length / outcomes.length : null,
     staleness: stalenessDistribution(mergeStaleness(records.map(stalenessOf))),
     bytesSent,
-    bytesPerToken: tokens > tokensBefore && bytesSent > 0 ? bytesSent / (tokens - tokensBefore) : null,
+    bytesPerToken: tokens > tokensBefore && bytesSent > 0 && knowsBytes ? bytesSent / (tokens - tokensBefore) : null,
     cost: costOf(states.map(({ id }) => swarm.peers.get(id)?.summary?.cost ?? noCost).reduce(sumCosts, noCost)),
     warnings: sum(state => state.warnings),
   }

@@ -174,7 +174,8 @@ function ownAbsence(self: string, member: SwarmMember, { progress, ending }: Con
 
 function partitionText(views: Views, { progress: { roster } }: ConcludeInit): string {
   const sides = sidesOf(views).map(side => `(${namesText(side.map(peer => roster.named(peer)))})`)
-  return sides.length > 1 ? `The network was split into ${sides.join(' and ')}. ` : ''
+  const parts = sides.length > 4 ? `${sides.length} groups` : sides.join(' and ')
+  return sides.length > 1 ? `The network was split into ${parts}. ` : ''
 }
 
 /** In a large swarm, each site sends its result to all at once. They wait for as long as results keep coming. */

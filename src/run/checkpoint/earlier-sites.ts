@@ -48,7 +48,7 @@ export async function warnOfAbsentSites(
   }
   return {
     record(event) {
-      if (event.type === 'membership') absent.delete(event.peer)
+      if (event.type === 'membership' || event.type === 'status') absent.delete(event.peer)
       if (event.type === 'step' && event.step === 1 && invites)
         say('earlier-site-late', 'They need the new invitation of `murmur start`, and --wait-for waits for them')
       if (event.type === 'result') say('earlier-site-absent', 'Compare it with the earlier model on their data')

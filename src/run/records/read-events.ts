@@ -4,8 +4,8 @@ import { parseStored } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import { recordedSchema } from './event-schema.ts'
 
-/** Bytes. Longer lines count as damaged, so that a reader's memory is bounded; no event is that long. */
-const MAX_LINE = 64 * 1024
+/** Bytes. Longer lines count as damaged, so that a reader's memory is bounded. A result that names 1,024 sites twice fits. */
+export const MAX_LINE = 2 ** 20
 const NEWLINE = 0x0a
 
 export interface EventReader extends AsyncIterable<Recorded> {

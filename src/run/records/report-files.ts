@@ -44,6 +44,12 @@ export async function readReport(directory: string): Promise<RunReport | undefin
   throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path } })
 }
 
+/** An event holds only the first sites. @returns the directory's report if that is about the same model, and else the event */
+export async function wholeReport(event: RunReport & { omitted: number }, directory: string): Promise<RunReport> {
+  const stored = event.omitted > 0 ? await readReport(directory).catch(() => undefined) : undefined
+  return stored?.model === event.model && stored.sites.length >= event.sites.length + event.omitted ? stored : event
+}
+
 /** What a site noted for itself during a run. @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
 export async function readBaseline(directory: string, run: string): Promise<ReportStore['baseline']> {
   const baseline = await read(join(directory, BASELINE), baselineSchema.extend(ofRun))

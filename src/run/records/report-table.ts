@@ -6,9 +6,10 @@ import {
   type RunReport,
   type Score,
 } from '../../core/run-report.ts'
+import { areMany } from '../../core/spread.ts'
 import { limitText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
-import { namesText, REASONS, shardNotes } from './result-text.ts'
+import { missingText, namesText, REASONS, shardNotes } from './result-text.ts'
 
 /** A report as plain text, the same in terminals, pages and model cards. */
 export interface ReportTable {
@@ -29,12 +30,17 @@ const NOISE = 0.02
 /** Share of the answers that a usable model ends by itself. */
 const MOSTLY = 0.9
 
+const MOST_SENTENCES = 3
+
 type Column = readonly [title: string, cell: (site: ReportedSite) => string | null]
 
 /** Never rounds up to 100%, which would claim that nothing was wrong. */
-const percent = (share: number): string => `${Math.min(share < 1 ? 99 : 100, Math.round(100 * share))}%`
-const decimal = (value: number): string =>
+export const percent = (share: number): string => `${Math.min(share < 1 ? 99 : 100, Math.round(100 * share))}%`
+export const decimal = (value: number): string =>
   Math.abs(value) < 1e6 && (value === 0 || Math.abs(value) >= 1e-3) ? value.toFixed(3) : value.toExponential(1)
+
+/** One of hundreds of sites has less than 1%. */
+export const finePercent = (share: number): string => `${(100 * share).toFixed(2)}%`
 
 function exactText({ exactMatch, count }: Score): string | null {
   if (exactMatch === null) return null
@@ -51,13 +57,13 @@ function change(title: string, text: (score: Score) => string | null): Column {
   ]
 }
 
-const METRICS = new Map<string, [title: string, format: (value: number) => string]>([
+export const METRICS = new Map<string, [title: string, format: (value: number) => string]>([
   ['tokenAccuracy', ['token accuracy', percent]],
   ['chrF', ['chrF', value => value.toFixed(1)]],
   ['ended', ['answers that end', percent]],
 ])
 
-const showsExact = ({ before, after }: ReportedSite): boolean =>
+export const showsExact = ({ before, after }: ReportedSite): boolean =>
   [before, after].some(score => score && isExactMatchTelling(score))
 
 function metricColumn(name: string): Column {
@@ -71,12 +77,13 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   const [exactTitle, exact] = change('exact match', exactText)
   const nameOf = (peer: string): string => sites.find(({ id }) => id === peer)?.name ?? peer.slice(-6)
   const undelivered = undeliveredText(sites, nameOf)
+  const part = areMany(sites.length) ? finePercent : percent
   const all: Column[] = [
     ['site', ({ name }) => name],
     ['examples', ({ examples }) => examples?.toString() ?? null],
     ['skipped', ({ skipped }) => skipped?.toString() ?? null],
-    ['share', ({ share }) => (share === null ? null : percent(share))],
-    ['weight', ({ weight }) => (weight === undefined ? null : percent(weight))],
+    ['share', ({ share }) => (share === null ? null : part(share))],
+    ['weight', ({ weight }) => (weight === undefined ? null : part(weight))],
     ['epsilon', ({ privacy }) => (privacy ? `${privacy.epsilon ?? 'unknown'}` : null)],
     ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
     change('loss', ({ loss }) => decimal(loss)),
@@ -135,18 +142,29 @@ const INCIDENT_WORDS: Record<Incident['kind'], string> = {
 function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
+  /** A sentence for each site, or one for all where a large swarm has several. */
+  const each = (
+    sentence: (site: ReportedSite) => string | undefined | null,
+    joint: (names: string) => string,
+  ): string[] => {
+    const sentences = sites.flatMap(site => sentence(site) ?? [])
+    return areMany(sites.length) && sentences.length > MOST_SENTENCES ? about(sentence, joint) : sentences
+  }
   return [
     ...shardNotes(shards),
-    ...sites
-      .filter(decline)
-      .map(site => `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site)}.`),
+    ...each(
+      site => decline(site) && `${site.name} ${hasFew(site) ? 'may have got' : 'got'} worse: its ${decline(site)}.`,
+      names => `The scores got worse at ${names}.`,
+    ),
     ...about(
       site => site.after?.foreignLabels,
       names =>
         `At ${names}, the model answers with labels that are never used there: check that all sites name and spell their classes alike.`,
     ),
-    ...sites.flatMap(({ name, missing }) =>
-      missing ? `The model may lack the data of ${name}, which ${REASONS[missing]}.` : [],
+    ...each(
+      ({ name, missing }) => missing && `The model may lack the data of ${name}, which ${REASONS[missing]}.`,
+      () =>
+        `The model may lack the data of ${missingText(sites.flatMap(({ id, name, missing }) => (missing ? { peer: id, name, reason: missing } : [])))}.`,
     ),
     ...about(
       site => site.otherModel && site.after,
@@ -160,10 +178,12 @@ function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport
       ({ after }) => after?.generated && (after.metrics.ended ?? 1) < MOSTLY,
       names => `At ${names}, many answers do not end: read some with \`murmur evaluate --show\`.`,
     ),
-    ...sites.flatMap(({ name, after }) =>
-      after?.generated && after.generated < (after.count ?? 0)
-        ? `${name} generated ${after.generated} of its ${after.count} answers for chrF${after.generated < FEW ? ', too few to rely on: run `murmur evaluate --show`' : ''}.`
-        : [],
+    ...each(
+      ({ name, after }) =>
+        after?.generated && after.generated < (after.count ?? 0)
+          ? `${name} generated ${after.generated} of its ${after.count} answers for chrF${after.generated < FEW ? ', too few to rely on: run `murmur evaluate --show`' : ''}.`
+          : undefined,
+      names => `At ${names}, chrF covers only some of the answers.`,
     ),
     ...about(
       ({ after }) => after?.generated === 0,

@@ -16,9 +16,9 @@ export const REASONS: Record<MissingSite['reason'], string> = {
 }
 
 /** "a, b and 3 more" */
-export function namesText(sites: readonly Pick<NamedSite, 'name'>[]): string {
-  const names = sites.slice(0, MOST_NAMED).map(({ name }) => name)
-  return names.join(', ') + (sites.length > MOST_NAMED ? ` and ${sites.length - MOST_NAMED} more` : '')
+export function namesText(sites: readonly Pick<NamedSite, 'name'>[], most = MOST_NAMED): string {
+  const names = sites.slice(0, most).map(({ name }) => name)
+  return names.join(', ') + (sites.length > most ? ` and ${sites.length - most} more` : '')
 }
 
 /** "lab-b (joined too late to count)" */

@@ -26,8 +26,9 @@ export function paintLabels(painting: SwarmPainting, scene: Scene, emphasis: Emp
   context.lineJoin = 'round'
   const write = (node: Node | undefined) => node && taken.length < MAX_LABELS && label(painting, node, taken)
   for (const id of [emphasis.hovered, emphasis.selected]) if (id !== undefined) write(scene.node(id))
-  if (emphasis.found) for (const id of emphasis.found) write(scene.node(id))
-  else if (hasRoom(painting, scene)) for (const node of scene.nodes) write(node)
+  const rest = hasRoom(painting, scene) ? scene.nodes.map(({ body }) => body.id) : []
+  for (const id of new Set(emphasis.found ?? [...scene.outliers, ...rest]))
+    if (id !== emphasis.hovered && id !== emphasis.selected) write(scene.node(id))
 }
 
 /** Whether neighbours stand far enough apart for names between them. */

@@ -145,7 +145,7 @@ function paintNodes(painting: SwarmPainting, scene: Scene, emphasis: Emphasis): 
     stamp(painting, node)
   }
   context.globalAlpha = 1
-  for (const id of [selected, hovered]) {
+  for (const id of [...scene.outliers, selected, hovered]) {
     const node = id === undefined ? undefined : scene.node(id)
     if (node) halo(painting, node, id === selected)
   }
@@ -159,7 +159,7 @@ function stamp({ context, viewport, size, sprites }: SwarmPainting, node: Node):
   context.drawImage(image, x - half, y - half, 2 * half, 2 * half)
 }
 
-/** A double ring marks the selected peer, a single one the hovered peer. */
+/** A double ring marks the selected peer, a single one the hovered peer and outliers. */
 function halo({ context, viewport, palette }: SwarmPainting, node: Node, selected: boolean): void {
   const x = node.body.x * viewport.scale + viewport.x
   const y = node.body.y * viewport.scale + viewport.y

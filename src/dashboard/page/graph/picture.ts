@@ -9,6 +9,10 @@ export interface Picture {
   readonly connections: readonly PicturedConnection[]
   /** Connections that are not drawn: too many lines hide each other. */
   readonly omitted: number
+  /** Of a large swarm: its topology in words, and what the picture lacks. */
+  readonly notes?: readonly string[] | undefined
+  /** Ids of the peers that are named even in a crowd. */
+  readonly outliers?: readonly string[]
   /** Of the values; undefined where colours show the peers' states. */
   readonly range: Range | undefined
   /** Names of all shards of the run, in order: what a full ring stands for. */

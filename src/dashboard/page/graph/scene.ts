@@ -23,6 +23,8 @@ interface Ghost {
 
 /** Share of the busiest connection's traffic from which an edge is drawn stronger. */
 const BUSY = 0.5
+/** More peers than these are drawn smaller, or they would hide their connections. */
+const CROWD = 64
 const MAX_GHOSTS = 64
 
 /** The picture, laid out. */
@@ -30,6 +32,7 @@ export class Scene {
   readonly layout = new Layout()
   nodes: Node[] = []
   ghosts: Ghost[] = []
+  outliers: readonly string[] = []
   /** Connections from a stage to the next. */
   arrows: (readonly [from: Body, to: Body])[] = []
   /** Of the values that the colours show; undefined where no peer has one. */
@@ -54,6 +57,7 @@ export class Scene {
 
   show(picture: Picture, now: number): void {
     const ids = picture.peers.map(peer => peer.id)
+    this.outliers = picture.outliers ?? []
     const before = new Map(this.#byId)
     this.layout.update(ids, picture.connections)
     this.layout.align(
@@ -68,6 +72,7 @@ export class Scene {
     this.domain = picture.range && domainOf(values, picture.range)
     const backends = new Set(picture.peers.map(peer => peer.backend))
     const fastest = picture.peers.reduce((most, peer) => Math.max(most, peer.throughput ?? 0), 0)
+    const shrunk = Math.max(0.55, Math.min(1, Math.sqrt(CROWD / ids.length)))
     this.#byId.clear()
     this.nodes = picture.peers.map(peer => {
       const node: Node = {
@@ -76,7 +81,7 @@ export class Scene {
         caption: peer.caption,
         hosts: peer.hosts ?? '',
         lack: peer.lack ?? '',
-        radius: radiusOf(peer.throughput, fastest),
+        radius: shrunk * radiusOf(peer.throughput, fastest),
         look: this.#look({
           level: picture.range ? levelOf(peer.value, this.domain) : STATE,
           ring: partOf(peer.shards) ? '1' : ringOf(apart(peer.shards).others, apart(picture.shards).others),

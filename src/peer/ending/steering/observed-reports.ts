@@ -6,8 +6,8 @@ import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { SiteReports } from '../../training/progress/site-reports.ts'
 
-/** Sites that are asked at a time, and that are remembered. */
-const MOST = { asked: 4, known: 256 }
+/** Sites that are asked at a time, and that are remembered: as many as an observer tracks. */
+const MOST = { asked: 4, known: 4096 }
 
 export type ObservedStatus = Status & { wait?: Wait | undefined; delivery?: SiteDelivery | undefined }
 

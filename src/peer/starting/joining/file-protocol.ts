@@ -27,7 +27,7 @@ const FILES = {
   language: declareProtocol({ ...fileOf('language', LARGEST_TOKENIZER), discloses: 'setup', inSecureRun: 'refused' }),
   tensors: declareProtocol({ ...fileOf('tensors', 16 * MIB), discloses: 'buffers', inSecureRun: 'allowed' }),
   layout: declareProtocol({ ...fileOf('layout', 16 * MIB), discloses: 'setup', inSecureRun: 'allowed' }),
-  result: declareProtocol({ ...fileOf('result', 2 * MIB), discloses: 'protocol', inSecureRun: 'allowed' }),
+  result: declareProtocol({ ...fileOf('result', 16 * MIB), discloses: 'protocol', inSecureRun: 'allowed' }),
   optimizer: declareProtocol({
     ...fileOf('optimizer', MIB), // unless the caller allows for its model
     discloses: 'model',

@@ -126,7 +126,7 @@ test('counts and skips damaged lines', async t => {
   const path = await temporaryPath(t)
   const good = JSON.stringify(stepEvent())
   const damaged = ['nonsense', '{}', '{"type":"step"}', good.replace('512', '"many"'), good.replace('step', 'stop')]
-  const long = `"${'z'.repeat(300_000)}"`
+  const long = `"${'z'.repeat(1_300_000)}"`
   await appendFile(path, [good, ...damaged, '', long, good, '\u0000\u0000', good.slice(0, 30)].join('\n'))
   const result = await readAll(path)
   t.is(result.events.length, 2)

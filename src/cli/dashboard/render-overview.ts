@@ -1,0 +1,80 @@
+import { areMany, histogramText, QUARTILE_TITLES } from '../../core/spread.ts'
+import type { Distribution, Overview } from '../../dashboard/api/overview.ts'
+import type { SwarmState } from '../../dashboard/api/state.ts'
+import { namesText } from '../../run/records/result-text.ts'
+import { formatCount, formatRough } from '../format.ts'
+import { type Span, span } from '../progress/line.ts'
+import { peerTable } from '../progress/peer-table.ts'
+import { tableWithin } from '../table.ts'
+
+const LABEL = 12
+/** Peers that are named for each measure, and for each kind of trouble. */
+const MOST_NAMED = 3
+
+const MEASURES: Record<Distribution['measure'], [title: string, outlier: string, format: (value: number) => string]> = {
+  loss: ['loss', 'high loss', formatRough],
+  validationLoss: ['validation', 'high valid.', formatRough],
+  tokensPerSecond: ['tokens/s', 'slow', formatCount],
+  step: ['step', 'behind', String],
+  consensusDistance: ['consensus', 'far apart', formatRough],
+  partners: ['partners', 'isolated', String],
+}
+
+/** Wraps at spaces: the end of a caveat matters as much as its beginning. */
+function labelled(label: string, sentences: readonly string[], columns: number): Span[][] {
+  const line = new RegExp(`\\S.{0,${Math.max(20, columns - LABEL - 1)}}(?= |$)|\\S+`, 'g')
+  return sentences
+    .flatMap(sentence => sentence.match(line) ?? [])
+    .map((text, i) => [span((i === 0 ? label : '').padEnd(LABEL), 'faint'), span(text)])
+}
+
+/** How old and how partial the view is. */
+export function caveatLines({ caveats, listenMs }: Overview, columns: number): Span[][] {
+  const advice =
+    listenMs === null ? [] : [`To hear all peers, use --watch or --listen ${Math.ceil(listenMs / 1000) + 10}.`]
+  return labelled('view', [...caveats, ...advice], columns)
+}
+
+/** The distributions, their outliers and the topology. */
+export function overviewLines({ distributions, topology }: Overview, columns: number): Span[][] {
+  const rows = distributions.map(({ measure, count, quartiles, bins }) => {
+    const [title, , format] = MEASURES[measure]
+    return [title, count, ...quartiles.map(format), histogramText(bins)]
+  })
+  const table = tableWithin(columns, [' '.repeat(LABEL - 2), 'peers', ...QUARTILE_TITLES, 'min to max'], rows)
+  const outliers = distributions.flatMap(({ measure, outliers: all }) => {
+    const [, label, format] = MEASURES[measure]
+    const named = all.map(({ name, value }) => ({ name: `${name} (${format(value)})` }))
+    return labelled(label, [namesText(named, MOST_NAMED)], columns)
+  })
+  return [
+    [],
+    ...table.map((line, i) => [span(line, i === 0 ? 'faint' : 'plain')]),
+    ...(outliers.length > 0 ? outliers : labelled('outliers', ['none found'], columns)),
+    ...labelled('topology', [topology], columns),
+    [],
+  ]
+}
+
+/** The table of peers. Of many, it has the few whose records are read, and the first of those that stand out. */
+export function notablePeers(state: SwarmState, columns: number): Span[][] {
+  const { peers, overview, alerts } = state
+  if (!overview || !areMany(peers.length)) return peerTable(state, columns)
+  const recorded = peers.filter(({ known }) => known === 'events')
+  const kinds = [
+    recorded.length <= MOST_NAMED ? recorded : [],
+    ...Map.groupBy(alerts, ({ kind }) => kind)
+      .values()
+      .map(same => same.map(({ peer }) => ({ id: peer }))),
+    ...overview.distributions.map(({ outliers }) => outliers),
+  ]
+  const ids = new Set(kinds.flatMap(kind => kind.slice(0, MOST_NAMED).map(({ id }) => id)))
+  // Over time, a small swarm can have had many members.
+  const live = peers.filter(({ presence }) => presence === 'live')
+  if (!areMany(live.length)) for (const { id } of live) ids.add(id)
+  const shown = [...ids].flatMap(id => peers.find(peer => peer.id === id) ?? [])
+  return [
+    ...peerTable({ ...state, peers: shown }, columns),
+    [span(`--json and the dashboard list all ${peers.length} peers`, 'faint')],
+  ]
+}
