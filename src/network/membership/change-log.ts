@@ -10,9 +10,12 @@ export class ChangeLog {
   readonly #telemetry: Telemetry
   #until = 0
   #recorded = 0
+  #reserve: number
   #others = { joined: 0, left: 0, lost: 0 }
 
-  constructor(clock: Clock, telemetry: Telemetry) {
+  /** @param reserve further changes that are recorded over the whole session */
+  constructor(clock: Clock, telemetry: Telemetry, reserve = 0) {
+    this.#reserve = reserve
     this.#clock = clock
     this.#telemetry = telemetry
   }
@@ -20,7 +23,7 @@ export class ChangeLog {
   record(event: Omit<MembershipEvent, 'type'>): void {
     this.sumUp()
     this.#recorded += 1
-    if (this.#recorded > ONE_BY_ONE.changes) this.#others[event.change] += 1
+    if (this.#recorded > ONE_BY_ONE.changes && this.#reserve-- <= 0) this.#others[event.change] += 1
     else this.#telemetry.record({ type: 'membership', ...event })
   }
 

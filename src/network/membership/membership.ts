@@ -159,7 +159,8 @@ export class Membership {
     this.#grows = init.grows ? new GrowingInterval(heartbeatMs) : undefined
     this.#relays = init.scope !== 'neighbours'
     this.#quota = new Quota(components.clock, { most: MOST_STATUSES, ms: heartbeatMs })
-    this.#changes = new ChangeLog(components.clock, this.#telemetry)
+    // The members of a large swarm join together and leave together, and the audit log must name them all.
+    this.#changes = new ChangeLog(components.clock, this.#telemetry, init.grows ? 2 * maxPeers : 0)
     this.#own = new OwnStatus(components.clock)
     this.#view = new MembershipView({ timeoutMs, graceMs: 1.5 * heartbeatMs, maxPeers, reputation: this.#reputation })
   }

@@ -12,7 +12,7 @@ import { type LingerInit, linger } from './linger.ts'
 import { ShardGroupMean, takeAll } from './shard-group-mean.ts'
 
 /** Seconds. */
-export const DEFAULT_LINGER = 30
+const DEFAULT_LINGER = 30
 
 /** Long enough for a restart, and for sites whose steps take seconds. */
 const SITE_LINGER = 600

@@ -27,7 +27,8 @@ function site(delivered: number) {
   const [events, asked] = [[] as TelemetryEvent[], [] as string[]]
   const common = { self: 'a', clock: { ...systemClock, now: () => now } }
   const roster = new Roster({ ...common, isLive: () => true, isProven: () => true }, { most: 8 })
-  for (const peer of ['b', 'c']) roster.onStatus(peer, { state: 'training', name: `lab-${peer}` } as Status)
+  for (const peer of ['b', 'c'])
+    roster.onStatus(peer, { state: 'training', shards: ['all'], name: `lab-${peer}` } as Status)
   const deliveries = new Deliveries({
     ...common,
     roster,
