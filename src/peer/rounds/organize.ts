@@ -84,7 +84,7 @@ export async function visitSites(
 }
 
 /** @throws MurmurError `USAGE` if the site is enrolled without the key */
-export function keyOf({ key }: Enrolment, { root, runKey }: RunPaths): SigningKey {
+function keyOf({ key }: Enrolment, { root, runKey }: RunPaths): SigningKey {
   if (key) return key
   const message = `${root} is enrolled without the organizer's key. To take over, copy the organizer's run.key to ${runKey}`
   throw new MurmurError({ code: 'USAGE', message, details: { path: root } })
