@@ -62,8 +62,12 @@ const MEMBERSHIP_POLL_MS = 250
  */
 const LATE_MS = 2000
 
-/** For so many milliseconds, a member of a large group asks only the peer that it waits for. Membership spreads the news of a loss. */
-const LOCAL_MS = 15_000
+/**
+ * Milliseconds without progress after which a member asks all others whether they are there. Until then it asks only the peer that it
+ * waits for, and membership spreads the news of a loss. Among hundreds, only a dispute removes a member that answers but does nothing.
+ */
+const rollCallMs = (others: number): number =>
+  others <= SMALL_SWARM ? LATE_MS : others <= 4 * SMALL_SWARM ? 15_000 : Infinity
 
 /**
  * How long one peer may hold up a round: so many milliseconds, or as many times as long as the latest rounds took with the training before
@@ -210,10 +214,7 @@ export class Rounds {
       const failure = await this.#attempt(task, others, waits, signal)
       if (!failure) return 'ok'
       // Attempts that break at once never last until their own roll call.
-      if (
-        isErrorCode(failure, 'CHANNEL_BROKEN') &&
-        ++broken % ((others.length > SMALL_SWARM ? LOCAL_MS : LATE_MS) / MEMBERSHIP_POLL_MS) === 0
-      )
+      if (isErrorCode(failure, 'CHANNEL_BROKEN') && ++broken % (rollCallMs(others.length) / MEMBERSHIP_POLL_MS) === 0)
         this.#rollCall.ask(others, this.#stopping.signal)
       // A round that is out of reach may be one that a peer invented, and what it sent is here already: without a pause, nothing else would run.
       const isInReach = failure instanceof LaterRound && failure.round <= this.#next
@@ -306,7 +307,7 @@ export class Rounds {
       await clock.sleep(MEMBERSHIP_POLL_MS, over.signal).catch(() => {})
       if (waits.done > progress.done) progress = { done: waits.done, at: slept }
       if (clock.now() - begun >= patience && clock.now() - progress.at >= LATE_MS) {
-        const isLocal = group.members.length - 1 > SMALL_SWARM && clock.now() - progress.at < LOCAL_MS
+        const isLocal = clock.now() - progress.at < rollCallMs(group.members.length - 1)
         recheck((isLocal ? [waits.longest()?.peer ?? []].flat() : group.members).filter(peer => !this.#isNeeded(peer)))
         // Absent ones too: others may have heard from them again.
         if (!isLocal) this.#rollCall.ask(this.#components.others(), this.#stopping.signal)

@@ -49,6 +49,8 @@ export interface MembershipInit {
    * Must be at least twice `heartbeatMs`. @default five heartbeats
    */
   timeoutMs?: number
+  /** Whether a newcomer can train only once it knows every member, as in rounds. @default false */
+  needsAll?: boolean
   /** Peers tracked at most. Must be >= 1. @default 256 */
   maxPeers?: number
   /**
@@ -117,6 +119,7 @@ export class Membership {
   readonly #timeoutMs: number
   readonly #grows: GrowingInterval | undefined
   readonly #relays: boolean
+  readonly #needsAll: boolean
   readonly #view: MembershipView
   readonly #reputation: Reputation
   readonly #probes: Probes
@@ -157,6 +160,7 @@ export class Membership {
     this.#heartbeatMs = heartbeatMs
     this.#timeoutMs = timeoutMs
     this.#grows = init.grows ? new GrowingInterval(heartbeatMs) : undefined
+    this.#needsAll = init.needsAll ?? false
     this.#relays = init.scope !== 'neighbours'
     this.#quota = new Quota(components.clock, { most: MOST_STATUSES, ms: heartbeatMs })
     // The members of a large swarm join together and leave together, and the audit log must name them all.
@@ -359,12 +363,13 @@ export class Membership {
   }
 
   /**
-   * A newcomer's neighbours answer at once, and the others within a quarter of their interval. While a large swarm trains, the others
+   * A newcomer's neighbours answer at once, and the others within a quarter of their interval. While a large swarm gossips, the others
    * do not answer early: a peer needs to know all only for the quorum and for the final mean.
    */
   #greet(peer: PeerId): void {
     const { state, step } = this.#own.current
-    const isTraining = this.#isLarge && state === 'training' && step > 0
+    const isUrgent = this.#isLarge && step > 0 && (this.#needsAll || state === 'lingering')
+    const isTraining = this.#isLarge && step > 0 && !isUrgent
     const isNear = (): boolean => {
       const { id } = this.#transport
       return neighboursOf(peer, [id, ...this.#view.ids().filter(each => each !== peer)]).includes(id)
@@ -373,9 +378,7 @@ export class Membership {
     if (ms === this.#heartbeatMs || this.#transport.connected().includes(peer) || (isTraining && isNear()))
       this.#advanceHeartbeat()
     else if (!isTraining)
-      this.#beatWithin(
-        Math.min(ms, state === 'lingering' ? 4 * this.#timeoutMs : ms) * (0.05 + 0.2 * this.#random.next()),
-      )
+      this.#beatWithin(Math.min(ms, isUrgent ? 4 * this.#heartbeatMs : ms) * (0.05 + 0.2 * this.#random.next()))
   }
 
   #interval(): number {

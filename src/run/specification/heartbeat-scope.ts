@@ -36,6 +36,7 @@ export function membershipOf(
     timeoutMs: timeout * 1000,
     maxPeers: run.limits.peers,
     scope,
+    ...(!traitsOf(run.averaging).partialView && { needsAll: true }),
     grows: heartbeatGrows(run),
   }
 }
