@@ -88,6 +88,6 @@ test.serial('a joiner chooses for itself, and cannot then share its files', asyn
   const joiner = murmurInProcess(...command, '--redact', ...CPU)
   await joiner.printed(/Replaced by placeholders: 300 e-mail addresses/)
   await joiner.stop()
-  t.deepEqual(filesWith('redaction', second), ['own-data.json'])
+  t.deepEqual(filesWith('redaction', second), ['own-data.json', 'site.json'])
   await t.throwsAsync(murmur(...command, '--web=127.0.0.1:0', '--share-text'), { code: 'USAGE', message: /--redact/ })
 })
