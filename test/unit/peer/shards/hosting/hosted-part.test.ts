@@ -36,7 +36,7 @@ test('what a model in slices does not have is refused', async t => {
 })
 
 test('a site with its own data hosts the part that reads it, or is refused', async t => {
-  const specification = parseSpecification('{slices: 2, sites: {}, heartbeat: {interval: 0.05}}')
+  const specification = parseSpecification('{slices: 2, sites: {}, heartbeat: {interval: 0.1}}')
   const site = { ...peer, specification, transport: memoryNetwork().transport('b'), isFirst: false, bringsData: true }
   await site.transport.start()
   t.teardown(() => site.transport.stop())

@@ -22,7 +22,7 @@ test('new runs on own data train together, and those on a shared corpus do not',
   t.false(await isPaced('', 'builtin:moby-dick'))
   t.false(await isPaced('data: {paths: corpus.txt, partitions: 4}', 'copy.txt'))
   t.false(await isPaced('sites: {pace: free}', 'mine.txt'))
-  t.throws(() => parseSpecification('{stages: 2, sites: {pace: together}}'), { message: /free with a model in stages/ })
+  t.true(await isPaced('stages: 2', 'mine.txt'))
 })
 
 test('only runs that earlier releases cannot join carry a version', t => {
