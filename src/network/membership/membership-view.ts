@@ -182,7 +182,7 @@ export class MembershipView {
   /** A member cannot reach the peer: unless a status comes within this time, it is lost. @returns whether that is news */
   suspect({ peer, sequence }: NonNullable<Status['suspect']>, until: number): boolean {
     const entry = this.#entries.get(peer)
-    if (!entry || entry.isSuspect || entry.status.sequence !== sequence) return false
+    if (!entry || entry.isSuspect || entry.status.sequence > sequence) return false
     entry.isSuspect = true
     entry.deadline = Math.min(entry.deadline, until)
     return true

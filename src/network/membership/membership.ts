@@ -368,7 +368,7 @@ export class Membership {
    */
   #greet(peer: PeerId): void {
     const { state, step } = this.#own.current
-    const isUrgent = this.#isLarge && step > 0 && (this.#needsAll || state === 'lingering')
+    const isUrgent = this.#isLarge && (this.#needsAll || state === 'lingering')
     const isTraining = this.#isLarge && step > 0 && !isUrgent
     const isNear = (): boolean => {
       const { id } = this.#transport
@@ -378,7 +378,7 @@ export class Membership {
     if (ms === this.#heartbeatMs || this.#transport.connected().includes(peer) || (isTraining && isNear()))
       this.#advanceHeartbeat()
     else if (!isTraining)
-      this.#beatWithin(Math.min(ms, isUrgent ? 4 * this.#heartbeatMs : ms) * (0.05 + 0.2 * this.#random.next()))
+      this.#beatWithin(Math.min(ms, isUrgent ? 2 * this.#timeoutMs : ms) * (0.05 + 0.2 * this.#random.next()))
   }
 
   #interval(): number {
