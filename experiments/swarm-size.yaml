@@ -2,7 +2,7 @@ name: swarm-size
 question: With stragglers and churn, does gossip or all-reduce reach a loss sooner as the swarm grows?
 description: >-
   Peers divide one set of digits, with eight images a step each, so more peers make a larger batch. A step takes a second, and one in
-  twenty takes three times as long. A tenth of the peers fail every ten minutes, for 20 seconds. Both arms have the same learning rate.
+  twenty takes three times as long. One peer in twenty fails every minute, for 20 seconds. Both arms have the same learning rate.
 measure: time to target
 across: { peers: ["8", "256"] }
 baseline: all-reduce
@@ -22,7 +22,7 @@ run:
   checkpoint: { every: 10 }
 compute: { base: 1000, stragglers: { probability: 0.05, slowdown: [2, 2] } }
 links: { kind: wan }
-churn: { up: 600, down: 20, share: 0.1 }
+churn: { up: 60, down: 20, share: 0.05 }
 arms:
   - name: all-reduce
     run: { averaging: { algorithm: all-reduce } }
