@@ -290,9 +290,11 @@ export class Membership {
   #probe(): void {
     const unanswered = this.#view.unanswered()
     const isEnough = this.#view.size - unanswered.length >= PROBED.enough
-    // Where one member is silent, many may be invented.
-    const near = this.#isLarge && !this.#view.hasSilent && neighboursOf(this.#transport.id, this.#view.ids())
-    const due = unanswered.filter(peer => !this.#probing.has(peer) && (!near || near.includes(peer)))
+    const near = this.#isLarge ? neighboursOf(this.#transport.id, this.#view.ids()) : []
+    // Where a third of the neighbours are silent, many members may be invented.
+    const asksAll = 3 * near.filter(peer => this.#view.silentFor(peer) !== undefined).length >= near.length
+    const isDue = (peer: PeerId): boolean => asksAll || near.includes(peer) || this.#view.silentFor(peer) !== undefined
+    const due = unanswered.filter(peer => !this.#probing.has(peer) && isDue(peer))
     const most = (isEnough ? 1 : PROBED.atOnce) - this.#probing.size
     for (const peer of due.slice(0, Math.max(0, most)))
       this.#ask(peer, () => {
