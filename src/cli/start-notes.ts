@@ -38,7 +38,7 @@ export function shareText(
   { data: { kind, partitions, validation } }: Pick<RunSpecification, 'data'>,
 ): string | undefined {
   if (dataShare === 0) return `Training on the ${kind} of other peers, which stays with them`
-  if (partitions === 1) return undefined
+  if (partitions === 1 || formatPercent(dataShare) === formatPercent(1 - validation)) return undefined
   const part = `partition ${partition + 1} of ${partitions}`
   const all = `a run started with --set data.partitions=1 uses ${formatPercent(1 - validation)}`
   return `Training on ${formatPercent(dataShare)} of the ${kind}: ${part}; ${all}`

@@ -19,6 +19,7 @@ import type { FounderInit } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
 import { dataFiles } from '../run/specification/data-files.ts'
 import { divisionOf } from '../run/specification/division.ts'
+import { requireRoom } from '../run/specification/peer-limit.ts'
 import { withRuleFile } from '../run/specification/rule-file.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
@@ -105,6 +106,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const lastEnd = await prepareToLead(paths, init, signal)
   const announcement = await readAnnouncement(paths)
   const mayLackData = divisionOf(given) !== undefined && (!isFirst || init.experts !== undefined)
+  requireRoom(given, init.quorum ?? 1)
   const pinned = withRuleFile(given, init.rule).specification
   const averager = await openRule(pinned, init.rule)
   const { router, files, ...own } = await openOwnRun(

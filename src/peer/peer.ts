@@ -300,7 +300,7 @@ class TrainingPeer implements Peer {
     const isOver = (): boolean => this.#keepers.hasFinal || isWaived()
     const { waiting, roster } = this.#progress
     await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver, waiting, roster }, signal)
-    await awaitExperts(this.#c, this.#member, this.#init, signal)
+    await awaitExperts(this.#c, this.#member, { ...this.#init, waiting }, signal)
     await this.#progress.hear(signal)
     // A run that has ended needs nobody, and might wait for ever.
     if (this.#member.progress.step < this.#budget.lastStep()) await part?.awaitHosts(signal)

@@ -81,7 +81,11 @@ export async function readRoundsView(root: string, reached?: readonly string[]):
     peer,
     seenAt,
     away: reached ? !reached.includes(peer) : Date.now() - seenAt > 1.5 * SEEN_MS,
-    state: state ?? null,
+    // A member that exits with its round sends no later state.
+    state:
+      state?.kind === 'training' && kept.some(({ run, model }) => model && run === state.run)
+        ? { kind: 'ready' }
+        : (state ?? null),
     finished: finished ? { round: finished.round, model: finished.model } : null,
   })
   return {

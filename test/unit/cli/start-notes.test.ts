@@ -9,6 +9,7 @@ test('a peer that trains on a part of the data names the part and how to use all
     shareText(start, parseSpecification('data: {validation: 0.2}')),
     'Training on 23% of the text: partition 2 of 4; a run started with --set data.partitions=1 uses 80%',
   )
+  t.is(shareText({ ...start, dataShare: 0.8 }, parseSpecification('data: {validation: 0.2}')), undefined)
   t.is(shareText(start, parseSpecification('data: {partitions: 1}')), undefined)
 })
 

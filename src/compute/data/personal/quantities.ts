@@ -19,18 +19,21 @@ const OPERATOR = /[\d)] *[-–+*/x×÷^(][ ($€£]*\.?\d/
 
 /** Prices and fractions. With more decimals it may be a coordinate, or a phone number with a dot. */
 const DECIMAL = /^[+(]*([1-9]\d{0,5}\.\d\d?|0\.\d+)$/
+const CURRENCY = /(?<!\d ?)[$€£]\(?$/
+const THOUSANDS = /^[1-9]\d{0,2}(\.\d{3})+$/
 const HOURS = /^\(?([01]?\d|2[0-4])\.[0-5][05] ?[-–] ?([01]?\d|2[0-4])\.[0-5][05]$/
 const DAY_AND_HOUR = /^\(?[0-3]?\d([-./])[0-3]?\d\1\d\d [0-2]?\d$/
 
 export function isQuantity(digits: DigitRun): boolean {
   const { before, run, after } = digits
   if (DECIMAL.test(run) || HOURS.test(run) || (DAY_AND_HOUR.test(run) && /^:[0-5]\d/.test(after))) return true
+  if (CURRENCY.test(before) && THOUSANDS.test(run)) return true
   // A run begins in the middle of "15,000" or ".05".
   const [lead = ''] = (/^\d{3}(?!\d)/.test(run) && /\d{1,3}(,\d{3})*,$/.exec(before)) || /(?<!\w)\.$/.exec(before) || []
   const terms = lead.replaceAll(',', '') + run
   if (!TERMS.test(terms)) return false
   const rest = before.slice(0, before.length - lead.length)
-  return /(?<!\d ?)[$€£]\(?$/.test(rest) || isInEquation({ before: rest, run: terms, after })
+  return CURRENCY.test(rest) || isInEquation({ before: rest, run: terms, after })
 }
 
 /** An equation has an operator, unlike `id=1234567`. */

@@ -149,7 +149,7 @@ async function awaitOwnQuorum(
 export async function awaitExperts(
   { clock, telemetry }: SwarmMemberComponents,
   member: SwarmMember,
-  init: StartInit,
+  init: StartInit & { waiting: CurrentWait },
   signal: AbortSignal,
 ): Promise<void> {
   const { membership, progress } = member
@@ -158,11 +158,14 @@ export async function awaitExperts(
   const begins = () => progress.step === first && membership.peers().every(({ step }) => step <= first)
   const end = clock.now() + HOSTS_MS
   for (let said = ''; begins() && clock.now() < end; ) {
-    const missing = member.experts?.orphans().join(', ') ?? ''
-    if (missing === '') return
+    const orphans = member.experts?.orphans() ?? []
+    if (orphans.length === 0) break
+    const missing = orphans.join(', ')
+    init.waiting.set({ reason: 'quorum', sites: [], more: orphans.length, waitedMs: clock.now() - end + HOSTS_MS })
     const message = `Waiting for a host of ${missing}: start more peers, or host more here with --host`
     if (missing !== said) warn(telemetry, 'expert-missing', new Error(message))
     said = missing
     await clock.sleep(init.specification.heartbeat.interval * 500, signal)
   }
+  init.waiting.set(undefined)
 }

@@ -117,6 +117,7 @@ test('arithmetic, prices and times stay, but an identifier beside an equals sign
   for (const text of [
     'Her phone costs 1530-200=1330',
     '15,000 - 13000 = 2,000',
+    'It costs €1.150.000',
     'The account has 1200/100*3 = <<1200/100*3=36>>36',
     '5000*4000=<<5000*4000=20000000>>20000000',
     '13742.19, 0.12345678 or $1200000',
