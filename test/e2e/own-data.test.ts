@@ -58,8 +58,10 @@ for (const [kind, ...run] of [
     const question = { code: 'DATA_INVALID', message: /test\.txt.*is named as test.*split=none$/ }
     await t.throwsAsync(murmur('start', ...run, '--data', 'test.txt', '--steps', '1', '-d', 'x', ...PEER), question)
     const invitation = await found(t, ...run, '--data', 'ward-7/notes.txt')
-    await t.throwsAsync(murmur('join', invitation, '-d', 'y', '--data', 'test.txt', ...PEER), question)
-    await joinBriefly(invitation, '-d', 'y', '--data', 'test.txt', '--set', 'data.fields.split=none')
+    // Only the first stage reads data.
+    const site = ['-d', 'y', '--data', 'test.txt', ...(kind === 'stages' ? ['--host', 'stage-0'] : [])]
+    await t.throwsAsync(murmur('join', invitation, ...site, ...PEER), question)
+    await joinBriefly(invitation, ...site, '--set', 'data.fields.split=none')
   })
 }
 
