@@ -4,6 +4,8 @@ import config, { SELF_CONTAINED } from '../../ava.config.js'
 export default {
   ...config,
   environmentVariables: { ...config.environmentVariables, ...SELF_CONTAINED },
+  // The four weeks through NAT compute for a quarter of an hour without a result.
+  timeout: '40m',
   files: [
     'test/fuzz/*.test.ts',
     'test/simulation/{attacks,hostile-member,lost-host,silent-peers,split-swarm,virtual-faults}.test.ts',
@@ -14,6 +16,8 @@ export default {
     'test/unit/experiment/simulation/{mixture,parts}.test.ts',
     'test/e2e/{chaos,four-weeks,slow-relay,whole-request}.test.ts',
     'test/e2e/{bad-days,between-homes,swarm-endings,experts,stages,split-demo}.test.ts',
+    'test/e2e/{clusters,hub,report,steering,health,firewall,snapshot,prompt-tuning}.test.ts',
+    'test/docs/readme-table.test.ts',
     'test/unit/peer/stages.test.ts',
     'test/e2e/web/gradients.test.ts',
     'test/e2e/{blockwise-webgpu,stages-webgpu,pytorch-stages}.test.ts',
