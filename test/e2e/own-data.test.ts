@@ -61,6 +61,10 @@ for (const [kind, ...run] of [
     // Only the first stage reads data.
     const site = ['-d', 'y', '--data', 'test.txt', ...(kind === 'stages' ? ['--host', 'stage-0'] : [])]
     await t.throwsAsync(murmur('join', invitation, ...site, ...PEER), question)
+    if (kind === 'stages') {
+      const host = murmurInProcess('join', invitation, '-d', 'z', '--host', 'stage-1', ...PEER)
+      t.teardown(async () => void (await host.stop()))
+    }
     await joinBriefly(invitation, ...site, '--set', 'data.fields.split=none')
   })
 }
