@@ -43,7 +43,7 @@ test('whole peers with real gradients run in virtual time, and do the same to th
   t.true(mean('a') > 90 && mean('a') < 170, `${mean('a')} ms a step`)
   t.true(mean('d') / mean('a') > 3.5, `${mean('d')} and ${mean('a')} ms a step`)
   t.true(first.seconds < 100, `${first.seconds} virtual seconds`)
-  t.true(consensusDistance(first.parameters) > 0)
+  t.is(consensusDistance(first.parameters), 0)
   t.deepEqual(alertsOf(first), []) // nothing is wrong with it at any moment
 })
 
