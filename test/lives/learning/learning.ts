@@ -108,10 +108,12 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
   const late = trouble === 'late' && play.life.faults[0]!.sites
   for (const { site, message } of play.failures) yield `${site} failed: ${message}`
   const result = play.all('result', 'a').at(-1)
+  // A research algorithm may leave sites so far apart that one refuses their mean. Its result must then name the others.
+  const apart = !DEFAULTS.includes(algorithm) && result?.refusedMean ? result.notSharedWith.map(({ peer }) => peer) : []
   for (const id of play.remaining) {
     const own = play.all('result', id).at(-1)
     if (!own || own.at > play.orderAt) yield `${id} does not end by itself`
-    else if (own.model !== result?.model) yield `${id} ends with another model than a`
+    else if (own.model !== result?.model && !apart.includes(id)) yield `${id} ends with another model than a`
   }
   const named = result?.missing.map(({ peer }) => peer) ?? []
   // No site is away for longer than the others must wait, so only a late one may be missing.
