@@ -51,6 +51,12 @@ def until(condition, *swarms):
         time.sleep(0.02)
 
 
+def first_checkpoint(swarm):
+    """The peer writes it in the background, and a quick loop can be many steps ahead of that."""
+    until(lambda: any(swarm.directory.glob("checkpoints/*.safetensors")))
+    return min(swarm.directory.glob("checkpoints/*.safetensors"))
+
+
 def together(task, items):
     with ThreadPoolExecutor(len(items)) as pool:
         return list(pool.map(task, items))

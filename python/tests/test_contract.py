@@ -6,7 +6,7 @@ from itertools import islice
 import numpy as np
 import pytest
 import torch
-from support import LOCAL, murmur, network, train_step, vector
+from support import LOCAL, first_checkpoint, murmur, network, train_step, vector
 from torch.optim import lr_scheduler, swa_utils
 from torch.utils.data import DataLoader, DistributedSampler, IterableDataset
 
@@ -80,7 +80,7 @@ def test_batches_follow_a_rollback_and_end_on_an_order(recwarn):
             assert (batch, scheduler.last_epoch) == (swarm.steps % 7, swarm.steps)
             seen.append(swarm.steps)
             if swarm.steps == 10:
-                first = min(swarm.directory.glob("checkpoints/*.safetensors"))
+                first = first_checkpoint(swarm)
                 command, *flags = ("rollback", "--to", first) if seen.count(10) == 1 else ("stop",)
                 assert murmur(command, swarm.directory, *flags).returncode == 0
             loss = train_step(model, optimizer)

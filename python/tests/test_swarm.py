@@ -13,6 +13,7 @@ from support import (
     PATIENT,
     close_all,
     events,
+    first_checkpoint,
     murmur,
     network,
     outputs,
@@ -254,7 +255,7 @@ def test_after_a_rollback_step_and_optimizer_follow_the_model():
         def train(index):
             if index == 2:
                 until(lambda: min(swarm.steps for swarm in swarms) > 20)
-                kept = min(swarms[0].directory.glob("checkpoints/*.safetensors"))
+                kept = first_checkpoint(swarms[0])
                 assert murmur("rollback", swarms[0].directory, "--to", kept).returncode == 0
                 return
             model, optimizer, swarm = models[index], optimizers[index], swarms[index]
