@@ -9,7 +9,7 @@ import type { StepTimes } from './time-steps.ts'
 
 const VALUE_BYTES: Readonly<Record<string, number>> = { float32: 4, float16: 2, int8: 1, int4: 0.56 }
 
-/** Exchanges that a site begins in a run: usually, and at least, for which it waits. Moments add half to their size. */
+/** Exchanges that a site begins in a run: usually, and at least, for which it waits. Moments triple their size. */
 const PAIRWISE = { usual: 100, least: 10, withMoments: 3, linkShare: 0.5 }
 
 /** Beside its bytes, an exchange takes the rest of a step, one-way trips, and some milliseconds of work. */
