@@ -3,6 +3,8 @@ import { BlockSession } from '../../../../src/compute/decoder/block-session.ts'
 import { CachedGenerator } from '../../../../src/compute/decoder/cached-generator.ts'
 import { Decoder, type DecoderInit } from '../../../../src/compute/decoder/decoder.ts'
 import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
+import { WorkerGenerator } from '../../../../src/compute/decoder/worker-generator.ts'
+import { TokenMask } from '../../../../src/compute/generate/token-mask.ts'
 import { BlockRow } from '../../../../src/compute/lending/block-row.ts'
 import type { ModelConfig } from '../../../../src/compute/models/registry.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
@@ -83,4 +85,19 @@ test('a short request overtakes a long prompt, which stops when it is aborted', 
   await long
   await served.ask(text(3, 5), 10)
   t.true(served.computed < 160, `${served.computed} tokens`)
+})
+
+test("an abort reaches the decoder's thread, and frees the only place there", async t => {
+  const generator = await WorkerGenerator.open({ decoder: { network, memory, sequences: 1 }, symbols: VOCABULARY })
+  t.teardown(() => generator.close())
+  const request = { prompt: text(1, 5), count: 2, seed: 0 }
+  // No mask comes for the second token, so the thread computes that position until the request is aborted.
+  const mask = TokenMask.allocate(VOCABULARY)
+  new TokenMask(mask).publish(Int32Array.of(1))
+  const stop = new AbortController()
+  const endless = generator.generate({ ...request, mask }, stop.signal)
+  await endless.next()
+  stop.abort(new Error('The client has left'))
+  await t.throwsAsync(endless.next(), { message: 'The client has left' })
+  t.is((await Array.fromAsync(generator.generate(request, new AbortController().signal))).length, 2)
 })
