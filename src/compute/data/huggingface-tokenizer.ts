@@ -116,14 +116,19 @@ function byteLevelPieces(
 ): (token: number) => Uint8Array {
   const added = new Map(json.added_tokens?.map(({ id, content }) => [id, content]))
   const byteOf = new Map(byteAlphabet().map((character, byte) => [character, byte]))
-  const pieces = Array.from({ length: vocabulary }, (_, token) => {
+  const pieceOf = (token: number): Uint8Array => {
     const content = added.get(token)
     if (content !== undefined) return utf8.encode(content)
     const characters = [...(nameOf(token) ?? '')]
     return Uint8Array.from(characters.flatMap(character => byteOf.get(character) ?? [...utf8.encode(character)]))
-  })
+  }
+  // Pieces are made at their first use, because most commands decode few of the tokens.
+  const pieces = new Array<Uint8Array | undefined>(vocabulary)
   const nothing = new Uint8Array(0)
-  return token => pieces[token] ?? nothing
+  return token => {
+    if (token >= 0 && token < vocabulary) pieces[token] ??= pieceOf(token)
+    return pieces[token] ?? nothing
+  }
 }
 
 function unknownPiece(id: string, text: string): MurmurError {
