@@ -11,9 +11,6 @@ import type { EscalationOptions } from '../escalation-options.ts'
 import { openWriter } from '../open-writer.ts'
 import type { WriterOptions } from '../writer-options.ts'
 import type { Answering } from './answering.ts'
-import { joinMeshes } from './join-meshes.ts'
-import { openAdapted } from './open-adapted.ts'
-import { openEscalation } from './open-escalation.ts'
 import { openService } from './open-service.ts'
 import { reportCost } from './report-cost.ts'
 
@@ -74,6 +71,7 @@ async function openModel(
   const invitations = (larger ?? []).map(parseInvitation) // before a model is read, which may take a while
   if (path === undefined) {
     requireOthers(options)
+    const { joinMeshes } = await import('./join-meshes.ts')
     const answering = await joinMeshes(context, options, { model: 'nothing', invitations }, resources)
     return { model: await answering.nearest(), answering }
   }
@@ -86,6 +84,9 @@ async function openModel(
       larger ? `Requests must bring ${own}: a default would go to other peers` : `By default, requests get ${own}`,
     )
   if (!share && !larger) return { model, adapted }
+  // libp2p is imported late, because a server without peers would load some 500 modules for nothing.
+  const { joinMeshes } = await import('./join-meshes.ts')
+  const { openEscalation } = await import('./open-escalation.ts')
   const answering = await joinMeshes(context, options, { model: model.name, invitations }, resources)
   const escalation = larger && (await openEscalation(context, file, answering.larger(model), options))
   return { model: { ...model, escalation, ...(larger && { chat: sharedChat(model.chat) }) }, adapted, answering }
@@ -140,7 +141,10 @@ async function openServed(
   resources: AsyncDisposableStack,
 ): Promise<{ file: string; model: ServedModel; adapted?: readonly ServedModel[] }> {
   const room = { context: options.context, sequences: options.parallel }
-  if (options.adapter) return await openAdapted(context, path, options.adapter, { ...options, ...room }, resources)
+  if (options.adapter) {
+    const { openAdapted } = await import('./open-adapted.ts')
+    return await openAdapted(context, path, options.adapter, { ...options, ...room }, resources)
+  }
   const { opened, generator } = await openWriter(context, path, options, room, resources)
   return { file: opened.path, model: servedModel(opened, generator) }
 }

@@ -1,6 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { LentBlocks, SharedPrefix } from '../../core/lent-blocks.ts'
-import { type Adapter, type AdapterChanges, isSoftPrompt } from '../models/adapter-changes.ts'
+import type { AdapterChanges } from '../models/adapter-changes.ts'
+import { type Adapter, isSoftPrompt } from '../models/adapter-kinds.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 import type { SoftPrompt } from '../models/soft-prompt.ts'
 import { BlockSession } from './block-session.ts'

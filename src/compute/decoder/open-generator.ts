@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import type { Tokenizer } from '../data/tokenizer.ts'
-import { type CreateEngineInit, createEngine } from '../engine/create-engine.ts'
+import type { CreateEngineInit } from '../engine/create-engine.ts'
 import type { Engine, InferenceGraph } from '../engine/engine.ts'
 import type { TokenGenerator } from '../generate/token-generator.ts'
 import { WindowGenerator } from '../generate/window-generator.ts'
@@ -62,6 +62,7 @@ export async function openGenerator(writing: WritingModel, init: OpenGeneratorIn
     throw usage(`This model needs --weights float32 on the backend ${backend}, got ${weights}`)
   }
   if (adapters && adapters.size > 0) throw usage(`--adapter is not supported for this model on the backend ${backend}`)
+  const { createEngine } = await import('../engine/create-engine.ts')
   return new WindowGenerator(await windowGraph(await createEngine(init), writing, context), { context, symbols })
 }
 

@@ -4,7 +4,6 @@ import { addScaled } from '../../core/vector.ts'
 import { type AdapterSettings, adaptedLayers } from './adapter.ts'
 import type { Model } from './model.ts'
 import { type ModelMemory, tensorOf } from './model-memory.ts'
-import type { SoftPrompt } from './soft-prompt.ts'
 
 /** What an adapter adds to one matrix of its base: B A, [outputs, inputs]. */
 interface LowRankChange {
@@ -21,12 +20,6 @@ interface LowRankChange {
 
 /** The changes by the names of the base's matrices. */
 export type AdapterChanges = ReadonlyMap<string, LowRankChange>
-
-/** A trained adapter of either kind. */
-export type Adapter = AdapterChanges | SoftPrompt
-
-export const isSoftPrompt = (adapter: Adapter | undefined): adapter is SoftPrompt =>
-  adapter !== undefined && 'virtualTokens' in adapter
 
 /**
  * @param values of the adapter's own tensors, by their names

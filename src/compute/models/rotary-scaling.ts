@@ -45,32 +45,3 @@ export const rotaryScalingSetting = z.discriminatedUnion('type', [
 ])
 
 export type RotaryScaling = z.output<typeof rotaryScalingSetting>
-
-/** Turns in the original context between which YaRN blends (Peng et al. 2023, arXiv:2309.00071). */
-export const YARN_TURNS = { fast: 32, slow: 1 } as const
-
-/** By how much each pair's wavelength is stretched. */
-export function wavelengthFactors(scaling: RotaryScaling, base: number, pairs: number): number[] {
-  if (scaling.type === 'longrope') return scaling.short
-  return Array.from({ length: pairs }, (_, pair) => {
-    const share = Math.min(1, Math.max(0, stretchedShare(scaling, base, pairs, pair)))
-    return 1 / (1 - share + share / scaling.factor)
-  })
-}
-
-function stretchedShare(scaling: RotaryScaling, base: number, pairs: number, pair: number): number {
-  if (scaling.type === 'linear') return 1
-  const mostTurns = scaling.originalContext / (2 * Math.PI)
-  if (scaling.type === 'llama3')
-    return (scaling.high - mostTurns / base ** (pair / pairs)) / (scaling.high - scaling.low)
-  const pairWith = (turns: number): number => (pairs * Math.log(mostTurns / turns)) / Math.log(base)
-  const first = Math.max(0, Math.floor(pairWith(YARN_TURNS.fast)))
-  const last = Math.min(2 * pairs - 1, Math.ceil(pairWith(YARN_TURNS.slow)))
-  return (pair - first) / (last - first || 1)
-}
-
-/** Of the cosines and sines. */
-export function amplitudeOf(scaling: RotaryScaling | undefined): number {
-  if (scaling?.type === 'yarn') return 1 + 0.1 * Math.log(Math.max(1, scaling.factor))
-  return scaling?.type === 'longrope' ? scaling.amplitude : 1
-}

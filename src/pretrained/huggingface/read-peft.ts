@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { type AdapterSettings, adaptedLayers } from '../../compute/models/adapter.ts'
-import type { Adapter } from '../../compute/models/adapter-changes.ts'
+import type { Adapter } from '../../compute/models/adapter-kinds.ts'
 import { describeLlama } from '../../compute/models/describe-llama.ts'
 import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
 import { MurmurError } from '../../core/errors.ts'

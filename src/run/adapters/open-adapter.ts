@@ -1,4 +1,5 @@
-import { type Adapter, adapterChanges } from '../../compute/models/adapter-changes.ts'
+import { adapterChanges } from '../../compute/models/adapter-changes.ts'
+import type { Adapter } from '../../compute/models/adapter-kinds.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'

@@ -1,5 +1,5 @@
 import { adaptedLayers } from '../../compute/models/adapter.ts'
-import { isSoftPrompt } from '../../compute/models/adapter-changes.ts'
+import { isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
 import { SOFT_PROMPT } from '../../compute/models/soft-prompt.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { otherBaseWarning, type PeftFolder, peftChat, readPeft } from '../../pretrained/huggingface/read-peft.ts'

@@ -4,10 +4,9 @@ import { describePeft } from '../../pretrained/huggingface/read-peft.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, isStreamed, loadWhole, streamModel } from '../../pretrained/streamed-model.ts'
-import { streamPeft } from '../adapters/adapted-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { FetchShards } from '../checkpoint/shard-source.ts'
-import { type CheckpointPlaces, openCheckpointModel } from './checkpoint-language-model.ts'
+import type { CheckpointPlaces } from './checkpoint-language-model.ts'
 
 /** Where things are that a model's own files may lack. */
 export interface LanguageModelPlaces extends CheckpointPlaces {
@@ -40,9 +39,12 @@ export async function streamLanguageModel(
   fetching: Omit<FetchInit, 'signal'> = {},
 ): Promise<AnyModel & ModelOrigin> {
   const peft = await describePeft(path)
-  if (peft) return await streamPeft(peft, { ...fetching, signal })
+  if (peft) return await (await import('../adapters/adapted-model.ts')).streamPeft(peft, { ...fetching, signal })
   const foreign = await describeForeignModel(path)
-  return await (foreign ? streamModel(foreign) : openCheckpointModel({ fetchShards, onProblem }, path, places, signal))
+  if (foreign) return await streamModel(foreign)
+  // A run's specification imports every algorithm and data reader, none of which a pretrained model needs.
+  const { openCheckpointModel } = await import('./checkpoint-language-model.ts')
+  return await openCheckpointModel({ fetchShards, onProblem }, path, places, signal)
 }
 
 /** The same with all weights in memory as float32. */

@@ -1,5 +1,6 @@
 import * as z from 'zod'
-import { type RotaryScaling, YARN_TURNS } from '../../../compute/models/rotary-scaling.ts'
+import type { RotaryScaling } from '../../../compute/models/rotary-scaling.ts'
+import { YARN_TURNS } from '../../../compute/models/rotary-tables.ts'
 import { type Fields, readFields, refuseUnknown } from '../../read-fields.ts'
 import type { Config } from '../architecture.ts'
 import type { LlamaConfig } from './settings.ts'

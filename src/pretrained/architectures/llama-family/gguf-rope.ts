@@ -1,5 +1,6 @@
 import * as z from 'zod'
-import { type RotaryScaling, wavelengthFactors, YARN_TURNS } from '../../../compute/models/rotary-scaling.ts'
+import type { RotaryScaling } from '../../../compute/models/rotary-scaling.ts'
+import { wavelengthFactors, YARN_TURNS } from '../../../compute/models/rotary-tables.ts'
 import type { StoredValues } from '../../gguf/header-bytes.ts'
 import { ROPE_TENSORS, type StoredSettings, type Vectors } from '../../gguf/stored-model.ts'
 import { invalidModel } from '../../invalid-model.ts'
