@@ -31,7 +31,7 @@ import { noteReach } from './reach-note.ts'
 import { notComparedText, reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
-import { continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
+import { averagingText, continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
 import type { OwnPage } from './web/open-page.ts'
 import type { newestModel } from './web/page-model.ts'
 import { type SharedTextOption, serveWeb } from './web-option.ts'
@@ -93,6 +93,7 @@ export async function showPeer(
           `Run ${listening.run} (${specification.name}), peer ${listening.name}, directory ${listening.directory}`,
         )
         const [invitation] = listening.invitations
+        if (options || invitation) output.line(averagingText(specification))
         if (listening.continues)
           output.line(continuationText(listening.continues, invitation !== undefined && !listening.standing))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))

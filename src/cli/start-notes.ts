@@ -59,3 +59,9 @@ export function epochsText(
     return `${text}; the run grows with its largest site`
   return steps >= epochSteps ? text : `${text}; a run with --steps ${Math.ceil(epochSteps)} would cover all of it`
 }
+
+/** The algorithm may follow from the model's size or from privacy, so the user has not always named it. */
+export function averagingText({ averaging }: Pick<RunSpecification, 'averaging'>): string {
+  const isSecure = 'secure' in averaging && averaging.secure
+  return `Averaging algorithm: ${averaging.algorithm}${isSecure ? ', with secure aggregation' : ''}`
+}

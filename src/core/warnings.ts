@@ -158,13 +158,20 @@ export const WARNINGS = {
       'So many peers join and leave that only their numbers are recorded.',
       'Look for a peer that keeps restarting, or an unstable link.',
     ],
-    'link-limited': ['This site mostly waits for the network.', 'Average less often, compress more, or use `sparse`.'],
+    'link-limited': [
+      'This site mostly waits for the network.',
+      'Use larger batches, or train fewer parameters. Without secure aggregation, `averaging.algorithm=sparse` sends less.',
+    ],
     'change-undelivered': [
       "A link is too slow for much of a site's training to reach the model.",
       'Train fewer parameters, take larger batches, or use a faster link.',
     ],
   },
   Averaging: {
+    'algorithm-implied': [
+      'The run sets a key under `averaging` but names no algorithm. It therefore gets `pairwise`, or `local-sgd` with `averaging.secure`, although another algorithm suits it better.',
+      'Add the setting that the message names. To keep the present algorithm, name it in `averaging.algorithm`.',
+    ],
     'partner-refused': [
       "A partner's parameters failed the checks against Byzantine peers.",
       "Compare that site's setup, or remove it with `murmur remove`.",
@@ -242,7 +249,7 @@ export const WARNINGS = {
     ],
     'part-failed': [
       'The host of a stage or slice failed during a step.',
-      'Restart it, if no other peer hosts that part.',
+      'Restart it, if no other peer hosts that stage or slice.',
     ],
     'part-unhosted': [
       'A trained stage, slice or expert has lost its last host.',
@@ -257,10 +264,10 @@ export const WARNINGS = {
       'Train for longer to make up for it.',
     ],
     'parts-missing': [
-      'This peer did not receive all parts of the final model.',
+      'This peer did not receive all stages, slices or experts of the final model.',
       'Start the peers again, with a longer `--linger`.',
     ],
-    'collect-failed': ['A part of the final model could not be fetched.', 'Start its host again.'],
+    'collect-failed': ['A stage, slice or expert of the final model could not be fetched.', 'Start its host again.'],
     'shard-lost': ['This peer leaves, and nobody has taken over its shard.', 'Restart it.'],
     'expert-missing': ['An expert has no host.', 'Start a peer for it.'],
     'expert-not-served': ['A peer claims to host an expert, but did not send it.', 'Restart or remove that peer.'],

@@ -94,6 +94,8 @@ export interface RunRole
   weights?: FirstWeights
   /** For the user, if the site's data has changed since it began this run. */
   dataWarning?: string | undefined
+  /** For the founder, if another setting has displaced the default algorithm. */
+  averagingWarning?: string | undefined
   /** The earlier run that it continues for the first time. */
   continues?: Continuation
   /** The newest run that continues this one with other settings. */
@@ -246,6 +248,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   resources.defer(transport.watchProblems?.(problem => telemetry.record({ ...problem, type: 'warning' })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
   if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
+  if (peer.averagingWarning && !peer.alone) warn(telemetry, 'algorithm-implied', peer.averagingWarning)
   peer.onRecording?.(telemetry)
   let starting = true
   resources.defer(() => {

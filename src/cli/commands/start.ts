@@ -26,7 +26,7 @@ export function addStart(program: Command, run: Runner): void {
       ['murmur start run.yaml --secure', "Hide each site's gradients from the others"],
       ['murmur start -d runs/plant --round next --min-sites 4', 'Announce the next round to the enrolled sites'],
       ['murmur start --web', 'Print a link with which browsers can join the training'],
-      ['murmur start run.yaml --learning-rate 0.002 --set averaging.every=10', 'Change some settings of run.yaml'],
+      ['murmur start run.yaml --learning-rate 0.002 --set checkpoint.every=100', 'Change some settings of run.yaml'],
       ['murmur start run.yaml --listen /ip4/0.0.0.0/tcp/4001', 'Start your own run on a fixed port'],
       [
         'murmur start run.yaml --weights gpt2/model.safetensors',

@@ -58,7 +58,7 @@ export async function planTraining(
       steps,
       optimizer: { kind: 'adamw', learningRate, weightDecay: 0 },
       // The int8 codec rounds by more than a step moves a weight, and an exchange waits for slow steps on both sides.
-      averaging: { codec: 'float16', timeout: 120 },
+      averaging: { algorithm: 'pairwise', codec: 'float16', timeout: 120 },
       checkpoint: { every: 100, keep: 1 },
       evaluation: { every: steps, batches: 1 },
     }),

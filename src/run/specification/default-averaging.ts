@@ -61,7 +61,7 @@ function withSummedNoise(run: RunSpecification): RunSpecification {
   return { ...run, averaging, sites: fixed }
 }
 
-/** `averaging.secure: true` without an algorithm means the one that suits most runs. */
+/** `averaging.secure: true` without an algorithm means `local-sgd`, as released files expect. */
 export function withSecureAlgorithm(file: unknown, overrides: readonly Override[]): unknown {
   if (!isMapping(file)) return file
   const { averaging = {} } = file

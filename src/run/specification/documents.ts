@@ -48,7 +48,8 @@ export function commentedSpecification(specification: RunSpecification = example
 /** Written out, the section would count as the user's choice of an algorithm. */
 function leftOpen(averaging: readonly string[]): string[] {
   return [
-    '# Without this section, a large model gets `sparse` and a small one `pairwise`. To choose, uncomment `averaging:` and its keys.',
+    '# Without this section, a large model gets `sparse` and a small one `pairwise`. Any key in it turns that choice off,',
+    '# so uncomment `averaging:` together with the `algorithm` that you want.',
     ...averaging.map(line => line.replace(/^( *)(?=[^ #])/, '$1# ')),
   ]
 }

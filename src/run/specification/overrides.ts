@@ -22,12 +22,19 @@ export function overridden(value: unknown, overrides: readonly Override[]): unkn
   if (!isMapping(value) || overrides.length === 0) return value
   // A later choice of the algorithm replaces its mapping, which must not turn masking off in silence.
   const isSecure = ({ key, value }: Override): number => Number(key === 'averaging.secure' && value !== 'false')
-  const given = overrides
-    .toSorted((a, b) => isSecure(a) - isSecure(b))
-    .map(override => withoutShorthands(nested(override.key.split('.'), parsedValue(override))))
+  const given = overrides.toSorted((a, b) => isSecure(a) - isSecure(b)).map(asFile)
   // A file that names no kind has the default one: naming the same again must not replace the mapping.
   return [withoutShorthands(value), ...given].reduce<unknown>(mergedRun, variantsOf(defaults()))
 }
+
+/** The keys of a section that the file or any override sets, without defaults. */
+export function writtenIn(section: string, file: unknown, overrides: readonly Override[]): Record<string, unknown> {
+  const files = [withoutShorthands(file), ...overrides.map(asFile)].filter(isMapping)
+  return Object.assign({}, ...files.map(each => each[section]).filter(isMapping))
+}
+
+const asFile = (override: Override): unknown =>
+  withoutShorthands(nested(override.key.split('.'), parsedValue(override)))
 
 /** The ways to say how long a run is: one replaces the others. */
 export const LENGTHS = ['steps', 'tokens', 'epochs', 'time']

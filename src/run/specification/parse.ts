@@ -4,8 +4,9 @@ import { leaveAveragingOpen, withSecureAlgorithm } from './default-averaging.ts'
 import { leavePaceOpen } from './default-pace.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
+import { noteWrittenAveraging } from './implied-algorithm.ts'
 import { declineMasks } from './inherited-masks.ts'
-import { type Override, overridden, overrideError } from './overrides.ts'
+import { type Override, overridden, overrideError, writtenIn } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
 import { isStoredYaml } from './stored-yaml.ts'
@@ -41,11 +42,13 @@ export function parseSpecification(
     if (overrides.length === 0) return stored.specification
     value = stored.specification
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
+  const written = writtenIn('averaging', value, overrides)
   value = withSecureAlgorithm(value, overrides)
   const result = checkSpecification(overridden(value, overrides))
   if ('problems' in result) throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
   const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]
-  if (!sections.includes('averaging')) leaveAveragingOpen(result.specification)
+  if (sections.includes('averaging')) noteWrittenAveraging(result.specification, written)
+  else leaveAveragingOpen(result.specification)
   const chosen = overridden(isStored ? {} : value, overrides)
   const averaging = isMapping(chosen) && isMapping(chosen.averaging) ? chosen.averaging : {}
   if (averaging.algorithm !== undefined && averaging.every === undefined) leavePaceOpen(result.specification)

@@ -13,6 +13,7 @@ import { parseCanonical } from '../../../run/specification/canonical.ts'
 import { withDefaultAveraging } from '../../../run/specification/default-averaging.ts'
 import { withDefaultPace } from '../../../run/specification/default-pace.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
+import { displacedDefaultText } from '../../../run/specification/implied-algorithm.ts'
 import { withInheritedMasks } from '../../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../../run/specification/model-file.ts'
 import { runId } from '../../../run/specification/run-id.ts'
@@ -43,7 +44,14 @@ export interface OwnRunInit extends FounderInit, RoundRequest, Pick<RunPeerInit,
 
 type OwnRun = Pick<
   RunRole,
-  'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights' | 'dataWarning'
+  | 'specification'
+  | 'directory'
+  | 'continues'
+  | 'continuedBy'
+  | 'tokenizerSource'
+  | 'weights'
+  | 'dataWarning'
+  | 'averagingWarning'
 > & { router: Uint8Array | undefined; files: SiteData }
 
 /** The run of this user's own specification, in its directory. */
@@ -120,6 +128,7 @@ export async function openOwnRun(
     continues,
     continuedBy,
     dataWarning,
+    averagingWarning: await displacedDefaultText(local, size, { isPrivate }),
     tokenizerSource: { directory: here },
     weights: begun && from ? undefined : weights,
     router,
