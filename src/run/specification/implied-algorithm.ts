@@ -45,7 +45,7 @@ export async function displacedDefaultText(
     `This run averages with ${algorithm} only because it sets ${cause} and names no algorithm.`,
     `The usual choice for it is ${better}, which ${ADVANTAGE[secure ? 'secure' : better === 'sparse' ? 'large' : 'private']}.`,
     `To use ${better}, add ${setting}${unfit.length > 0 ? `, and remove ${listed(unfit)}` : ''}.`,
-    `To keep ${algorithm} without this warning, add averaging.algorithm=${algorithm}`,
+    `To keep ${algorithm} without this warning, set averaging.algorithm=${algorithm}${secure ? ' together with averaging.secure=true' : ''}`,
   ].join(' ')
 }
 

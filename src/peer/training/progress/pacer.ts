@@ -249,8 +249,10 @@ export class Pacer {
     if (isOver) {
       site.isExcused = true
       this.#excusedAt.set(site, site.done ?? 0)
+      // Synchronous rounds wait under --time too, and a private run would lose its default, all-reduce.
+      const advice = this.#init.isSynchronous ? '' : '; a run with --time waits for nobody'
       const why = isPresent
-        ? 'is too slow to wait for; a run with --time waits for nobody'
+        ? `is too slow to wait for${advice}`
         : `did not ${site.status?.state === 'joining' ? 'finish rejoining' : 'come back'} in time; --linger sets that time`
       warn(telemetry, 'site-dropped', `The run goes on without ${who}, which ${why}`)
       return false
