@@ -14,6 +14,7 @@ import { trainerFolders } from '../run/model/trainer-folders.ts'
 import type { CommandContext } from './command.ts'
 import { formatDuration, formatLoss, formatPercent } from './format.ts'
 import { defaultWeights, openScorer, type ScorerOptions } from './open-scorer.ts'
+import { timeLeft } from './progress/time-left.ts'
 import { showTokenising } from './progress/tokenising.ts'
 
 /** Answers in a batch. In 4 bits each needs its own copy of the adapter. Fewer than `least` are faster one by one. */
@@ -78,7 +79,7 @@ export async function openExamples(
     : formatOfModel({ ...model, chat })
   return await showTokenising(output, onProgress => {
     const cache = { directory: trainerFolders().cache, signal, onProgress }
-    const context = model.model.context - 1
+    const { context } = model.model
     const input = { tokenizer: model.tokenizer, format, settings, cache, longestContext: context }
     return ExampleSet.open(found.files, input, context)
   })
@@ -113,11 +114,12 @@ export async function measureExamples(
   resources.defer(() => generator.close())
   const view = await output.taskProgress()
   resources.defer(() => view.stop())
-  const began = clock.now()
+  const estimate = timeLeft(clock)
   const onProgress = (done: number, loss: number): void => {
-    const left = formatDuration(((clock.now() - began) * (1 - done)) / done)
+    const ms = estimate(done)
+    const left = ms ? `, ${formatDuration(ms)} left` : ''
     view.show(() => [
-      `Evaluated ${formatPercent(done)} of ${set.sizes.length} examples, loss ${formatLoss(loss)}, ${left} left`,
+      `Evaluated ${formatPercent(done)} of ${set.sizes.length} examples, loss ${formatLoss(loss)}${left}`,
     ])
   }
   const score = await scoreExamples({ ...model, generator }, set, signal, { samples, sequences, onProgress })

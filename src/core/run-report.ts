@@ -46,7 +46,7 @@ export interface SiteScores {
   steps: number | null
   /** Its mean part of the sums that it was in. Only with secure aggregation or PowerSGD, which bound the weights. */
   weight?: number | undefined
-  /** Records that were not used. Absent if there were none, or under privacy. */
+  /** Training and validation records that could not be used. Absent if there were none, or under privacy. */
   skipped?: number | undefined
   before: Score | null
   after: Score | null

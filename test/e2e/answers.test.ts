@@ -146,3 +146,24 @@ test.serial('long answers are generated, scored, shown and compared', async t =>
   t.true(before!.metrics.chrF! < 20)
   t.deepEqual((await judge({ sleep: async () => {} }))[0], { generated: 0, metrics: {} })
 })
+
+test.serial('the preview says which context applies, and counts no answer of a skipped example', async t => {
+  const rows = numbers.map(n => ({ prompt: `to a${n}@plant.org ${n < 3 ? 'x '.repeat(600) : ''}`, completion: 'cat' }))
+  const path = fileWith('a.jsonl', jsonl(rows))
+  t.regex(await printed('data', path), /^context +not applied.*^Training may skip 3 examples/ms)
+  for (const flag of ['--redact', '--no-redact'])
+    t.like(await result('data', path, '--set', 'model.context=128', flag), {
+      context: 128,
+      count: 37,
+      answers: [{ count: 37 }],
+    })
+})
+
+test.serial('evaluate takes the longest example that training takes', async t => {
+  const base = await tinyModelFolder(t)
+  const rows = Array.from({ length: 200 }, (_, n) => ({ prompt: 'x'.repeat(n + 1), completion: 'cat' }))
+  const path = fileWith('a.jsonl', jsonl(rows))
+  const { count, lengths, context }: DataReport = await result('data', path, '--base', base)
+  t.is(lengths.max, context! + 1)
+  t.like(await result('evaluate', base, '--data', path, '--answers', '200', ...cpu), { examples: count })
+})

@@ -18,11 +18,15 @@ export interface AnswerCount {
 
 export const countText = ({ text, count }: AnswerCount): string => `"${listSome([text])}" (${count})`
 
-/** Counts the last answers of examples, if these are a small set, and finds those that disagree. */
+/**
+ * Counts the last answers of examples, if these are a small set, and finds those that disagree.
+ * @param kept the hashes of the examples that fit the context, unless all do
+ */
 export async function countAnswers(
   files: readonly DataFile[],
   settings: ReadSettings,
   signal?: AbortSignal,
+  kept?: ReadonlySet<number>,
 ): Promise<{ answers?: AnswerCount[]; warnings: string[] }> {
   const redactor = await openRedactor(settings.redaction)
   // Counts and warnings end up in logs.
@@ -35,7 +39,7 @@ export async function countAnswers(
   const byPrompt = new Map<number, string>()
   const contested = new Set<number>()
   let first: string | undefined
-  for await (const { text, ...asked } of lastAnswers(files, { ...settings, redaction: undefined })) {
+  for await (const { text, ...asked } of lastAnswers(files, settings, kept)) {
     signal?.throwIfAborted()
     counts.set(text, (counts.get(text) ?? 0) + 1)
     if (counts.size > MOST.answers || text.length > MOST.characters) return { warnings: [] }
@@ -59,17 +63,22 @@ export async function countAnswers(
   }
 }
 
-/** Each with the conversation before it. */
+/** The last answer of each example, with the conversation before it. Both are unredacted, since placeholders make different prompts equal. */
 async function* lastAnswers(
   files: readonly DataFile[],
   settings: ReadSettings,
+  kept: ReadonlySet<number> | undefined,
 ): AsyncGenerator<Conversation & { text: string }> {
-  for (const file of files)
-    for await (const example of readExamples(file, settings)) {
+  for (const file of files) {
+    // The hashes are those of the redacted examples.
+    await using redacted = kept && settings.redaction?.replace ? readExamples(file, settings) : undefined
+    for await (const example of readExamples(file, { ...settings, redaction: undefined })) {
+      if (kept && !kept.has(contentHash((await redacted?.next())?.value ?? example))) continue
       const last = example.turns.at(-1)
       if (last?.isTrained && !last.tool_calls && !example.isRejected)
         yield { ...example, turns: example.turns.slice(0, -1), text: last.content }
     }
+  }
 }
 
 /** @param answers the commonest first */

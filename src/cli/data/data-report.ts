@@ -1,6 +1,7 @@
 import type { SkippedFile } from '../../compute/data/corpus-document.ts'
 import type { Example } from '../../compute/data/examples/encode-conversation.ts'
 import { ExampleSet } from '../../compute/data/examples/example-set.ts'
+import { plural } from '../../compute/data/files/invalid-data.ts'
 import { type Columns, type Fields, schemaOf } from '../../compute/data/files/record-schema.ts'
 import { requireFields } from '../../compute/data/files/survey-files.ts'
 import { rowsSetAside } from '../../compute/data/files/unused-rows.ts'
@@ -13,7 +14,7 @@ import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { dataInit, longestContextOf } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isPersonal } from '../../core/personal-details.ts'
-import { dataConfig, type OwnData } from '../../peer/training/progress/settle-run.ts'
+import { dataConfig, type OwnData, TUNING_CONTEXT } from '../../peer/training/progress/settle-run.ts'
 import { tuningFormat } from '../../pretrained/tuning-format.ts'
 import { describeBase } from '../../run/model-files/kept-model.ts'
 import { REDACT_ADVICE } from '../../run/own-data/note-details.ts'
@@ -41,6 +42,8 @@ export interface DataReport {
   trainedTokens: number
   /** Of an example or document, in tokens. */
   lengths: { min: number; median: number; p95: number; max: number }
+  /** Tokens beyond which examples are skipped or shortened. Null if no model was named; absent for documents. */
+  context?: number | null
   /** In training and validation data. */
   personalDetails: { found: DetailCount[]; replaced: boolean }
   warnings: string[]
@@ -63,6 +66,8 @@ interface Contents {
   skipped: number
   warnings: readonly string[]
   samples: Example[]
+  /** The hashes of the examples that fit the context, unless all do. */
+  kept?: ReadonlySet<number> | undefined
   details?: DetailCount[] | undefined
 }
 
@@ -85,10 +90,11 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     found.content === 'examples'
       ? examplesOf(files, input, init.show, init.hasModel ? place.context : Infinity)
       : documentsOf(files, input, init.show)
-  const { sizes, counts, trained, skipped, warnings, samples, details } = await contentsOf(found.files)
+  const { sizes, counts, trained, skipped, warnings, samples, details, kept } = await contentsOf(found.files)
   const held = found.validation && (await contentsOf(found.validation))
   const personalDetails = { found: sumDetails(details, held?.details), replaced: place.redaction?.replace ?? false }
-  const labels = found.content === 'examples' ? await countAnswers(found.files, input.settings, init.signal) : undefined
+  const labels =
+    found.content === 'examples' ? await countAnswers(found.files, input.settings, init.signal, kept) : undefined
   const sorted = new Float64Array(sizes).sort()
   const quantile = (share: number): number => sorted[Math.round(share * (sorted.length - 1))] ?? 0
   return {
@@ -108,10 +114,12 @@ export async function reportData(specification: RunSpecification, init: ReportIn
     tokens: sizes.reduce((sum, size) => sum + size, 0),
     trainedTokens: trained,
     lengths: { min: quantile(0), median: quantile(0.5), p95: quantile(0.95), max: quantile(1) },
+    ...(found.content === 'examples' && { context: init.hasModel ? place.context : null }),
     personalDetails,
     warnings: [
       ...found.warnings,
       ...warnings,
+      ...(found.content === 'examples' && !init.hasModel ? lengthWarnings(sizes) : []),
       ...((await openRedactor(place.redaction))?.warnings ?? []),
       ...detailWarnings(personalDetails),
       ...(labels?.warnings ?? baseHint(found, input)),
@@ -122,6 +130,15 @@ export async function reportData(specification: RunSpecification, init: ReportIn
 
 const detailWarnings = ({ found, replaced }: DataReport['personalDetails']): string[] =>
   !replaced && found.some(({ kind }) => isPersonal(kind)) ? [`The data holds personal details. ${REDACT_ADVICE}`] : []
+
+/** Only a base's tokenizer can tell which examples are too long, so without one the preview counts those at risk. */
+function lengthWarnings(sizes: readonly number[]): string[] {
+  const long = sizes.filter(size => size - 1 > TUNING_CONTEXT.examples).length
+  if (long === 0) return []
+  return [
+    `Training may skip ${plural(long, 'example')} longer than ${TUNING_CONTEXT.examples} tokens, the default context of fine-tuning: pass --base or --run to count with your model's tokenizer`,
+  ]
+}
 
 /** Labelled texts are documents only without a base. */
 function baseHint({ files }: TextFiles, { settings }: TextInput): string[] {
@@ -150,6 +167,7 @@ async function examplesOf(
     warnings,
     samples,
     details: notes.details,
+    kept: notes.tooLong && new Set(notes.hashes),
   }
 }
 

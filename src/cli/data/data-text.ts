@@ -13,7 +13,7 @@ const MOST_PLACES = 3
 const MOST_CHARACTERS = 400
 
 export function dataText(report: DataReport, paint: Paint): string {
-  const { content, files, lengths, warnings, samples, unused, answers } = report
+  const { content, files, lengths, warnings, samples, unused, answers, context } = report
   const rows = files
     .slice(0, MOST_FILES)
     .map(({ path, format, schema, fields = {}, count }) => [
@@ -22,10 +22,12 @@ export function dataText(report: DataReport, paint: Paint): string {
       Object.values(fields).flat().join(', '),
       count,
     ])
+  const limit = context ? `${context} tokens` : 'not applied: --base or --run shows which examples are too long'
   const totals = pairs([
     [content, `${report.count}${unused > 0 ? `, and ${unused} not used` : ''}`],
     ['tokens', `${report.tokens}, of which ${report.trainedTokens} are trained (tokenizer: ${report.tokenizer})`],
     ['length', `min ${lengths.min}, median ${lengths.median}, 95th percentile ${lengths.p95}, max ${lengths.max}`],
+    ...(context === undefined ? [] : [['context', limit] as const]),
   ])
   const marked = samples.map(({ spans }) =>
     spans.map(({ text, trained }) => (trained ? paint(`«${shortened(text)}»`, 'good') : shortened(text))).join(''),

@@ -2,7 +2,6 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Batch } from '../engine/engine.ts'
 import { type ClassSplit, splitTextByClass, textClasses } from './class-partition.ts'
 import { plural } from './files/invalid-data.ts'
-import { rowsSetAside } from './files/unused-rows.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import { type Documents, openDocuments } from './open-documents.ts'
 import { type Segment, type Split, splitText } from './partition.ts'
@@ -47,7 +46,6 @@ export async function documentData(
 ): Promise<OpenData> {
   const { batchSize, context, paths = config.paths } = init
   const { tokenizer } = input
-  const setAside = await rowsSetAside(found, input.settings)
   const {
     tokens,
     sizes,
@@ -79,7 +77,7 @@ export async function documentData(
     share: lengthOf(own) / tokens.length,
     // The documentation of packages is not the user's to mend.
     warnings: paths.length === 0 ? [] : [...new Set([...found.warnings, ...warnings])],
-    skipped: paths.length === 0 ? 0 : skipped + setAside,
+    skipped: paths.length === 0 ? 0 : skipped,
     details: sumDetails(details),
     describe: () => ({
       kind: 'text',

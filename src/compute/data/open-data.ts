@@ -25,7 +25,7 @@ export interface OpenData {
   readonly hasLongAnswers?: boolean
   /** Of examples: an answer's tokens as text. */
   answerText?(tokens: readonly number[]): string
-  /** Records that serve neither training nor validation. */
+  /** Records of the training and validation data that cannot be used. A test split is not among them. */
   readonly skipped?: number
   /** Fraction of all data in this peer's partition. */
   readonly share: number

@@ -17,7 +17,7 @@ export interface TokenGenerator {
   /**
    * What the model thinks of given tokens, from the one at index `first` on. It takes about as long as reading them as a prompt.
    * @param first must be an integer in [1, length] @param adapter see `GenerationInit`
-   * @throws MurmurError `USAGE` for another one, or for more tokens than the context; the signal's reason
+   * @throws MurmurError `USAGE` for another one, or if the tokens before the last exceed the context; the signal's reason
    */
   review(
     tokens: readonly number[],

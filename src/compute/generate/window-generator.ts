@@ -33,7 +33,7 @@ export class WindowGenerator implements TokenGenerator {
   async review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<ReviewedToken[]> {
     const review = new Review(tokens, first, this.#limits)
     signal.throwIfAborted()
-    const at = await this.#logits(tokens)
+    const at = await this.#logits(review.tokens)
     const all: ReviewedToken[] = []
     while (!review.isComplete) all.push(review.read(at(review.wanted)))
     return all

@@ -192,8 +192,7 @@ function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport
     ),
     ...about(
       site => site.skipped,
-      () =>
-        'Skipped examples were not trained on, such as a test split: `murmur data <files> --run <run.yaml>` says why.',
+      () => 'Skipped examples were not trained on: `murmur data <files> --run <run.yaml>` says why.',
     ),
     ...about(
       site => site.measuredLate && site.before,

@@ -4,7 +4,6 @@ import type { BatchSource } from '../batches.ts'
 import { listSome, plural } from '../files/invalid-data.ts'
 import { readsBefore } from '../files/reader-version.ts'
 import { columnsRead } from '../files/record-schema.ts'
-import { rowsSetAside } from '../files/unused-rows.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
 import { sumDetails } from '../personal/detail-counts.ts'
@@ -51,7 +50,7 @@ export async function exampleData(
     const split = own ? splitOff(hashesOf(set), hashesOf(own)) : holdOut(hashesOf(set), config.validation)
     const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
     const ofValidation = own ? own.skipped + set.sizes.length - split.train.length : 0
-    const skipped = set.skipped + ofValidation + (await rowsSetAside(found, input.settings))
+    const skipped = set.skipped + ofValidation
     const details = sumDetails(set.notes.details, own?.notes.details)
     return { ...viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init), skipped, details }
   } catch (error) {

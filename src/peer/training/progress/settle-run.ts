@@ -25,7 +25,7 @@ import { obstacleToPacing, siteSettings, trainsTogether } from '../../../run/spe
 import { stepsOfEpochs } from './epochs.ts'
 
 /** An example costs only its own length, but every window of a document costs the whole context. */
-const CONTEXT = { examples: 1024, documents: 128 }
+export const TUNING_CONTEXT = { examples: 1024, documents: 128 }
 
 /** Where the data of the peer that starts a run is. */
 export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
@@ -114,7 +114,7 @@ async function withContext(
   const { content } = await findTextFiles({ paths: paths ?? data.paths, directory: process.cwd() }, data)
   const { virtualTokens = 0 } = model
   const longest = Number(base.settings.context)
-  if (virtualTokens < longest) return { ...model, context: Math.min(CONTEXT[content], longest - virtualTokens) }
+  if (virtualTokens < longest) return { ...model, context: Math.min(TUNING_CONTEXT[content], longest - virtualTokens) }
   const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
   throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
 }

@@ -7,6 +7,7 @@ import { ExampleSet } from '../../../../../src/compute/data/examples/example-set
 import { readExamples } from '../../../../../src/compute/data/examples/read-examples.ts'
 import type { Split } from '../../../../../src/compute/data/files/split-names.ts'
 import { requireFields } from '../../../../../src/compute/data/files/survey-files.ts'
+import { rowsSetAside } from '../../../../../src/compute/data/files/unused-rows.ts'
 import { openText, type TextConfig, textData } from '../../../../../src/compute/data/text-data.ts'
 import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
 import { dataInit, fileWith, folderWith, inputs, jsonl, openFiles } from '../../../../support/data-files.ts'
@@ -440,14 +441,16 @@ test('a named column may have any name, but must be there and hold what it is na
     await t.throwsAsync(read(marked('ok', '1|#REF!'), { fields }), { message })
 })
 
-test('every row that is not used is counted', async t => {
+test('rows that cannot be used count as skipped, and a test split as set aside', async t => {
   const folder = folderWith({
     'train.jsonl': jsonl(pairs({ label: false }, {}, {}, { completion: '' }, {})),
     'dev.jsonl': jsonl(pairs({ completion: '1' })),
     'test.jsonl': jsonl(pairs({}, {}, {}, {})),
   })
-  t.is((await openFiles(folder)).skipped, 3 + 4)
-  t.is((await openFiles('split-column.csv', {}, { directory })).skipped, 9)
+  t.is((await openFiles(folder)).skipped, 3)
+  t.is((await openFiles('split-column.csv', {}, { directory })).skipped, 0)
+  const setAside = async (path: string) => rowsSetAside(await findTextFiles({ paths: [path], directory }, {}), {})
+  t.deepEqual([await setAside(folder), await setAside('split-column.csv')], [4, 9])
 })
 
 const [ASKED, ANSWERED] = [
