@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 import { isExpert } from '../core/expert-layout.ts'
 import type { LaunchInit } from '../peer/launch.ts'
@@ -39,6 +40,9 @@ import { type SharedTextOption, serveWeb } from './web-option.ts'
 type PeerHooks = Required<Pick<LaunchInit, 'sinks' | 'onListening' | 'onReady'>> &
   Pick<LaunchInit, 'onStatus' | 'metrics'>
 
+/** A stopping peer names this folder if it holds a better model than the final one. */
+const BEST = 'best/'
+
 /**
  * Runs a peer and prints its run, an invitation, its progress and a summary. With --json, stdout gets one object per
  * line: `needs` for a joiner, `listening`, then every recorded event, then `summary`.
@@ -55,6 +59,7 @@ export async function showPeer(
   let summary: PeerSummary | undefined
   let where: Listening | undefined
   let backend: string | undefined
+  let bestNote: string | undefined
   const time = new TimeSpent()
   const health = new PeerHealth(context.clock)
   context.probes?.add(health)
@@ -71,6 +76,8 @@ export async function showPeer(
         {
           write(event) {
             summary = summarize(summary, event)
+            if (event.type === 'state' && event.state === 'stopping' && event.detail?.includes(BEST))
+              bestNote = event.detail
             view.write(event)
             dashboard?.source.write(event)
             if (output.json) output.result(event, () => '')
@@ -93,7 +100,7 @@ export async function showPeer(
           `Run ${listening.run} (${specification.name}), peer ${listening.name}, directory ${listening.directory}`,
         )
         const [invitation] = listening.invitations
-        if (options || invitation) output.line(averagingText(specification))
+        if (options) output.line(averagingText(specification))
         if (listening.continues)
           output.line(continuationText(listening.continues, invitation !== undefined && !listening.standing))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))
@@ -128,7 +135,10 @@ export async function showPeer(
     view.stop()
   }
   if (summary && where)
-    output.result({ type: 'summary', ...outcome(summary) }, await outcomeText(summary, where, time, options?.train))
+    output.result(
+      { type: 'summary', ...outcome(summary) },
+      await outcomeText(summary, where, { time, bestNote, trains: options?.train }),
+    )
   // A PyTorch script gets a new directory each time, unless it names one.
   const resumes = where?.specification.model.kind !== 'external' && summary?.checkpoint && !summary.result
   if (signal.aborted && resumes) output.line('To resume, run the same command again')
@@ -235,10 +245,10 @@ function outcome(summary: PeerSummary) {
 async function outcomeText(
   summary: PeerSummary,
   { specification, directory, peer }: Listening,
-  time: TimeSpent,
-  trains = true,
+  { time, bestNote, trains = true }: { time: TimeSpent; bestNote?: string; trains?: boolean },
 ): Promise<() => string> {
   const report = summary.report && (await wholeReport(summary.report, directory))
+  const before = report?.sites.find(({ id }) => id === peer)?.before?.loss
   return () => {
     const { shards, validation, exchanges, bytesSent, checkpoint, finalMean } = summary
     const cost = summary.lastStep && summary.cost && costOf(summary.cost)
@@ -246,7 +256,7 @@ async function outcomeText(
       trains ? lengthText(summary, specification) : 'This member kept the model and did not train',
       shards.some(isExpert) && `hosted ${shards.filter(isExpert).join(', ')}`,
       validation &&
-        `validation loss ${validationText(validation)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
+        `validation loss ${validationText(validation, before)}${formatMetrics(validation.last.metrics, predictsTokens(specification))}`,
       summary.lastStep?.privacy && privacyText(summary.lastStep.privacy),
       finalMean && finalMeanText(finalMean),
       exchanges.tried > 0 &&
@@ -255,6 +265,7 @@ async function outcomeText(
       cost && costText(cost),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
+      bestNote?.replace(BEST, () => join(directory, 'best')),
       report?.sites.some(({ after }) => after) && `\n${reportText(report, peer)}`,
       trains && summary.report && notComparedText(summary.report, specification, directory),
     ]
@@ -263,9 +274,12 @@ async function outcomeText(
   }
 }
 
-/** A run that was interrupted may have been measured only once. */
-function validationText({ first, last }: NonNullable<PeerSummary['validation']>): string {
-  return first === last
+/**
+ * An interrupted run may have been measured only once. The first loss after resuming or joining late is not the run's starting loss.
+ * @param before the starting loss that the report shows
+ */
+function validationText({ first, last }: NonNullable<PeerSummary['validation']>, before = first.loss): string {
+  return first === last || (first.step > 0 && first.loss !== before)
     ? `${formatLoss(last.loss)} at step ${last.step}`
     : `${formatLoss(first.loss)} -> ${formatLoss(last.loss)}`
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { departureText } from '../../src/cli/rounds/departure-text.ts'
 import { currentRound, readRound } from '../../src/run/checkpoint/kept-rounds.ts'
 import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
 import { until } from '../support/until.ts'
@@ -58,6 +59,7 @@ test('an enrolled site follows rounds, asks before other settings, and serves th
   t.regex((await plants.expect(51, alone)).err, /Fewer than 2 sites/)
   t.deepEqual(alone.all('step'), [])
   await plants.expect(0, site)
+  t.is(await departureText(join(plants.folder, 'b/run')), 'This site has left all rounds for good.')
   // The round that was called off counts when it is repeated, with the directory's options, and waits for no site that has left.
   const place = ['-d', 'a/run', '--threads', '1']
   await plants.expect(0, plants.murmur('start', '--round', 'next', ...place, '--linger', '0'))

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { stat } from 'node:fs/promises'
+import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Registry } from 'prom-client'
 import type { TextTable } from '../../dashboard/api/run.ts'
@@ -81,6 +81,13 @@ export async function readRounds(
   const { readRoundsView, roundsTable } = await import('../rounds/rounds-view.ts')
   const view = await readRoundsView(path, reached)
   return view && { ...view, table: roundsTable(view) }
+}
+
+/** Says that a site has left, if it has. Loads the schema of runs only for a directory in which `murmur leave` was used. */
+export async function readDeparture(path: string | undefined): Promise<string | undefined> {
+  if (path === undefined || !(await readdir(path).catch(() => [])).some(name => name.startsWith('left-')))
+    return undefined
+  return await (await import('../rounds/departure-text.ts')).departureText(path)
 }
 
 /** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */

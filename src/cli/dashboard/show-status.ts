@@ -9,7 +9,7 @@ import { printable } from '../progress/line.ts'
 import { askSites } from '../rounds/ask-sites.ts'
 import { tableWithin } from '../table.ts'
 import { version } from '../version.ts'
-import { openSource, readRounds, severalRuns } from './open-source.ts'
+import { openSource, readDeparture, readRounds, severalRuns } from './open-source.ts'
 import { renderRuns } from './render-runs.ts'
 import { renderStatus } from './render-status.ts'
 
@@ -56,7 +56,16 @@ export async function showStatus(
       },
     }
   }
-  await repeat(look, watch, context)
+  await repeat(async () => withDeparture(await look(), await readDeparture(directory)), watch, context)
+}
+
+/** The records of a site that has left look like those of one that was interrupted. */
+function withDeparture(look: Look, departure: string | undefined): Look {
+  if (!departure) return look
+  return {
+    value: { ...look.value, left: true },
+    lines: (columns, rows) => [departure, ...look.lines(columns, rows - 1)],
+  }
 }
 
 /** The list of a directory's runs, in place of one run's state. */
@@ -73,7 +82,7 @@ async function showRuns(directory: RunsDirectory, watch: boolean, context: Comma
 
 interface Look {
   /** For --json. */
-  value: SwarmState | RunList
+  value: (SwarmState | RunList) & { left?: true }
   lines(columns: number, rows: number): string[]
 }
 

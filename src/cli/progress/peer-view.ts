@@ -111,6 +111,9 @@ export function plainView(line: (text: string) => void, { shape, specification }
         if (!isNews(event)) return
         shown.set(event.by, { time: event.time, step: state.step })
       }
+      // A peer that neither sees another nor expects one back waits for nobody.
+      const isAlone = state.membership.live <= 1 && !state.progress?.slowest
+      if (event.type === 'state' && event.state === 'lingering' && !event.detail && isAlone) return
       // The holder of a shard's copy comes back every minute.
       if (event.type === 'transfer' && event.content === 'parameters' && state.shards.some(isPart)) {
         if (readers.has(event.partner)) return

@@ -26,11 +26,13 @@ interface Sample {
   at: number
   /** Its steps were done. */
   finished: boolean
+  /** The state that was last recorded. */
+  recorded: Status['state']
 }
 
 /**
  * Records what other peers publish about themselves, now and then, so that a peer's records show the whole swarm: also
- * the first status after a peer's last step, and the one with which it leaves.
+ * the status with which a peer begins to train, the first after its last step, and the one with which it leaves.
  */
 export class StatusSamples {
   readonly #telemetry: Telemetry
@@ -53,7 +55,7 @@ export class StatusSamples {
     if (before && !leaves && !this.#isDue(before, status, now)) return
     this.#latest.delete(peer)
     const finished = before?.finished || status.state === 'lingering'
-    if (!leaves) this.#latest.set(peer, { heardAt: now, at: now, finished })
+    if (!leaves) this.#latest.set(peer, { heardAt: now, at: now, finished, recorded: status.state })
     const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend, shards } = status
     this.#telemetry.record({
       ...{ type: 'status', peer, name, state, step, tokens, loss, staleness, tokensPerSecond, backend },
@@ -68,9 +70,10 @@ export class StatusSamples {
     }
   }
 
-  #isDue({ at, finished }: Sample, { state }: Status, now: number): boolean {
+  #isDue({ at, finished, recorded }: Sample, { state }: Status, now: number): boolean {
     const spacing = Math.max(EVERY_MS, SPACING_MS * this.#latest.size)
-    return now - at >= spacing || (state === 'lingering' && !finished)
+    const hasBegun = state === 'training' && (recorded === 'joining' || recorded === 'paused')
+    return now - at >= spacing || hasBegun || (state === 'lingering' && !finished)
   }
 }
 

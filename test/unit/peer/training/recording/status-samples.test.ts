@@ -38,7 +38,7 @@ test('peers that have fallen silent make the records of others no rarer, and roo
   t.true(count('anna') > 290)
 })
 
-test('the statuses after the last step and on leaving are recorded at once, each once', t => {
+test('the statuses at the first step, after the last one and on leaving are recorded at once, each once', t => {
   const events: TelemetryEvent[] = []
   const samples = new StatusSamples({ telemetry: { record: event => events.push(event) }, clock: { now: () => 0 } })
   const states = ['joining', 'training', 'lingering', 'training', 'lingering', 'leaving', 'leaving', 'joining'] as const
@@ -47,6 +47,7 @@ test('the statuses after the last step and on leaving are recorded at once, each
     events.map(event => event.type === 'status' && [event.state, event.step]),
     [
       ['joining', 0],
+      ['training', 1],
       ['lingering', 2],
       ['leaving', 5],
       ['joining', 7],

@@ -1,0 +1,12 @@
+import { hasLeft } from '../../peer/ending/steering/left-file.ts'
+import { readEnrolment } from '../../peer/rounds/enrolment.ts'
+import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { runId } from '../../run/specification/run-id.ts'
+
+/** What `murmur status` says after `murmur leave`. Undefined once the directory has joined another run. */
+export async function departureText(directory: string): Promise<string | undefined> {
+  const paths = runPaths(directory)
+  const [enrolment, run] = [await readEnrolment(paths), await readRunSpecification(paths)]
+  if (enrolment && hasLeft(directory, enrolment.group)) return 'This site has left all rounds for good.'
+  return run && hasLeft(directory, runId(run)) ? 'This site has left the run for good.' : undefined
+}
