@@ -40,7 +40,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
 export const weightsOption = () =>
   new Option(
     '--weights <format>',
-    'Weight format in memory; float32 is exact, but slower and larger (default: int8 where the model supports it, else float32)',
+    'Precision of the weights in memory; float32 is exact, but slower and larger (default: int8 where the model supports it, else float32)',
   ).choices(weightFormats)
 
 export function addComputeOptions(command: Command): Command {
@@ -53,7 +53,7 @@ export function addComputeOptions(command: Command): Command {
         .choices(precisions)
         .default('float32'),
     )
-    .option('--micro-batches <n>', 'Split each batch into n parts to save memory', integer(1), 1)
+    .option('--micro-batches <n>', 'Split each batch into n smaller ones to save memory', integer(1), 1)
     .option(
       '--memory <size>',
       'Memory limit, such as 8GB: of the whole process when fine-tuning, else of parameters, gradients and optimizer state',

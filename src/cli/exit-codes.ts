@@ -40,7 +40,8 @@ const failures: Record<ErrorCode, ExitCode> = {
   TOPOLOGY_IMPOSSIBLE: { exit: 17, meaning: 'The topology does not support this number of peers or this algorithm.' },
   DATA_INVALID: {
     exit: 18,
-    meaning: 'A data file is binary, damaged or not in UTF-8 or UTF-16, or has a broken record or unknown fields.',
+    meaning:
+      'A data file is binary, damaged or not in UTF-8 or UTF-16, or has a broken record or unknown fields. Or the data is ambiguous, such as a column that may name splits, and the message names the setting that decides it.',
   },
   INVITATION_MALFORMED: {
     exit: 20,
@@ -48,7 +49,11 @@ const failures: Record<ErrorCode, ExitCode> = {
   },
   PEER_UNREACHABLE: { exit: 21, meaning: "No peer answered at the invitation's address." },
   PORT_IN_USE: { exit: 22, meaning: 'A listen address is in use, or belongs to another machine.' },
-  RUN_MISMATCH: { exit: 23, meaning: 'The swarm or the run directory belongs to another run.' },
+  RUN_MISMATCH: {
+    exit: 23,
+    meaning:
+      'The swarm or the run directory belongs to another run or round. Or `--secure` has refused a run without secure aggregation, or new settings would drop it without saying so.',
+  },
   PROTOCOL_MISMATCH: { exit: 24, meaning: 'The remote peer uses another protocol version.' },
   STATE_UNAVAILABLE: { exit: 25, meaning: 'No live peer could send its parameters.' },
   MESSAGE_INVALID: { exit: 26, meaning: 'A message failed its schema, size or version check.' },

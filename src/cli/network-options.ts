@@ -26,7 +26,7 @@ export function addNetworkOptions(command: Command): Command {
       ).env('MURMUR_BOOTSTRAP'),
     )
     .option('--no-mdns', 'Do not look for peers on the local network')
-    .option('--no-relay', 'Do not accept connections through a relay')
+    .option('--no-relay', 'Neither accept connections through a relay, nor relay for other members')
 }
 
 /** Options of a peer that trains nothing. */
@@ -51,7 +51,7 @@ export function listenOption(port: number): Option {
 export function announceOption(): Option {
   return addressOption(
     '--announce <multiaddr...>',
-    'Addresses to announce instead, for example behind port forwarding, or https://host behind a web server',
+    'Addresses to give other peers instead of those of --listen, for example behind port forwarding, or https://host behind a web server',
   ).env('MURMUR_ANNOUNCE')
 }
 

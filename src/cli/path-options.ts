@@ -35,7 +35,7 @@ export function validationOption(): Option {
 export function fixedValidationOption(): Option {
   return new Option(
     '--validation <path...>',
-    "With --follow: fixed files on which a new model must not be clearly worse (default: this site's --validation)",
+    "With --follow: serve a new model only if it is not clearly worse on these files (default: this site's --validation)",
   )
 }
 

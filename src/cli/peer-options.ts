@@ -52,7 +52,7 @@ export function addPlaceOptions(command: Command): Command {
     .option('--tensorboard <folder>', "Write this peer's curves for TensorBoard while it trains")
     .option(
       '--share-metrics',
-      "Let other sites and reports show this site's losses and metrics (default; with --privacy only if given, and never the training loss)",
+      "Let other sites and reports show this site's losses and metrics (default, except with --privacy, which never shares the training loss)",
     )
     .option('--no-share-metrics', "Keep this site's losses and metrics on this machine")
 }
@@ -74,21 +74,21 @@ export function addTrainingOptions(command: Command): Command {
 export function addWeightsOption(command: Command): Command {
   return command.option(
     '--weights <path>',
-    'Initial weights: a GPT-2 or Llama as a Hugging Face Hub name or folder, a safetensors or GGUF file, a checkpoint, a run directory or a PEFT adapter',
+    'Model to start from, instead of random weights: a GPT-2 or Llama as a Hugging Face Hub name or folder, a safetensors or GGUF file, a checkpoint, a run directory or a PEFT adapter',
   )
 }
 
 export function addPeerOptions(command: Command): Command {
   return addSwarmOptions(addTrainingOptions(command))
     .option(
-      '--host <part...>',
-      'Experts to host, such as expert-2, or all; or one stage or slice, such as stage-1 (default: what the fewest peers host)',
+      '--host <shard...>',
+      'What this peer trains of a split model (not a network address): one stage or slice, such as stage-1, or experts, such as expert-2 or all (default: what the fewest peers host)',
     )
     .option(
       '--collect',
-      'Fetch all stages, slices or experts when the run ends (default: on the hosts of the first one)',
+      'Fetch all stages, slices or experts when the run ends (default: only on peers that host the first stage, slice or expert)',
     )
-    .option('--no-collect', "Keep only this peer's part of the model when the run ends")
+    .option('--no-collect', "Keep only this peer's own stage, slice or experts when the run ends")
     .option('--own-text', "Train this peer's expert on all of its text, bypassing the router")
 }
 

@@ -22,7 +22,10 @@ export function addRedactionOptions(command: Command): Command {
       '--redact',
       'Replace e-mail addresses, long numbers and secret keys in your data by placeholders; a run directory remembers this',
     )
-    .option('--no-redact', 'Only count them')
+    .option(
+      '--no-redact',
+      'Leave personal details in your data as they are, and only count them; undoes an earlier --redact',
+    )
   return addRuleOptions(command)
 }
 

@@ -35,7 +35,7 @@ export function addSettingOptions(command: Command): Command {
       setting(
         '--time <time>',
         'time',
-        'Length of the run: a duration such as 2h, in which no site waits for another',
+        'Length of the run: a duration such as 2h. Each site trains at its own speed, unless averaging is synchronous, as with --secure',
       ).conflicts(['steps', 'tokens', 'epochs']),
     )
     .addOption(
@@ -45,7 +45,10 @@ export function addSettingOptions(command: Command): Command {
         'End all sites when their joint validation loss has not improved in n validations',
       ),
     )
-    .option('--secure', 'Secure aggregation: at least four sites see only the sum of their gradients')
+    .option(
+      '--secure',
+      'Use secure aggregation, so that sites see only the sum of all gradients; needs at least four sites, and selects all-reduce',
+    )
     .addOption(setting('--batch <n>', 'batch', 'Batch size, in examples, text windows or images'))
     .addOption(setting('--learning-rate <rate>', 'optimizer.learningRate', 'Peak learning rate'))
     .addOption(setting('--seed <n>', 'seed', 'Random seed: initial parameters, partitions, batches'))
@@ -53,7 +56,7 @@ export function addSettingOptions(command: Command): Command {
       setting(
         '--round <n>',
         'round',
-        'Begin or resume this round, from the last result; `next` also inherits the settings and announces it (default: the next one if your data has changed)',
+        'Begin or resume round n, which starts from the model of the last round. `next` also reuses its settings, and announces the new round to enrolled sites (default: a new round if your data has changed)',
       ),
     )
 }

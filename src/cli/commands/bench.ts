@@ -214,7 +214,7 @@ function addBenchParts(bench: Command, run: Runner): void {
         .argParser(integer(2, 6))
         .conflicts('stages'),
     )
-    .option('--peers <n>', 'Peers, at least one for each part (default: one for each)', integer(2, 32))
+    .option('--peers <n>', 'Peers, at least one for each stage or slice (default: one for each)', integer(2, 32))
     .addOption(new Option('--preset <name>', 'Model size').choices(['tiny', 'small', 'medium']).default('medium'))
     .option('--bandwidth <Mb/s>', 'Simulate links with this bandwidth in each direction', number(0.1, 1e6))
     .option('--latency <ms>', 'Simulate links with this one-way latency', number(0, 10_000))

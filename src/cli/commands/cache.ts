@@ -19,7 +19,7 @@ export function addCache(program: Command, run: Runner): void {
     ],
   })
     .argument('[paths...]', 'Files, folders and globs, which need not exist any more (default: all data)')
-    .option('--remove', 'Remove the copies')
+    .option('--remove', 'Remove the cached copies instead of listing them')
     .action(run(cache))
 }
 

@@ -38,7 +38,10 @@ export function addChaos(program: Command, run: Runner): void {
     .addOption(setOption('Any key of run.yaml, such as optimizer.learningRate=0.002; repeatable'))
     .option('--baseline <file>', 'undisturbed.json of an earlier run, instead of training an undisturbed swarm')
     .option('--no-comparison', 'Do not train an undisturbed swarm')
-    .option('--finish', 'Let the run end after the faults, and require one model; implies --no-comparison')
+    .option(
+      '--finish',
+      'Let the run end after the faults, and fail unless all peers hold the same model; implies --no-comparison',
+    )
     .option('-d, --directory <path>', 'New directory for the records (default: runs/chaos-<time>)')
     .action(run(chaos))
 }

@@ -8,7 +8,7 @@ import { addComputeOptions } from '../compute-options.ts'
 export function addCompare(program: Command, run: Runner): void {
   const command = addCommand(program, {
     name: 'compare',
-    summary: 'Find out whether joining a fine-tuning paid for this site',
+    summary: 'Compare a joint fine-tuning with training alone at this site',
     description:
       "Trains two more models with the run's settings: one on this site's data alone, and a personal one, which is the run's result tuned briefly on that data. Then it scores them, the base and the result on the same held-out examples. It needs no network, and the same command resumes.",
     examples: [
@@ -18,9 +18,15 @@ export function addCompare(program: Command, run: Runner): void {
   })
     .argument('<run>', "This site's directory of a finished run")
     .option('--data <path...>', "Test examples (default: the run's validation data)")
-    .option('--answers <n>', 'Answers to generate for chrF (default: 200 if they are long)', integer(0))
-    .option('--start <adapter>', 'What the run began with (default: the previous round, or the base)')
-    .addOption(new Option('--weights <format>', 'Weight format for scoring, as in `evaluate`').choices(weightFormats))
+    .option(
+      '--answers <n>',
+      'Answers to generate and score with chrF, their character overlap with the reference (default: 200 if answers are long, else none)',
+      integer(0),
+    )
+    .option('--start <adapter>', 'Adapter that the run began with (default: the previous round, or the base)')
+    .addOption(
+      new Option('--weights <format>', 'Precision of the weights for scoring, as in `evaluate`').choices(weightFormats),
+    )
   addComputeOptions(command).action(run(compare))
 }
 

@@ -28,7 +28,7 @@ export function addDashboard(program: Command, run: Runner): void {
       'Run directory, a directory of several runs, or invitation (default: MURMUR_INVITATION, or runs/murmuration)',
     )
     .option('-p, --port <n>', 'Port to serve on; 0 picks a free one (default: 8787, or a free one)', integer(0, 65_535))
-    .option('--host <address>', 'Address to serve on', '127.0.0.1')
+    .option('--host <address>', 'Network address to listen on; 0.0.0.0 lets other machines connect', '127.0.0.1')
     .addOption(waitTimeoutOption("How long to look for the invitation's run (default: 20s)"))
     .addOption(healthOption())
     .action(run(dashboard))

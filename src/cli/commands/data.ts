@@ -17,7 +17,7 @@ export function addData(program: Command, run: Runner): void {
     name: 'data',
     summary: 'Preview the data that a run would train on',
     description:
-      'Reads the files exactly as training does, and prints their formats, counts and lengths, what is skipped, where personal details are, and a few examples with the trained tokens marked. Without --base or --run, tokens are bytes and there is no chat template.',
+      'Reads the files exactly as training does, and prints their formats, counts and lengths, what is skipped, where personal details are, and a few examples with the trained tokens marked. Without --base or --run, tokens are bytes, there is no chat template, and no example is skipped for its length.',
     examples: [
       [
         'murmur data support.jsonl --base HuggingFaceTB/SmolLM2-135M-Instruct',

@@ -49,16 +49,20 @@ export function addEvaluate(program: Command, run: Runner): void {
     ],
   })
     .addArgument(languageModelArgument())
-    .argument('[others...]', 'Models to compare it with')
+    .argument('[others...]', 'Other models to score on the same examples')
     .option('--show [n]', `Print the answers to n examples (default: ${SHOWN.terminal})`, integer(1, 1000))
-    .option('--html [file]', 'Write them to a page, which holds your data (default: answers.html)')
-    .option('--force', 'Overwrite that file')
-    .option('--answers <n>', 'Answers to generate for chrF (default: 200 if they are long)', integer(0))
+    .option('--html [file]', 'Write the answers to a web page, which then contains your data (default: answers.html)')
+    .option('--force', 'Overwrite the file of --html')
+    .option(
+      '--answers <n>',
+      'Answers to generate and score with chrF, their character overlap with the reference (default: 200 if answers are long, else none)',
+      integer(0),
+    )
     .option('--batches <n>', "Batches in the validation set (default: the specification's)", integer(1))
     .addOption(
       new Option(
         '--personal-details',
-        'Count the personal details in your data that the model and its base complete',
+        'Count the personal details in your data that the model and its base reproduce from the text before them',
       ).conflicts(['show', 'html', 'answers', 'batches']),
     )
     .addOption(dataOption())
@@ -70,7 +74,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     .addOption(
       new Option(
         '--weights <format>',
-        'Weight format in memory; float32 is exact, and int8 is what `serve` uses (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
+        'Precision of the weights in memory; float32 is exact, and int8 is what `serve` uses (default: float32 up to 250 million parameters, else int8, or int4 for a 4-bit base)',
       ).choices(weightFormats),
     )
     .action(

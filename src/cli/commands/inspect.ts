@@ -14,7 +14,7 @@ export function addInspect(program: Command, run: Runner): void {
     name: 'inspect',
     summary: 'Show the contents of a run directory, checkpoint, model or invitation',
     description:
-      'Reads the whole checkpoint or model, and fails if it is truncated or altered. Of an invitation it shows the settings and what would travel, without joining.',
+      'Reads the whole checkpoint or model, and fails if it is truncated or altered. Given an invitation, it shows the settings of the run and what this site would send, without joining.',
     examples: [
       ['murmur inspect runs/murmuration', "Show a run's specification, progress, exchanges and newest checkpoint"],
       ['murmur inspect runs/murmuration/checkpoints/checkpoint-0000000200.safetensors', 'Show one checkpoint'],

@@ -54,7 +54,7 @@ export function addJoin(program: Command, run: Runner): void {
   command.option('--secure', 'Refuse a run without secure aggregation')
   command.addOption(setOption('How this site reads its own files: data.fields or data.format; repeatable'))
   command.addOption(
-    new Option('--no-train', 'Bring no data; keep the model for sites that are away').conflicts(
+    new Option('--no-train', 'Join without data or training, and hold the model for sites that are away').conflicts(
       'data validation model set privacy partition host ownText serve share hours mainsOnly cpuShare'.split(' '),
     ),
   )

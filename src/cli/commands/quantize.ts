@@ -46,7 +46,7 @@ export function addQuantize(program: Command, run: Runner): void {
   })
     .addArgument(languageModelArgument())
     .addOption(
-      new Option('--weights <format>', 'Format of the quantized weights').choices(['int8', 'int4']).default('int8'),
+      new Option('--weights <format>', 'Precision of the quantized weights').choices(['int8', 'int4']).default('int8'),
     )
     .option('-o, --output <file>', "File to write (default: the model's name with the format, in this folder)")
     .option(
@@ -56,7 +56,7 @@ export function addQuantize(program: Command, run: Runner): void {
     .option('--steps <n>', 'Steps of quantization-aware training; 0 only rounds', integer(0, 1_000_000_000), 0)
     .option(
       '--learning-rate <rate>',
-      "Peak learning rate of those steps (default: by the weights' magnitude)",
+      "Peak learning rate of quantization-aware training (default: chosen from the weights' magnitude)",
       number(1e-12, 1),
     )
     .option('--invite', 'Print an invitation, so that other peers can join the training')

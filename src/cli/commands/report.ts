@@ -16,7 +16,7 @@ export function addReport(program: Command, run: Runner): void {
     name: 'report',
     summary: 'Show what each site gained from a finished run',
     description:
-      'Each site measures the starting and the final model on its own validation data, and shares only the numbers. This prints them from the run directory of any site; it needs no data and no network. A statement follows of how this site protected its data, and who received what.',
+      'Each site measures the starting and the final model on its own validation data, and shares only the numbers. This prints them from the run directory of any site; it needs no data and no network. It ends with a statement of how this site protected its data, and who received what.',
     examples: [
       ['murmur report runs/lab-a', 'Print the table, one row for each site'],
       ['murmur report runs/lab-a --html report.html', 'Write one file with curves, to send to a colleague'],
@@ -25,8 +25,11 @@ export function addReport(program: Command, run: Runner): void {
   })
     .argument('<run>', 'Run directory')
     .option('--html [file]', 'Write a page without any example text (default: report.html)')
-    .option('--internal', "Add this site's whole data protection statement to --html or --json; do not send that on")
-    .option('--force', 'Overwrite that file')
+    .option(
+      '--internal',
+      "Add this site's whole data protection statement to --html or --json; keep that output within your organization",
+    )
+    .option('--force', 'Overwrite the file of --html')
     .action(run(showReport))
 }
 

@@ -12,7 +12,7 @@ export function addRounds(program: Command, run: Runner): void {
     name: 'accept',
     summary: 'Agree to the settings that this site has refused',
     description:
-      'A site refuses a round with weaker protection, or another use of its data, than it first joined with. `murmur status` shows the difference. After this command, repeat `murmur join`; a site with --stay joins by itself.',
+      'A site refuses a round that protects its data less, or uses it differently, than the settings that it first joined with. `murmur status` shows the difference. After this command, repeat `murmur join`; a site with --stay joins by itself.',
     examples: [['murmur accept runs/plant', 'Agree to what the site in runs/plant last refused']],
   })
     .argument('<directory>', "This site's run directory")
@@ -21,17 +21,17 @@ export function addRounds(program: Command, run: Runner): void {
     name: 'adopt',
     summary: "Make a finished round's model the current one at all sites",
     description:
-      "Chooses one of several trials, or undoes a bad round. The next round starts from this model and its settings. Enrolled sites are told with the run's key, and serve it if it passes their check.",
+      "Chooses among rounds that were started with --trial, or goes back after a bad round. The next round starts from this model and its settings. Sites that joined with --stay get an order signed with the run's key. Each serves the model unless it fails the check on that site's validation data.",
     examples: [['murmur adopt 3 -d runs/plant', 'Go on from the model of round 3']],
   })
-    .argument('<round>', 'Its number, which `murmur status` lists', integer(1))
+    .argument('<round>', 'Number of the round, which `murmur status` lists', integer(1))
     .option('-d, --directory <path>', "Run directory with the run's key", DEFAULT_DIRECTORY)
     .action(run(adopt))
   addCommand(program, {
     name: 'use',
     summary: 'Choose the round that this site serves',
     description:
-      '`murmur serve --follow` changes to that round within seconds. For another server, --hook gets MURMUR_MODEL, MURMUR_ROUND and MURMUR_MODEL_HASH.',
+      '`murmur serve --follow` changes to that round within seconds. To update another server, give --hook a command, which runs with MURMUR_MODEL, MURMUR_ROUND and MURMUR_MODEL_HASH in its environment.',
     examples: [
       ['murmur use 2 -d runs/plant', 'Go back to the model of round 2'],
       [
@@ -40,9 +40,9 @@ export function addRounds(program: Command, run: Runner): void {
       ],
     ],
   })
-    .argument('[round]', 'Its number, which `murmur status` lists', integer(1))
+    .argument('[round]', 'Number of the round, which `murmur status` lists', integer(1))
     .option('-d, --directory <path>', "This site's run directory", DEFAULT_DIRECTORY)
-    .option('--follow', 'Keep running, and call --hook for each model that goes into service')
+    .option('--follow', 'Keep running, and call --hook whenever this site is to serve another model')
     .option('--hook <command>', 'Your command that exports the model and reloads your server')
     .addOption(fixedValidationOption())
     .action(run(use))

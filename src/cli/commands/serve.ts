@@ -45,7 +45,7 @@ export function addServe(program: Command, run: Runner): void {
   })
     .addArgument(writingModelArgument('[model]'))
     .option('-p, --port <n>', 'Port to serve on; 0 picks a free one', integer(0, 65_535), SERVE_PORT)
-    .option('--host <address>', 'Address to serve on', '127.0.0.1')
+    .option('--host <address>', 'Network address to listen on; 0.0.0.0 lets other machines connect', '127.0.0.1')
     .addOption(corsOption())
     .option('--parallel <n>', 'Requests to decode concurrently', integer(1, 64), 4)
     .option('--queue <n>', 'Requests that may wait; more are refused with status 429', integer(0, 10_000), 64)
@@ -56,12 +56,10 @@ export function addServe(program: Command, run: Runner): void {
         .conflicts('borrow'),
     )
     .addOption(
-      new Option('--follow', 'Take each finished round of a run directory, without downtime').conflicts([
-        'adapter',
-        'borrow',
-        'share',
-        'larger',
-      ]),
+      new Option(
+        '--follow',
+        'Switch to the model of each round that finishes in the run directory, without downtime',
+      ).conflicts(['adapter', 'borrow', 'share', 'larger']),
     )
     .addOption(fixedValidationOption())
     .option('--max-tokens <n>', 'Maximum tokens per response (default: up to the context length)', integer(1))

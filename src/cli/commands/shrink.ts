@@ -50,7 +50,7 @@ export function addShrink(program: Command, run: Runner): void {
       [0.1, 0.3, 0.5],
     )
     .addOption(
-      new Option('--weights <format>', 'Weight format of the files')
+      new Option('--weights <format>', 'Precision of the weights in the files')
         .choices(['float32', 'int8', 'int4'])
         .default('int8'),
     )

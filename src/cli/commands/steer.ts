@@ -16,9 +16,9 @@ export function addSteering(program: Command, run: Runner): void {
     .action(run(stop))
   addCommand(program, {
     name: 'rollback',
-    summary: 'Return all sites to a kept model',
+    summary: 'Return all sites to the best model or a checkpoint',
     description:
-      "Signs an order with the run's key, for example after a loss spike. Every site saves its current model, takes the kept one, resets its optimizer and trains on. A site that is away does so when it returns.",
+      "Signs an order with the run's key, for example after a loss spike. Every site saves its current model, takes the chosen earlier one, resets its optimizer and trains on. A site that is away does so when it returns.",
     examples: [
       ['murmur rollback runs/mine', 'Go back to the model with the lowest validation loss'],
       [
@@ -34,10 +34,10 @@ export function addSteering(program: Command, run: Runner): void {
     name: 'reset',
     summary: 'Give up a lost stage, slice or expert, and train it anew',
     description:
-      "Signs an order with the run's key. A run waits when a shard has lost its host and no member has a recent copy. After this order, its next host begins anew instead, and every site's result says so.",
+      "Signs an order with the run's key. A run waits when a stage, slice or expert has lost its host and no member has a recent copy. After this order, the next host trains it from the beginning instead, and every site's result says so.",
     examples: [['murmur reset stage-1 -d runs/mine', 'Stop waiting for the host of stage-1']],
   })
-    .argument('<shard>', 'Its name, such as stage-1 or expert-2')
+    .argument('<shard>', 'The stage, slice or expert to give up, such as stage-1 or expert-2')
     .option('-d, --directory <path>', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
     .action(run(reset))
   addCommand(program, {
@@ -46,18 +46,21 @@ export function addSteering(program: Command, run: Runner): void {
     description: "Revokes a site with the run's key, also for later rounds. The others stop waiting for it at once.",
     examples: [['murmur remove laptop -d runs/mine', 'Remove the site that `murmur status` calls laptop']],
   })
-    .argument('<site>', 'Its name or peer id')
+    .argument('<site>', 'Name or peer id of the site to remove')
     .option('-d, --directory <path>', 'Run directory of the peer that started the run', DEFAULT_DIRECTORY)
     .action(run(remove))
   addCommand(program, {
     name: 'leave',
     summary: 'Withdraw this site from its run for good',
     description:
-      'Tells the other sites not to wait for this one, and stops its peer if that is running. After Ctrl-C alone, they expect it back. An enrolled site also leaves all later rounds.',
+      'Tells the other sites not to wait for this one, and stops its peer if that is running. If you only press Ctrl-C, the others expect this site to return. A site that joined with --stay also leaves all later rounds.',
     examples: [['murmur leave runs/mine', 'Leave the run in runs/mine']],
   })
     .argument('<directory>', "This site's run directory")
-    .option('--invitation <text>', 'The one that it joined with, if that was for it alone and its peer is stopped')
+    .option(
+      '--invitation <text>',
+      'The invitation that this site joined with; needed only if it was made with --for and the peer is not running',
+    )
     .action(run(leave))
 }
 

@@ -7,7 +7,7 @@ export type Example = readonly [line: string, what: string]
 type Section = readonly [heading: string, rows: readonly (readonly [term: string, description: string])[]]
 
 const SHORT_EXAMPLES = 3
-const COMMON_COMMANDS = 'demo data start join invite dashboard report evaluate serve export doctor'.split(' ')
+const COMMON_COMMANDS = 'demo data start join status invite dashboard report evaluate serve export doctor'.split(' ')
 
 const examples = new WeakMap<Command, readonly Example[]>()
 

@@ -157,7 +157,7 @@ export function copiesText({ renewed, failed, age }: NonNullable<PeerSummary['co
 }
 
 function partLine({ shards, calls }: PeerSummary, columns: number): Span[] | undefined {
-  return calls && fitFields([label('part')], [[span(shards[0] ?? '')], [span(callsText(calls))]], columns)
+  return calls && fitFields([label('hosts')], [[span(shards[0] ?? '')], [span(callsText(calls))]], columns)
 }
 
 /** "320 calls of 41 ms, 1 failed, 320 answered"; "320 answered" where a peer calls nobody */

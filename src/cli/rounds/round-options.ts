@@ -16,11 +16,18 @@ export interface StayOptions extends Pick<LeadOptions, 'keepRounds'> {
 export const ROUND_VARIABLE = 'MURMUR_ROUND_INVITATION'
 
 const keepRoundsOption = (): Option =>
-  new Option('--keep-rounds <n>', 'Earlier rounds to keep where sites are enrolled (default: 13)').argParser(integer(1))
+  new Option(
+    '--keep-rounds <n>',
+    'Earlier rounds to keep on disk, in a run whose sites have joined with --stay (default: 13)',
+  ).argParser(integer(1))
 
 export function addLeadOptions(command: Command): Command {
   return command
-    .option('--min-sites <n>', 'Call the round off if fewer sites join by --wait-timeout, or finish it', integer(1))
+    .option(
+      '--min-sites <n>',
+      'Call the round off unless at least n sites join within --wait-timeout, and at least n finish it',
+      integer(1),
+    )
     .option('--trial', "Do not use this round's model until `murmur adopt` chooses it")
     .addOption(keepRoundsOption())
 }
@@ -28,15 +35,14 @@ export function addLeadOptions(command: Command): Command {
 export function addStayOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--stay', 'Enrol, and join every round that the organizer announces').conflicts([
-        'train',
-        'serve',
-        'share',
-        'cors',
-        'web',
-        'shareText',
-      ]),
+      new Option(
+        '--stay',
+        'Enrol this site: keep running, and join every round that the organizer announces',
+      ).conflicts(['train', 'serve', 'share', 'cors', 'web', 'shareText']),
     )
-    .option('--run <command>', 'With --stay: your PyTorch script, which gets MURMUR_INVITATION and MURMUR_DIRECTORY')
+    .option(
+      '--run <command>',
+      'With --stay: the command that runs your PyTorch script in each round, with MURMUR_INVITATION and MURMUR_DIRECTORY in its environment',
+    )
     .addOption(keepRoundsOption())
 }

@@ -40,7 +40,9 @@ export async function trainedLanguageModel(init: TrainedModelInit, site?: SitePr
   const config = init.tokenizer ?? (data.kind === 'text' ? data.tokenizer : undefined)
   const { layout, slice, stage } = trainer
   if (slice || stage || expertsOf(specification.model) !== undefined) {
-    throw usage('--serve needs the whole model, but this peer holds only a part: use `murmur serve` after training')
+    throw usage(
+      '--serve needs the whole model, but this peer holds only a stage, a slice or some experts: use `murmur serve` after training',
+    )
   }
   const { kind } = specification.model
   if (specification.model.kind === 'adapter') {

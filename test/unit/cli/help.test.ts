@@ -62,3 +62,16 @@ test('--help groups an option by what it means in that command', t => {
     t.is(sections.find(section => section.includes(`\n  ${flag} `))?.split('\n')[0], heading, `${command} ${flag}`)
   }
 })
+
+test('murmur --help leads with the commands of a first run, and groups those of rounds', t => {
+  const groups = help('murmur', '--help')
+    .split('\n\n')
+    .map(section => section.match(/^\S.*:$|(?<=^ {2})[a-z]+/gm)?.join(' '))
+  t.is(groups[3], 'Your first run: demo data start join status report serve')
+  t.true(groups.includes('Train in rounds (see `start --round` and `join --stay`): accept adopt use'))
+})
+
+test('no example sets an averaging key without the algorithm, which would displace the default', t => {
+  for (const path of allCommands().keys())
+    t.notRegex(help(path, '--help'), /\$ (?!.*averaging\.algorithm).*averaging\./, path)
+})
