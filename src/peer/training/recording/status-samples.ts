@@ -22,7 +22,7 @@ const MAX_SHARDS_CHARACTERS = 300
 interface Sample {
   /** Of its last status, recorded or not. */
   heardAt: number
-  /** Of the last one that was recorded. */
+  /** When its last regular sample was recorded. */
   at: number
   /** Its steps were done. */
   finished: boolean
@@ -52,10 +52,14 @@ export class StatusSamples {
     const leaves = status.state === 'leaving'
     if (!before && (leaves || this.#latest.size >= MAX_PEERS)) return
     if (before) before.heardAt = now
-    if (before && !leaves && !this.#isDue(before, status, now)) return
+    const isEarly = before !== undefined && !this.#isDue(before, status, now)
+    const hasBegun = status.state === 'training' && (before?.recorded === 'joining' || before?.recorded === 'paused')
+    if (isEarly && !leaves && !hasBegun) return
+    // The status with which training begins has no loss yet, so it must not delay the next sample.
+    const at = isEarly ? before.at : now
     this.#latest.delete(peer)
     const finished = before?.finished || status.state === 'lingering'
-    if (!leaves) this.#latest.set(peer, { heardAt: now, at: now, finished, recorded: status.state })
+    if (!leaves) this.#latest.set(peer, { heardAt: now, at, finished, recorded: status.state })
     const { name, state, step, tokens, loss, staleness, tokensPerSecond, backend, shards } = status
     this.#telemetry.record({
       ...{ type: 'status', peer, name, state, step, tokens, loss, staleness, tokensPerSecond, backend },
@@ -70,10 +74,9 @@ export class StatusSamples {
     }
   }
 
-  #isDue({ at, finished, recorded }: Sample, { state }: Status, now: number): boolean {
+  #isDue({ at, finished }: Sample, { state }: Status, now: number): boolean {
     const spacing = Math.max(EVERY_MS, SPACING_MS * this.#latest.size)
-    const hasBegun = state === 'training' && (recorded === 'joining' || recorded === 'paused')
-    return now - at >= spacing || hasBegun || (state === 'lingering' && !finished)
+    return now - at >= spacing || (state === 'lingering' && !finished)
   }
 }
 
