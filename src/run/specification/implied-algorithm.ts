@@ -38,7 +38,6 @@ export async function displacedDefaultText(
     key => !createAverager.settings.safeParse({ algorithm: better, [key]: written[key] }).success,
   )
   const cause = listed(secure ? ['secure'] : keys) || 'an empty averaging section'
-  // An override of the algorithm alone would replace the file's section, and so turn the masks off.
   const secureOption = run.model.kind === 'external' ? 'secure=True' : '--secure'
   const setting = secure ? secureOption : `averaging.algorithm=${better} before the other averaging settings`
   return [

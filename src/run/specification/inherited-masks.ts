@@ -1,5 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { isAveragingOpen } from './default-averaging.ts'
+import { type Override, writtenIn } from './overrides.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 
@@ -8,6 +9,14 @@ const declined = new WeakSet<object>()
 
 export function declineMasks(run: RunSpecification): void {
   declined.add(run.averaging)
+}
+
+/** An override of the algorithm replaces a file's `averaging` section. The file's masks stay, unless an override turns them off by name. */
+export function withMasksOfFile(file: unknown, overrides: readonly Override[]): readonly Override[] {
+  const overridden = writtenIn('averaging', {}, overrides)
+  if (writtenIn('averaging', file, []).secure !== true || !overridden.algorithm || 'secure' in overridden)
+    return overrides
+  return [...overrides, { key: 'averaging.secure', value: 'true', from: "The file's averaging.secure" }]
 }
 
 /**

@@ -5,7 +5,7 @@ import { leavePaceOpen } from './default-pace.ts'
 import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
 import { withImageDefaults } from './image-defaults.ts'
 import { noteWrittenAveraging } from './implied-algorithm.ts'
-import { declineMasks } from './inherited-masks.ts'
+import { declineMasks, withMasksOfFile } from './inherited-masks.ts'
 import { type Override, overridden, overrideError, writtenIn } from './overrides.ts'
 import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
@@ -44,8 +44,9 @@ export function parseSpecification(
   } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
   const written = writtenIn('averaging', value, overrides)
   value = withSecureAlgorithm(value, overrides)
-  const result = checkSpecification(overridden(value, overrides))
-  if ('problems' in result) throw overrideError(result.problems, value, overrides) ?? source.problem(result.problems)
+  const applied = withMasksOfFile(value, overrides)
+  const result = checkSpecification(overridden(value, applied))
+  if ('problems' in result) throw overrideError(result.problems, value, applied) ?? source.problem(result.problems)
   const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]
   if (sections.includes('averaging')) noteWrittenAveraging(result.specification, written)
   else leaveAveragingOpen(result.specification)

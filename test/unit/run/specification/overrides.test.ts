@@ -17,6 +17,12 @@ const same: [yaml: string, overrides: string[], as: string][] = [
   ['optimizer: {learningRate: 1}', ['optimizer.kind=sgd'], 'optimizer: {kind: sgd}'],
   ['averaging: {every: 5}', ['averaging.algorithm=none'], 'averaging: {algorithm: none}'],
   ['averaging: {algorithm: diloco, every: 5}', ['averaging.every=6'], 'averaging: {algorithm: diloco, every: 6}'],
+  ['averaging: {secure: true}', ['averaging.algorithm=all-reduce'], 'averaging: {algorithm: all-reduce, secure: true}'],
+  [
+    'averaging: {secure: true}',
+    ['averaging.algorithm=moshpit', 'averaging.secure=false'],
+    'averaging: {algorithm: moshpit, secure: false}',
+  ],
   ['data: {tokenizer: {file: t.json}}', ['data.tokenizer=gpt2'], 'data: {tokenizer: gpt2}'],
   ['', ['data.tokenizer.file=t.json'], 'data: {tokenizer: {file: t.json}}'],
   ['', ['model.module=./m.ts'], 'model: {module: ./m.ts}'],
@@ -67,3 +73,10 @@ for (const [yaml, overrides, message] of wrong) {
     t.regex(error.message, message)
   })
 }
+
+test("an algorithm without masks cannot replace a file's secure aggregation", t => {
+  const overrides = [set('averaging.algorithm=sparse')]
+  t.throws(() => parseSpecification('averaging: {secure: true}', { overrides }), {
+    message: /^The file's averaging.secure: /,
+  })
+})
