@@ -54,6 +54,16 @@ show('short question', (await ask(chat('Be brief.', 'Where is my parcel?'))).sec
 const story = await ask(chat('Be brief.', 'Write a long story about a whale.'), 48)
 show('tokens a second', story.completion_tokens / story.seconds)
 
+const routing = 'Answer with one word: billing, shipping, account or other.'
+await ask(chat(routing, 'Hello'), 2)
+const waits: number[] = []
+for (const question of ['I paid twice.', 'My box is late.', 'Reset my login.', 'Are you open?', 'Send a receipt.']) {
+  const asked = performance.now()
+  await ask(chat(routing, question), 2)
+  waits.push((performance.now() - asked) / 1000)
+}
+show('one-word answer, median in elapsed seconds', waits.toSorted((a, b) => a - b)[2]!)
+
 const chats = [1, 2].map(index => chat(passage(0, 1200), passage(index, 600)))
 const first = await ask(chats[0]!)
 show(`new prompt of ${first.prompt_tokens} tokens`, first.seconds)
