@@ -5,9 +5,10 @@ import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { predictsTokens } from '../../run/specification/sites.ts'
 import { healthLine } from './health-line.ts'
+import { printable } from './line.ts'
 import { type RenderOptions, renderPeer } from './render-peer.ts'
 import { renderMoment, renderPlain } from './render-plain.ts'
-import { renderSwarm } from './render-swarm.ts'
+import { renderSwarm, renderSwarmLine } from './render-swarm.ts'
 import { WatchedSwarm } from './watched-swarm.ts'
 
 export interface PeerViewInit {
@@ -76,19 +77,55 @@ export function liveView(canvas: Canvas, { shape, specification }: PeerViewInit)
   }
 }
 
-const PLAIN_EVERY_MS = 5000
-
-/** Prints a line for every notable event, for a new verdict and, while training, every five seconds of the events' own time. */
+/** Prints whole lines, for a log. */
 export function plainView(line: (text: string) => void, { shape, specification }: PeerViewInit): PeerView {
+  return (shape === 'swarm' ? plainSwarmView : plainPeerView)(line, specification)
+}
+
+const PLAIN_EVERY_MS = 5000
+const SWARM_EVERY_MS = 15_000
+
+/** Prints one line for all peers every 15 seconds of the events' own time, each warning once, and problems as they come and go. */
+function plainSwarmView(line: (text: string) => void, specification: RunSpecification | undefined): PeerView {
   const swarm = new WatchedSwarm(specification)
-  const shown = new Map<string, { time: number; step: number }>()
-  const isNews = (event: Recorded) => event.time - (shown.get(event.by)?.time ?? 0) >= PLAIN_EVERY_MS
-  const print = (peer: string, text: string) => line(shape === 'swarm' ? `${swarm.nameOf(peer)}  ${text}` : text)
-  const show = (state: PeerSummary) => {
-    shown.set(state.peer, { time: state.lastTime, step: state.step })
-    print(state.peer, renderPlain(state, specification ?? {}))
+  const warnings = new Set<string>()
+  let shownAt = Number.NEGATIVE_INFINITY
+  let isBehind = false
+  const show = () => {
+    isBehind = false
+    line(renderSwarmLine(swarm.state()))
   }
-  const readers = new Set<string>()
+  let level = 'healthy'
+  const looks = watchVerdict(swarm, (text, now) => {
+    // A problem's sentence has figures that change with every look.
+    if (now !== level) line(text)
+    level = now
+  })
+  let stopped = false
+  return {
+    write(event) {
+      if (stopped) return
+      swarm.add(event)
+      if (event.type === 'warning' && !warnings.has(event.message)) {
+        warnings.add(event.message)
+        line(printable(`${swarm.nameOf(event.by)}  warning: ${event.message}`))
+      }
+      if (event.type !== 'step') return
+      isBehind = true
+      if (event.time - shownAt < SWARM_EVERY_MS) return
+      shownAt = event.time
+      show()
+    },
+    stop() {
+      stopped = true
+      clearInterval(looks)
+      if (isBehind) show()
+    },
+  }
+}
+
+/** Reports each new verdict on a swarm that is training, until the timer is cleared. */
+function watchVerdict(swarm: WatchedSwarm, report: (text: string, level: string) => void): NodeJS.Timeout {
   let verdict = ''
   const judge = () => {
     const { health, time } = swarm.state()
@@ -97,10 +134,22 @@ export function plainView(line: (text: string) => void, { shape, specification }
       .join('')
     if (text === verdict || !['healthy', 'warning', 'critical'].includes(health.level)) return
     verdict = text
-    line(text)
+    report(text, health.level)
   }
-  const looks = setInterval(judge, IDLE_MS)
-  looks.unref()
+  return setInterval(judge, IDLE_MS).unref()
+}
+
+/** Prints a line for every notable event, for a new verdict and, while training, every five seconds of the events' own time. */
+function plainPeerView(line: (text: string) => void, specification: RunSpecification | undefined): PeerView {
+  const swarm = new WatchedSwarm(specification)
+  const shown = new Map<string, { time: number; step: number }>()
+  const isNews = (event: Recorded) => event.time - (shown.get(event.by)?.time ?? 0) >= PLAIN_EVERY_MS
+  const show = (state: PeerSummary) => {
+    shown.set(state.peer, { time: state.lastTime, step: state.step })
+    line(renderPlain(state, specification ?? {}))
+  }
+  const readers = new Set<string>()
+  const looks = watchVerdict(swarm, text => line(text))
   let stopped = false
   return {
     write(event) {
@@ -120,7 +169,7 @@ export function plainView(line: (text: string) => void, { shape, specification }
         readers.add(event.partner)
       }
       const moment = renderMoment(event, peer => swarm.nameOf(peer), specification && predictsTokens(specification))
-      if (moment !== undefined) print(event.by, moment)
+      if (moment !== undefined) line(moment)
       const isWaiting = event.type === 'progress' && event.slowest !== undefined
       if ((event.type === 'step' || isWaiting) && isNews(event)) show(state)
     },

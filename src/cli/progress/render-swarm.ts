@@ -21,6 +21,23 @@ export function renderSwarm(state: SwarmState, { columns, rows, paint }: RenderO
   return lines.slice(0, Math.max(1, rows - 1)).map(line => renderLine(line, columns, paint).trimEnd())
 }
 
+/** The progress of several peers as one line of text, for logs. Pure. */
+export function renderSwarmLine({ totals }: SwarmState): string {
+  const { done, live, loss, validationLoss, exchanges, bytesSent, millisecondsLeft: left } = totals
+  const failed = failures(exchanges)?.map(({ text }) => text)
+  return [
+    done === null ? `step ${totals.step}` : `${Math.floor(done * 100)}%`,
+    live > 0 && `${live} live`,
+    loss !== null && `loss ${formatLoss(loss)}`,
+    validationLoss !== null && `validation ${formatLoss(validationLoss)}`,
+    exchanges.tried > 0 && `exchanges ${exchanges.ok}/${exchanges.tried}${failed ? ` (${failed.join('')})` : ''}`,
+    bytesSent > 0 && `sent ${formatBytes(bytesSent)}`,
+    left !== null && left > 0 && `${formatDuration(left)} left`,
+  ]
+    .filter(Boolean)
+    .join('  ')
+}
+
 function progressLine({ peers, totals }: SwarmState, columns: number): Span[] {
   const { done, totalTokens, millisecondsLeft: left } = totals
   const live = peers.filter(({ presence }) => presence === 'live')

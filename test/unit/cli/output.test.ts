@@ -63,6 +63,22 @@ test('without a terminal, progress is a line every five seconds of events and on
   )
 })
 
+test('without a terminal, a swarm has one line for all peers every 15 seconds, and each warning once', async t => {
+  const { output, err } = setUp()
+  const view = await output.peerProgress({ shape: 'swarm', specification: parseSpecification('steps: 400') })
+  const peers = ['peer-a', 'peer-b']
+  const events = steps(400) // 20 seconds
+  const { time } = events[0]!
+  for (const by of peers) {
+    view.write({ type: 'state', state: 'training', time, by })
+    view.write({ type: 'warning', reason: 'data-skipped', message: 'one record', time, by })
+  }
+  for (const event of events) for (const by of peers) view.write({ ...event, by })
+  view.stop()
+  view.stop()
+  t.regex(err(), /^\S+ {2}warning: one record\n0% .*\n75% {2}2 live {2}loss .*\n100% .*\n$/)
+})
+
 test('on a terminal, progress is redrawn below other lines, and the last state remains', async t => {
   const { output, out, err } = setUp({}, { isTTY: true, columns: 60, rows: 10 })
   const view = await output.peerProgress({ shape: 'swarm', specification: parseSpecification('steps: 100') })
