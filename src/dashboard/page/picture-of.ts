@@ -46,12 +46,24 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       weight: most === 0 ? 0 : bytes / most,
     })),
     omitted: all.length - edges.length,
-    notes: overview && [overview.topology, ...overview.caveats],
+    notes: overview ? [overview.topology, ...overview.caveats] : ownEdgesNote(model),
     outliers: [...outliers.keys()],
     range: measure?.range,
     shards: [...shards].toSorted(),
     parts,
   }
+}
+
+/** A peer records only its own exchanges, so an edge between two peers without records is unknown. An overview says so itself. */
+function ownEdgesNote({ run, peers }: SwarmModel): string[] | undefined {
+  const recorded = [...peers.values()].filter(({ known }) => known === 'events')
+  const isFromFiles = run?.sources.every(({ kind }) => kind === 'events')
+  if (!isFromFiles || recorded.length === 0 || peers.size - recorded.length < 2) return undefined
+  const whose = recorded.length === 1 ? recorded[0]!.name : `${recorded.length} of the ${peers.size} peers`
+  return [
+    `These records have only the edges of ${whose}.`,
+    'For the whole graph, open a folder with the records of all peers.',
+  ]
 }
 
 function presentPeers({ peers }: SwarmModel, { statusOf }: Attention): ReadonlyMap<string, PeerState> {

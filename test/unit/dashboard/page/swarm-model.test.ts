@@ -1,6 +1,7 @@
 import test from 'ava'
 import { whole } from '../../../../src/browser/format.ts'
 import type { FeedEntry } from '../../../../src/dashboard/api/feed.ts'
+import type { SourceInfo } from '../../../../src/dashboard/api/run.ts'
 import { attentionOf } from '../../../../src/dashboard/page/attention.ts'
 import { pictureOf, summaryOf } from '../../../../src/dashboard/page/picture-of.ts'
 import {
@@ -53,6 +54,20 @@ test('peers that left and their connections are not drawn, lost peers are', t =>
   const drawn = new Set(picture.peers.map(({ id }) => id))
   t.true(picture.connections.every(({ a, b }) => drawn.has(a) && drawn.has(b)))
   t.true(picture.connections.length > 0)
+})
+
+test('the graph says whose edges it has, if the records can lack some', t => {
+  const noteWith = (recorded: number, kind: SourceInfo['kind'] = 'events') => {
+    const state = swarm.state(FROM)
+    const peers = state.peers.map((peer, i) => ({ ...peer, known: i < recorded ? 'events' : 'status' }) as const)
+    const sources = [{ kind, name: 'a', state: 'ended', problem: null, damaged: 0 }] as const
+    const model = { ...applyState(emptyModel, { ...state, peers }), run: { ...swarm.run(FROM), sources } }
+    return pictureOf(model, attentionOf(model, nothing), 'loss').notes?.[0]
+  }
+  t.is(noteWith(1), 'These records have only the edges of peer-1.')
+  t.is(noteWith(3), 'These records have only the edges of 3 of the 5 peers.')
+  t.is(noteWith(4), undefined)
+  t.is(noteWith(1, 'local'), undefined, 'heartbeats report the edges of the others')
 })
 
 test('an acknowledged loss is no problem any more, another one is', t => {
