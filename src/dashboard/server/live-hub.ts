@@ -61,6 +61,8 @@ export class LiveHub {
       const many = this.#view.latest().swarm.peers.size > MANY_PEERS
       await this.#clock.sleep(many ? SLOW_TICK_MS : TICK_MS, signal).catch(() => {}) // stopped
     }
+    // A command may stop right after its result, which open pages should still get.
+    if (this.#streams.size > 0) this.#tick()
     for (const stream of this.#streams) stream.end()
   }
 

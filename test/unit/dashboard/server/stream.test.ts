@@ -51,6 +51,16 @@ test('a stream starts with a snapshot and sends all clients the changes', async 
   }
 })
 
+test('a server that stops sends the last changes first', async t => {
+  const source = empty()
+  const { listen, dashboard } = await dashboardUnderTest(t, source)
+  const messages = await listen('/api/stream')
+  await messages.next()
+  source.joinUrl = 'http://127.0.0.1:1'
+  await dashboard.stop()
+  t.like(await until(messages, ({ event }) => event === 'run'), { data: { joinable: true } })
+})
+
 test('a client that reconnects gets what it missed, once', async t => {
   const source = empty()
   const { listen } = await dashboardUnderTest(t, source)
