@@ -10,6 +10,8 @@ export interface LineChart {
   readonly x: ChartAxis
   readonly y: ChartAxis
   readonly lines: readonly Line[]
+  /** How the range of each point is drawn: shaded along the line, or as error bars at its markers. @default band */
+  readonly spread?: 'band' | 'bars'
   /** Horizontal rules, such as a target. */
   readonly rules?: readonly { readonly y: number; readonly label: string }[]
   /** Vertical rules. Those with one label share a row, and show it where there is room. */
@@ -46,6 +48,8 @@ export interface BandPoint extends Point {
 
 const EDGE = 12
 const MARKERS = 5
+/** A line of so few points, such as one for each condition, has a marker at each. */
+const FEW_POINTS = 8
 
 export function lineChart(chart: LineChart, width: number): Drawing {
   const head = heading(chart.title, width)
@@ -141,7 +145,7 @@ function drawLine(line: Line, chart: LineChart, x: Scale, y: Scale): string {
     series.map((point, i) => `${i === 0 ? 'M' : 'L'}${place(point.x, point.y)}`).join('')
   const colour = colourClass(index)
   const parts: string[] = []
-  if (points.some(point => point.low < point.high)) {
+  if (chart.spread !== 'bars' && points.some(point => point.low < point.high)) {
     const over = points.map(point => place(point.x, point.high))
     const under = points.toReversed().map(point => place(point.x, point.low))
     parts.push(element('path', { d: `M${[...over, ...under].join('L')}z`, class: `band ${colour}` }))
@@ -163,6 +167,10 @@ function drawLine(line: Line, chart: LineChart, x: Scale, y: Scale): string {
   const formatY = chart.y.formatValue ?? chart.y.format
   const visible = points.filter(point => point.y >= y.domain[0] && point.y <= y.domain[1])
   for (const point of spaced(visible, index)) {
+    if (chart.spread === 'bars' && point.low < point.high) {
+      const [low, high] = [place(point.x, point.low), place(point.x, point.high)]
+      parts.push(element('path', { d: `M${low}L${high}m-3 0h6M${low}m-3 0h6`, class: `line thin ${colour}` }))
+    }
     const title = `${line.label}: ${formatY(point.y)} at ${formatX(point.x)}`
     parts.push(marker(index, x.position(point.x), y.position(point.y), 3.6, title))
   }
@@ -178,7 +186,7 @@ function clamped(scale: Scale, value: number): number {
 
 /** A few of the points, at different places for each line, so that markers rarely hide each other. */
 function spaced(points: readonly BandPoint[], index: number): BandPoint[] {
-  if (points.length <= MARKERS) return [...points]
+  if (points.length <= FEW_POINTS) return [...points]
   const offset = ((index * 0.382) % 1) * 0.8 + 0.1
   return Array.from({ length: MARKERS }, (_, i) => points[Math.floor(((i + offset) / MARKERS) * points.length)]!)
 }

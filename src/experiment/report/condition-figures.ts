@@ -154,7 +154,7 @@ function chart(
     y: { ...y, domain },
     lines,
     notes: points.some(point => point.low < point.high)
-      ? ['Line: mean over seeds. Band: 95% interval of the mean.']
+      ? ['Line: mean over seeds. Bars: 95% interval of the mean.']
       : [],
   }
 }

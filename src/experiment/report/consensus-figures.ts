@@ -22,7 +22,7 @@ export function mixingFigure({ arms }: GroupResult): LineChart | undefined {
   })
   if (lines.length === 0) return undefined
   const points = lines.flatMap(line => line.points)
-  const band = points.some(point => point.low < point.high)
+  const hasSpread = points.some(point => point.low < point.high)
   return {
     title: 'Consensus distance',
     x: { label: 'rounds', kind: 'linear', domain: [0, Math.max(...points.map(point => point.x))], format: formatCount },
@@ -38,7 +38,7 @@ export function mixingFigure({ arms }: GroupResult): LineChart | undefined {
     lines,
     rules: [{ y: CONSENSUS, label: 'consensus' }],
     notes: [
-      band ? 'Line: mean over seeds. Band: from the lowest to the highest seed.' : 'Line: one seed.',
+      hasSpread ? 'Line: mean over seeds. Bars: from the lowest to the highest seed.' : 'Line: one seed.',
       points.some(point => point.low < FLOOR) ? `Values below ${formatScientific(FLOOR)} are cut off.` : '',
     ].filter(note => note !== ''),
   }

@@ -69,7 +69,7 @@ export const overBytes: Horizontal = {
   axis: () => ({ label: 'bytes sent, all peers (logarithmic)', format: formatBytes }),
 }
 
-const BAND = 'Line: mean over seeds. Band: from the lowest to the highest seed.'
+const SPREAD = 'Line: mean over seeds. Bars: from the lowest to the highest seed.'
 
 /** Validation loss of the averaged model against a cost. Undefined if there is nothing to draw. */
 export function lossFigure(
@@ -224,10 +224,10 @@ function lossDomain(
 }
 
 function notes(lines: readonly Line[], more: readonly string[]): string[] {
-  const band = lines.some(line => line.points.some(point => point.low < point.high))
+  const hasSpread = lines.some(line => line.points.some(point => point.low < point.high))
   const broken = lines.some(line => (line.broken ?? []).length > 0)
   return [
-    band ? BAND : 'Line: one seed.',
+    hasSpread ? SPREAD : 'Line: one seed.',
     broken ? 'Thin lines that end in a cross: failed runs.' : '',
     ...more,
   ].filter(note => note !== '')

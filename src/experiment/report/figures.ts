@@ -2,7 +2,7 @@ import type { Drawing } from '../figure/drawing.ts'
 import { type ForestPlot, forestPlot } from '../figure/forest-plot.ts'
 import { type LineChart, lineChart } from '../figure/line-chart.ts'
 import { type RowChart, rowChart } from '../figure/row-chart.ts'
-import { measuredScore } from '../score.ts'
+import { LOSS, measuredScore } from '../score.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { currencies, type RatioName } from './comparison.ts'
 import { differenceFigure, ratioFigure, type ratioTitles } from './comparison-figures.ts'
@@ -42,7 +42,7 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
   const { target, command, timeLabel = VIRTUAL } = specification
   const forests = (ids: readonly [string, ForestPlot | undefined][]) =>
     ids.flatMap(([id, plot]) => figure(id, plot, forestPlot))
-  const lines = (id: string, chart: LineChart | undefined) => figure(id, chart, lineChart)
+  const lines = (id: string, chart: LineChart | undefined) => figure(id, chart, armsChart)
   const rows = (id: string, chart: RowChart | undefined) => figure(id, chart, rowChart)
   if (mixesAlone(group)) return lines('consensus-distance', mixingFigure(group))
   const losses = (id: string, over: typeof overSteps) => {
@@ -81,10 +81,23 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
   ]
 }
 
+/** The id of the figure that has the curves of what the experiment measures. */
+export function mainFigureId(specification: ReportSpecification): string {
+  const { name, currency } = measuredScore(specification)
+  const { measure = specification.target === undefined ? '' : 'time to target' } = specification
+  const cost = /^(time|bytes) to target$/.exec(measure)?.[1] ?? currency
+  return measure.includes('consensus')
+    ? 'consensus-distance'
+    : `${name === LOSS.name ? name : `metric-${name}`}-${cost}`
+}
+
 /** Figures that compare the groups with each other. */
 export function acrossFigures(analysis: Analysis): Figure[] {
-  return conditionFigures(analysis).flatMap(([id, chart]) => figure(id, chart, lineChart))
+  return conditionFigures(analysis).flatMap(([id, chart]) => figure(id, chart, armsChart))
 }
+
+/** Every arm has a spread, and their bands would hide each other's colours. */
+const armsChart = (chart: LineChart, width: number): Drawing => lineChart({ ...chart, spread: 'bars' }, width)
 
 function figure<T>(id: string, shown: T | undefined, draw: (shown: T, width: number) => Drawing): Figure[] {
   return shown === undefined ? [] : [{ id, draw: width => draw(shown, width) }]

@@ -24,6 +24,8 @@ th[scope=row]{white-space:normal;min-width:9rem;max-width:18rem}
 .long{white-space:normal;min-width:15rem}
 .good{color:var(--good)}.bad{color:var(--bad)}
 .figures{display:grid;grid-template-columns:repeat(auto-fill,minmax(min(100%,34rem),1fr));gap:1rem;align-items:start}
+.compact{grid-template-columns:repeat(auto-fill,minmax(min(100%,24rem),1fr))}
+.opening{margin:1rem 0}figure h2{font-size:1rem;margin:0;padding:.4rem .8rem;border:0;background:var(--panel)}
 figure{margin:0;border:1px solid var(--rule);border-radius:6px;overflow:hidden}
 figure svg{display:block;width:100%;height:auto}figure svg.narrow{display:none}
 figcaption{padding:0 .8rem .4rem;font-size:.75rem;text-align:right}figcaption a{color:var(--faint)}

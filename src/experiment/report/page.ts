@@ -9,7 +9,7 @@ import type { ArmResult } from './arm-result.ts'
 import { describeConditions } from './condition-groups.ts'
 import { mixesAlone } from './consensus.ts'
 import { consensusAcross } from './consensus-tables.ts'
-import type { Figure } from './figures.ts'
+import { type Figure, mainFigureId } from './figures.ts'
 import { groupTables } from './group-tables.ts'
 import { pageScript, pageStyle } from './page-style.ts'
 import { lossUnit } from './report-specification.ts'
@@ -27,6 +27,8 @@ export interface PageFigures {
 }
 
 const WIDE = 640
+/** Three main figures fit side by side on a laptop. */
+const COMPACT = 440
 const NARROW = 360
 /** Cells with more characters may take several lines. */
 const LONG = 28
@@ -35,6 +37,10 @@ const policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsaf
 /** The report as one self-contained HTML file. */
 export function page(analysis: Analysis, { across, groups }: PageFigures): string {
   const { specification } = analysis
+  const isMain = ({ id }: Figure) => id === mainFigureId(specification)
+  const main = groups.flatMap(({ result, figures }) =>
+    figures.filter(isMain).map(each => ({ ...each, heading: result.label })),
+  )
   return [
     '<!doctype html>',
     '<html lang="en">',
@@ -50,6 +56,7 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
     `<p class="faint">murmur experiment ${escapeText(specification.name)}</p>`,
     `<h1>${escapeText(specification.question)}</h1>`,
     `<p class="answer">${escapeText(answer(analysis))}</p>`,
+    main.length > 0 ? element('section', { class: 'opening' }, figureGrid(main, main.length > 2 ? COMPACT : WIDE)) : '',
     specification.description ? `<p>${escapeText(specification.description)}</p>` : '',
     findings([...(specification.findings ?? []), ...tuningNotes(analysis).warnings, ...waitNotes(analysis)]),
     facts(analysis),
@@ -135,13 +142,13 @@ function section(result: GroupResult, figures: readonly PageFigure[], { specific
   )
 }
 
-function figureGrid(figures: readonly PageFigure[]): string {
+function figureGrid(figures: readonly (PageFigure & { heading?: string })[], width = WIDE): string {
   const shown = figures.map(
-    ({ draw, path }) =>
-      `<figure>${inlineSvg(draw(WIDE), 'wide')}${inlineSvg(draw(NARROW), 'narrow')}` +
+    ({ draw, path, heading }) =>
+      `<figure>${heading ? `<h2>${escapeText(heading)}</h2>` : ''}${inlineSvg(draw(width), 'wide')}${inlineSvg(draw(NARROW), 'narrow')}` +
       `<figcaption><a href="${escapeText(path)}">SVG</a></figcaption></figure>\n`,
   )
-  return `<div class="figures">\n${shown.join('')}</div>`
+  return `<div class="figures${width === COMPACT ? ' compact' : ''}">\n${shown.join('')}</div>`
 }
 
 function renderTable({ caption, titles, rows }: Table): string {

@@ -4,11 +4,10 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import type { CellRecord } from '../cell-record.ts'
 import { svgFile } from '../figure/drawing.ts'
-import { LOSS, measuredScore } from '../score.ts'
 import { type Analysis, analyse, type GroupResult } from './analysis.ts'
 import { answer } from './answer.ts'
 import { recordsCsv, summaryCsv } from './csv.ts'
-import { acrossFigures, type Figure, groupFigures } from './figures.ts'
+import { acrossFigures, type Figure, groupFigures, mainFigureId } from './figures.ts'
 import { summaryRows } from './group-tables.ts'
 import { type PageFigure, page } from './page.ts'
 import type { ReportSpecification } from './report-specification.ts'
@@ -115,12 +114,7 @@ export function renderSummary(
 
 /** Paths of the curves of what the experiment measures, one for each condition. */
 function mainFigures({ groups, specification }: Analysis): string[] {
-  const { name, currency } = measuredScore(specification)
-  const { measure = specification.target === undefined ? '' : 'time to target' } = specification
-  const cost = /^(time|bytes) to target$/.exec(measure)?.[1] ?? currency
-  const wanted = measure.includes('consensus')
-    ? 'consensus-distance'
-    : `${name === LOSS.name ? name : `metric-${name}`}-${cost}`
+  const wanted = mainFigureId(specification)
   return [...filePrefixes(groups)].flatMap(
     ([group, prefix]) => placed(prefix, groupFigures(group, specification)).find(({ id }) => id === wanted)?.path ?? [],
   )

@@ -109,6 +109,17 @@ for (const [name, init] of Object.entries(strange)) {
   })
 }
 
+test('the report opens with the curves of its measure, which have error bars and no bands', t => {
+  for (const cost of ['tokens', 'time']) {
+    const files = renderReport({ ...whole, specification: { ...specification, measure: `loss at equal ${cost}` } })
+    const [opening] = files.get('report.html')!.split(/<(?:dl|ul|table)/)
+    t.deepEqual(opening!.match(/(?<=href=")[^"]+/g), [`figures/loss-${cost}.svg`])
+    const figure = files.get(`figures/loss-${cost}.svg`)!
+    t.false(figure.includes('class="band'))
+    t.true(figure.includes('m-3 0h6'))
+  }
+})
+
 test('the report has every figure, and all its links exist', t => {
   const files = renderReport(whole)
   const figures = ['loss-tokens', 'loss-time', 'loss-bytes', 'consensus-distance', 'staleness', 'idle-share']
