@@ -1,21 +1,58 @@
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import test from 'ava'
-import { spawnMurmur } from '../support/murmur-process.ts'
+import { bundledSource } from '../support/bundled-source.ts'
 import { runFolder } from '../support/run-folder.ts'
 import { commandsOf, read } from './pages.ts'
 import { tinyArguments } from './tiny-arguments.ts'
 
+const bin = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
+const env = { ...process.env, ...(await bundledSource()) }
 const commands = Array.from(read('README.md').matchAll(/\| `(npx murmur .+)` \|$/gm), ([, command]) => command!)
 
+/** What a command must print, by a word that only it has. */
+const SUBJECTS: Readonly<Record<string, RegExp>> = {
+  dashboard: /^Dashboard at http.*^All 4 peers have joined through the bootstrap node$/ms,
+  stages: /^peer-1 +stage-0 .*\npeer-2 +stage-1 .*\npeer-3 +stage-2 /m,
+  staleness: /^staleness bound +1 step, which refused [1-9]\d* of \d+ exchanges$/m,
+  fragments: /^averaging +fragments: .* through gossipsub$/m,
+  experts: /^peer-1 +expert-0 .*\npeer-2 +expert-1 .*\npeer-3 +expert-2 /m,
+  experiment: /all-reduce .*\n.*pairwise gossip /,
+}
+const subjectOf = (command: string) => Object.keys(SUBJECTS).find(word => command.includes(word))!
+
 test("the README's table has a command for each part of the mesh", t => {
-  for (const part of ['dashboard', 'stages', 'staleness', 'fragments', 'experts', 'experiment'])
-    t.true(commands.join().includes(part), part)
+  t.deepEqual(commands.map(subjectOf), Object.keys(SUBJECTS))
 })
 
 for (const command of commands)
-  test.serial(`${command} works`, async t => {
+  test.serial(`${command} shows its subject`, async t => {
     const { folder: cwd } = await runFolder(t)
+    const subject = subjectOf(command)
     const args = tinyArguments(commandsOf(command)[0]!.slice(1), cwd)
-    const demo = ['--steps', '12', '--batch', '4', '--set', 'model.layers=3', '--set', 'model.context=48']
-    const { code, err } = await spawnMurmur(t, [...args, ...(args[0] === 'demo' ? demo : [])], { cwd }).ended
-    t.is(code, 0, err)
+    // An exchange is only stale if the peers train meanwhile, so that run has many short steps.
+    const length =
+      subject === 'staleness'
+        ? ['--steps', '300', '--batch', '1', '--no-comparison']
+        : ['--steps', '12', '--batch', '4']
+    if (args[0] === 'demo')
+      args.push(
+        ...length,
+        '--set',
+        'model.layers=3',
+        '--set',
+        'model.context=48',
+        '--set',
+        'checkpoint.keep=9',
+        '-d',
+        'demo',
+      )
+    const running = promisify(execFile)(process.execPath, [bin, ...args], { cwd, env })
+    t.teardown(() => void running.child.kill('SIGKILL'))
+    const { stdout, stderr } = await running
+    t.regex(stderr + stdout, SUBJECTS[subject]!)
+    if (subject === 'fragments') t.regex(await readFile(join(cwd, 'demo', 'run.yaml'), 'utf8'), /every: auto/)
   })

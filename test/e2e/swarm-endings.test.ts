@@ -1,7 +1,11 @@
 import { join } from 'node:path'
 import test from 'ava'
 import type { DemoOutcome } from '../../src/cli/demo/outcome.ts'
+import { systemClock } from '../../src/core/clock.ts'
+import { RunDirectorySource } from '../../src/dashboard/sources/run-directory-source.ts'
+import { RunView } from '../../src/dashboard/view/run-view.ts'
 import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
+import { readDemoComparison } from '../../src/run/records/demo-comparison.ts'
 import { INTERRUPT, okWith, oncePrinted, spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
@@ -79,7 +83,9 @@ test.serial('the demo prints the results of the swarm', async t => {
   // The demo reads the first checkpoints, which may take it longer than the peers need for the last.
   const { folder, yaml } = await runFolder(t, { checkpoint: { every: 100, keep: 9 } })
   const directory = join(folder, 'demo')
-  const demo = spawnMurmur(t, ['demo', yaml, '--peers', '2', '--steps', '200', '--directory', directory])
+  const demo = spawnMurmur(t, ['demo', yaml, '--peers', '2', '--steps', '200', '-d', directory, '--dashboard', '0'])
+  const { url } = await demo.object(({ type }) => type === 'dashboard')
+  const streamed = (await fetch(new URL('/api/stream', String(url)))).text()
   const { code, err, last } = await demo.ended
   t.is(code, 0, err)
   t.false(err.includes('murmur: warning:'), err)
@@ -127,6 +133,16 @@ test.serial('the demo prints the results of the swarm', async t => {
   const failed = Object.values(outcome.exchanges.failed).reduce((sum, count) => sum + count, 0)
   t.is(outcome.exchanges.tried, outcome.exchanges.ok + failed)
   t.true(outcome.trainingShare > 0 && outcome.trainingShare <= 1)
+
+  const compared = `${averaged.end.toFixed(4)}. A peer that trained alone, for as many steps, has ${alone!.end.toFixed(4)}`
+  t.true((await streamed).includes(compared), 'an open page gets the comparison')
+  const source = new RunDirectorySource({ clock: systemClock }, { path: directory })
+  t.teardown(() => source.stop())
+  await source.start(new AbortController().signal)
+  const notes = new RunView({ clock: systemClock, source }, { version: '' }).info().result!.notes.join()
+  t.true(notes.includes(compared), notes)
+  t.notRegex(notes, /Not compared/)
+  t.is(await readDemoComparison(join(directory, 'peer-1'), 'another model'), undefined)
 })
 
 /** Paths to all numbers in an object; anything else in it is a path that ends in what it is. */

@@ -78,6 +78,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { runDemo } = await import('../demo/run-demo.ts')
   const { newDirectory } = await import('../new-directory.ts')
   const { loadSpecification } = await import('../../run/specification/load.ts')
+  const { withDefaultPace } = await import('../../run/specification/default-pace.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { partsOf, runSplitDemo } = await import('../demo/split-model.ts')
   const { identifyFiles } = await import('../../peer/starting/setup/identify-files.ts')
@@ -110,7 +111,8 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   // Only the hosts of one part divide the data among themselves.
   const overrides = withPartitions(Math.ceil(peers / (parts?.length ?? 1)))
   const { specification: written, model, rule } = await loadSpecification(path, { overrides })
-  const given = locateFiles(written, { path, overrides }, context.output)
+  // The peers get a file with every setting, so they would not choose the pace of a new run themselves.
+  const given = locateFiles(withDefaultPace(written), { path, overrides }, context.output)
   const specification = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
   await (fineTune ? runFineTuningDemo : parts ? runSplitDemo : runDemo)(context, {

@@ -48,7 +48,11 @@ interface FineTuningOutcome {
 export async function runFineTuningDemo(context: CommandContext, init: DemoInit): Promise<void> {
   const { output } = context
   await using resources = new AsyncDisposableStack()
-  const { finished, first, alone, wallSeconds } = await trainDemo(context, { ...init, sites: SITES }, resources)
+  const { finished, first, alone, wallSeconds, recordComparison } = await trainDemo(
+    context,
+    { ...init, sites: SITES },
+    resources,
+  )
   const { directory } = finished[0]!
   const opened = await openCheckpoint(directory, ({ message }) => output.warn(message))
   const { data } = opened.specification
@@ -80,6 +84,9 @@ export async function runFineTuningDemo(context: CommandContext, init: DemoInit)
     outcome.accuracy[arm] = metrics.exactMatch
     for (const [i, answer] of answers.entries()) outcome.answers[i]![arm] = answer.text
   }
+  const { accuracy } = outcome
+  if (accuracy.swarm !== undefined && accuracy.alone !== undefined)
+    await recordComparison({ measure: 'test accuracy', swarm: accuracy.swarm, alone: accuracy.alone })
   output.result(outcome, () => outcomeText(outcome, directory))
 }
 

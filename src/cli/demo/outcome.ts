@@ -1,5 +1,6 @@
 import type { PeerSummary } from '../../run/records/summary.ts'
 import { summarizeSwarm } from '../../run/records/swarm-summary.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { commandName } from '../command.ts'
 import { formatBytes, formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
 import { withoutControls } from '../output.ts'
@@ -81,8 +82,18 @@ function beforeMean(end: SwarmMeasurement, summaries: readonly PeerSummary[]): S
   }
 }
 
+/** How parameters travel, for the two algorithms that the README contrasts. */
+const ROUTES: Partial<Record<RunSpecification['averaging']['algorithm'], string>> = {
+  pairwise: 'asynchronously with one partner at a time, over direct streams',
+  fragments: 'each peer publishes its parameters to all others through gossipsub',
+}
+
 /** @param columns width of the terminal, if it is one */
-export function outcomeText(outcome: DemoOutcome, directory: string, columns = 100): string {
+export function outcomeText(
+  outcome: DemoOutcome,
+  { specification: { averaging }, directory }: { specification: RunSpecification; directory: string },
+  columns = 100,
+): string {
   const { validationLoss, exchanges, staleness, bytesSent, tokensPerSecond, consensusDistance, samples } = outcome
   const { averaged, perPeer, alone } = validationLoss
   const failed = Object.entries(exchanges.failed).map(([reason, count]) => `, ${count} ${reason}`)
@@ -91,7 +102,10 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
     `${outcome.peers} ${outcome.peers === 1 ? 'peer' : 'peers'}, ${formatCount(outcome.parameters)} parameters, ${formatCount(outcome.tokens)} tokens in ${formatDuration(outcome.wallSeconds * 1000)}`,
     `validation loss     averaged model ${formatLoss(averaged.start)} -> ${formatLoss(averaged.end)}; peers ${perPeer.map(peer => formatLoss(peer.end)).join(', ')}`,
     ...(alone ? [`                    a peer that trained alone, for as many steps: ${formatLoss(alone.end)}`] : []),
-    `exchanges           ${exchanges.ok} of ${exchanges.tried} succeeded${failed.join('')}; staleness p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max} steps`,
+    `averaging           ${[averaging.algorithm, ROUTES[averaging.algorithm]].filter(Boolean).join(': ')}`,
+    `exchanges           ${exchanges.ok} of ${exchanges.tried} succeeded${failed.join('')}`,
+    `staleness           p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max} steps`,
+    ...boundText(outcome, averaging),
     `consensus distance  ${formatRough(consensusDistance.start)} -> ${formatRough(consensusDistance.end)}`,
     `traffic             ${formatBytes(bytesSent.perPeer)} sent per peer, ${formatRough(bytesSent.perToken)} bytes per token`,
     `speed               ${tokensPerSecond.total > 0 ? speed : 'not measured: the run was too short'}`,
@@ -101,6 +115,17 @@ export function outcomeText(outcome: DemoOutcome, directory: string, columns = 1
     `      ${commandName()} generate ${directory}/peer-1 --prompt "${samples?.prompt ?? 'The '}" --temperature ${TEMPERATURE}`,
     `      ${commandName()} dashboard ${directory}`,
   ].join('\n')
+}
+
+function boundText({ exchanges, staleness }: DemoOutcome, averaging: RunSpecification['averaging']): string[] {
+  if (!('staleness' in averaging) || averaging.staleness.policy !== 'bounded') return []
+  const { bound } = averaging.staleness
+  return [
+    `staleness bound     ${bound} ${bound === 1 ? 'step' : 'steps'}, which refused ${exchanges.failed['too-stale'] ?? 0} of ${exchanges.tried} exchanges`,
+    ...(staleness.max > bound
+      ? ['                    training goes on after the check, so an accepted update can be older when applied']
+      : []),
+  ]
 }
 
 function samplesText({ prompt, averaged, alone }: DemoSamples, columns: number): string[] {

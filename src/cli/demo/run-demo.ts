@@ -4,6 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { meanVector } from '../../core/vector.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { sharedSpecification } from '../../run/own-data/shared-specification.ts'
+import { type DemoComparison, demoComparisonText, writeDemoComparison } from '../../run/records/demo-comparison.ts'
 import { dataFiles } from '../../run/specification/data-files.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -43,6 +44,8 @@ interface TrainedDemo {
   /** Those of the lone peer after the last. */
   alone: Float32Array | undefined
   wallSeconds: number
+  /** Shows the scores on the open dashboard, and stores them for replays. */
+  recordComparison(scores: Omit<DemoComparison, 'model'>): Promise<void>
 }
 
 /** @param resources keep the dashboard open */
@@ -67,6 +70,11 @@ export async function trainDemo(
 
   const shown = { name: directory, run, specification }
   const dashboard = await openDashboard(context, init.dashboard, shown, resources)
+  const showComparison = (text: string | undefined) => {
+    if (dashboard) dashboard.source.comparison = text
+  }
+  if (compare) showComparison('The comparison with the peer that trained alone follows when both are evaluated.')
+  let haveMet = false
   const starts = new Map<string, Promise<Float32Array>>()
   const view = await output.peerProgress({ shape: 'swarm', specification })
   const swarmInit = {
@@ -87,6 +95,10 @@ export async function trainDemo(
       clock,
       sink: {
         write(event) {
+          if (!haveMet && event.type === 'membership' && event.live === init.peers) {
+            haveMet = true
+            output.line(`All ${init.peers} peers have joined through the bootstrap node`)
+          }
           view.write(event)
           dashboard?.source.write(event)
         },
@@ -124,16 +136,22 @@ export async function trainDemo(
     throw new MurmurError({ code: 'TRAINER_FAILED', message: `None of the ${init.peers} peers finished` })
   }
   const alone = await trainingAlone
+  if (!alone) showComparison(undefined)
   if (compare && !alone) output.warn('the peer that trained alone did not finish')
   const first = await Promise.all(finished.map(({ name }) => starts.get(name)!))
-  return { finished, first, alone, wallSeconds }
+  const recordComparison: TrainedDemo['recordComparison'] = async scores => {
+    showComparison(demoComparisonText(scores))
+    for (const peer of finished)
+      await writeDemoComparison(peer.directory, { ...scores, model: peer.summary?.report?.model ?? null })
+  }
+  return { finished, first, alone, wallSeconds, recordComparison }
 }
 
 export async function runDemo(context: CommandContext, init: DemoInit): Promise<void> {
   const { output, signal } = context
-  const { specification, model, directory } = init
+  const { specification, model } = init
   await using resources = new AsyncDisposableStack()
-  const { finished, first, alone, wallSeconds } = await trainDemo(context, init, resources)
+  const { finished, first, alone, wallSeconds, recordComparison } = await trainDemo(context, init, resources)
   output.line('Evaluating the averaged model ...')
   const checkpoints = finished.map(peer => runPaths(peer.directory).checkpoints)
   const last = await Promise.all(checkpoints.map(parametersOf))
@@ -143,6 +161,7 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
     moments,
     signal,
   )
+  if (lonely) await recordComparison({ measure: 'validation loss', swarm: end!.averaged, alone: lonely.averaged })
   const outcome = outcomeOf(
     finished.flatMap(({ summary }) => summary ?? []),
     {
@@ -150,5 +169,5 @@ export async function runDemo(context: CommandContext, init: DemoInit): Promise<
       samples: await sampleTexts(checkpoints[0]!, { averaged: meanVector(last), alone }, model, signal),
     },
   )
-  output.result(outcome, () => outcomeText(outcome, directory, output.columns))
+  output.result(outcome, () => outcomeText(outcome, init, output.columns))
 }

@@ -38,6 +38,7 @@ export class LiveSource implements Source, RecordSink {
   chat: string | undefined
   /** To be set once browsers can join. */
   joinUrl: string | undefined
+  comparison: string | undefined
 
   constructor({ clock }: { clock: Clock }, init: LiveSourceInit) {
     const capacity = init.capacity ?? 65_536

@@ -4,7 +4,9 @@ import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import type { RunReport } from '../../core/run-report.ts'
+import { demoComparisonText, readDemoComparison } from '../../run/records/demo-comparison.ts'
 import { wholeReport } from '../../run/records/report-files.ts'
+import type { PeerSummary } from '../../run/records/summary.ts'
 import type { SourceInfo } from '../api/run.ts'
 import { emptySwarm, observe } from '../timeline/swarm-record.ts'
 import { Timeline } from '../timeline/timeline.ts'
@@ -56,6 +58,7 @@ export class RunDirectorySource implements Source {
   #problem: string | null = null
   #reading: Promise<void> = Promise.resolve()
   report: RunReport | undefined
+  comparison: string | undefined
   provisional: Provisional | undefined
   specification: ShownSpecification | undefined
 
@@ -234,6 +237,7 @@ export class RunDirectorySource implements Source {
         if (this.#whole) this.#grewAt = this.#clock.date()
       }
       await this.#readReport()
+      await this.#readComparison()
       this.#whole = true
       this.provisional = undefined
       onAll()
@@ -242,9 +246,21 @@ export class RunDirectorySource implements Source {
     }
   }
 
+  #reportIn(path: string): PeerSummary['report'] {
+    return this.timeline.head.peers.get(this.#log.author(path) ?? '')?.summary?.report
+  }
+
+  /** The demo leaves its comparison with every peer that finished. */
+  async #readComparison(): Promise<void> {
+    const path = this.#files.keys().find(each => this.#reportIn(each))
+    if (path === undefined) return
+    const found = await readDemoComparison(dirname(path), this.#reportIn(path)!.model)
+    this.comparison = found && demoComparisonText(found)
+  }
+
   async #readReport(): Promise<void> {
     const cut = [...this.#files.keys()].flatMap(path => {
-      const event = this.timeline.head.peers.get(this.#log.author(path) ?? '')?.summary?.report
+      const event = this.#reportIn(path)
       return event?.omitted ? { path, event } : []
     })
     const [fullest] = cut.sort((a, b) => b.event.omitted - a.event.omitted)

@@ -8,6 +8,8 @@ import type { ShownSpecification } from './shown-specification.ts'
 export interface Source {
   /** The stored report, where events hold only some of its sites. */
   readonly report?: RunReport | undefined
+  /** What the result says about training alone, in sentences. Only the demo has a lone peer to compare with. */
+  readonly comparison?: string | undefined
   readonly timeline: Timeline<unknown>
   /** Share of the records that the timeline holds, in [0, 1]. */
   readonly indexed: number

@@ -59,7 +59,7 @@ export class RunView {
       indexed: source.indexed,
       lostAfterMs: timeoutMs,
       thresholds,
-      ...resultOf(this.latest().swarm, source.report),
+      ...resultOf(this.latest().swarm, source),
       ...(source.rounds && { rounds: source.rounds }),
     }
   }
@@ -108,7 +108,10 @@ export class RunView {
 }
 
 /** The report of the peer that heard from most others. */
-function resultOf({ peers }: Swarm, stored: RunReport | undefined): Pick<RunInfo, 'result' | 'resultDistribution'> {
+function resultOf(
+  { peers }: Swarm,
+  { report: stored, comparison }: Source,
+): Pick<RunInfo, 'result' | 'resultDistribution'> {
   const measured = ({ sites }: RunReport): number => sites.filter(({ after }) => after).length
   const reports = [...peers.values()].flatMap(({ summary }) => summary?.report ?? [])
   const fullest = stored ?? reports.sort((a, b) => measured(b) - measured(a))[0]
@@ -116,7 +119,8 @@ function resultOf({ peers }: Swarm, stored: RunReport | undefined): Pick<RunInfo
   const overview = reportOverview(fullest)
   const result = overview?.notable ?? reportTable(fullest)
   if (overview) result.notes.push(allSitesText(fullest))
-  if (fullest.sites.length > 1)
+  if (comparison) result.notes.unshift(comparison)
+  else if (fullest.sites.length > 1)
     result.notes.push(`${NOT_COMPARED} \`murmur report\` shows a site's comparison, or how to make one.`)
   return { result, ...(overview && { resultDistribution: overview.distribution }) }
 }

@@ -1,5 +1,8 @@
 import test from 'ava'
 import { type DemoOutcome, outcomeText } from '../../../../src/cli/demo/outcome.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+
+const runOf = (yaml: string) => ({ specification: parseSpecification(yaml), directory: 'run' })
 
 const outcome: DemoOutcome = {
   ...{ peers: 1, parameters: 1000, tokens: 5000, wallSeconds: 3, trainingShare: 0.9 },
@@ -12,6 +15,17 @@ const outcome: DemoOutcome = {
 }
 
 test('a run that ends during its warm-up has no speed, rather than a speed of zero', t => {
-  t.regex(outcomeText(outcome, 'run'), /^speed +500 tokens\/s in total, 90%/m)
-  t.regex(outcomeText({ ...outcome, tokensPerSecond: { perPeer: 0, total: 0 } }, 'run'), /^speed +not measured/m)
+  t.regex(outcomeText(outcome, runOf('steps: 1')), /^speed +500 tokens\/s in total, 90%/m)
+  t.regex(
+    outcomeText({ ...outcome, tokensPerSecond: { perPeer: 0, total: 0 } }, runOf('steps: 1')),
+    /^speed +not measured/m,
+  )
+})
+
+test('a bound on staleness is named with the exchanges that it refused', t => {
+  const refused = { ...outcome, exchanges: { tried: 9, ok: 4, failed: { busy: 2, 'too-stale': 3 } } }
+  const bounded = runOf('averaging: {algorithm: pairwise, staleness: {policy: bounded, bound: 2}}')
+  t.regex(outcomeText(refused, bounded), /^staleness bound +2 steps, which refused 3 of 9 exchanges\nconsensus/m)
+  t.regex(outcomeText({ ...refused, staleness: { p50: 1, p95: 2, max: 3 } }, bounded), /can be older when applied/)
+  t.notRegex(outcomeText(refused, runOf('steps: 1')), /bound/)
 })

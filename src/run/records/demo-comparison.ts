@@ -1,0 +1,41 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { replaceFile } from '../../core/replace-file.ts'
+import { storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+
+const FILE = 'demo-comparison.json'
+
+const comparisonSchema = z.object({
+  /** The hash of the swarm's model. A peer that trains on has another model, which was not compared. */
+  model: z.string().nullable(),
+  measure: z.enum(['validation loss', 'test accuracy']),
+  swarm: z.number(),
+  alone: z.number(),
+})
+
+/** The scores of the demo's swarm and of its lone peer. */
+export type DemoComparison = z.output<typeof comparisonSchema>
+
+/** @param directory a peer's run directory. @throws MurmurError `STORAGE_FAILED` */
+export async function writeDemoComparison(directory: string, comparison: DemoComparison): Promise<void> {
+  const path = join(directory, FILE)
+  const text = `${JSON.stringify({ version: FORMAT_VERSIONS.comparison, ...comparison })}\n`
+  await replaceFile(path, temporary => writeFile(temporary, text)).catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
+}
+
+/** Undefined unless the directory has a readable comparison of this model. @throws MurmurError `FORMAT_TOO_NEW` */
+export async function readDemoComparison(directory: string, model: string | null): Promise<DemoComparison | undefined> {
+  const path = join(directory, FILE)
+  const text = await readFile(path, 'utf8').catch(() => '')
+  const { data } = comparisonSchema.safeParse(parseStored('comparison', path, text))
+  return data?.model === model ? data : undefined
+}
+
+export function demoComparisonText({ measure, swarm, alone }: Omit<DemoComparison, 'model'>): string {
+  const format = (score: number) => (measure === 'test accuracy' ? `${Math.round(100 * score)}%` : score.toFixed(4))
+  return `The swarm's model has a ${measure} of ${format(swarm)}. A peer that trained alone, for as many steps, has ${format(alone)}.`
+}
