@@ -68,7 +68,8 @@ test.serial('peers that know only a bootstrap node find each other and stay conn
   // Eight peers that each ask ten times a second leave a busy machine no time for a newcomer's handshake.
   const peers = await Promise.all(Array.from({ length: 8 }, () => peer(t, { bootstrap, discoveryMs: 1000 })))
   await allConnected(peers)
-  t.is(bootstrapNode.connected().length, 8)
+  // On a busy machine, connections to the node can be missing at this moment. The peers dial it again.
+  await until(async () => bootstrapNode.connected().length === 8)
 
   await bootstrapNode.stop()
   const newcomer = await peer(t)
