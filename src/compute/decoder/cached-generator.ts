@@ -136,7 +136,7 @@ export class CachedGenerator implements TokenGenerator {
     for (const request of this.#waiting) {
       const place = this.#placeFor(request)
       if (!place) return
-      place.kept.length = Math.min(this.#known(place, request), request.reader.wanted) // logits are not kept
+      place.kept.length = this.#reusable(place, request)
       place.version = this.#version
       place.asked = request.reader.wanted + 1
       place.served = ++this.#served
@@ -167,7 +167,7 @@ export class CachedGenerator implements TokenGenerator {
   /** Copies what another place has computed of this prompt. Requests that arrive together thus share each piece. */
   #sharePrefix({ index, kept, user }: Place & { user: Request }): void {
     const source = this.#knowingMost(this.#places, user)!
-    const end = Math.min(this.#known(source, user), user.reader.wanted)
+    const end = this.#reusable(source, user)
     if (end <= kept.length || !this.#decoder.canCopy) return
     this.#decoder.copy({ from: source.index, to: index, start: kept.length, end })
     while (kept.length < end) kept.push(source.kept[kept.length]!)
@@ -178,6 +178,11 @@ export class CachedGenerator implements TokenGenerator {
     return version === this.#version && adapter === request.adapter ? commonLength(kept, request.reader.tokens) : 0
   }
 
+  /** The known tokens without the prompt's end, which is computed again because logits are not kept. */
+  #reusable(place: Place, request: Request): number {
+    return Math.max(0, Math.min(this.#known(place, request), request.reader.wanted + 1 - this.#decoder.shortestPiece))
+  }
+
   /** Computes a piece of the next prompt. */
   async #computePiece(): Promise<void> {
     const unread = this.#users.filter(place => missing(place).length > 1)
@@ -185,7 +190,9 @@ export class CachedGenerator implements TokenGenerator {
     if (!place) return
     this.#last = place.index
     this.#sharePrefix(place)
-    await this.#compute([place], [missing(place).slice(0, PIECE)], place.user.reader.wanted - place.kept.length)
+    const rest = missing(place)
+    const length = rest.length > PIECE ? Math.min(PIECE, rest.length - this.#decoder.shortestPiece) : PIECE
+    await this.#compute([place], [rest.slice(0, length)], place.user.reader.wanted - place.kept.length)
   }
 
   /** Computes the next token of all sequences whose prompt is known. */

@@ -59,6 +59,11 @@ export class Decoder {
   readonly textContext: number
   readonly vocabulary: number
   readonly sequences: number
+  /**
+   * The fewest tokens of a prompt to compute at once. Attention rounds one or two new tokens differently from more. Quantized
+   * activations magnify that until a repeated request can get another answer.
+   */
+  readonly shortestPiece: number
   readonly #width: number
   readonly #embedding: Embedding
   readonly #before: LentBlocks | undefined
@@ -76,6 +81,7 @@ export class Decoder {
     this.textContext = context - reservedTokens(init)
     this.vocabulary = network.vocabulary
     this.sequences = sequences
+    this.shortestPiece = weights === 'float32' ? 1 : 3
     this.#width = network.width
     this.#embedding = new Embedding(network, memory, weights === 'float32', init.file)
     this.#before = before

@@ -24,12 +24,14 @@ async function open(t: ExecutionContext, init: Partial<DecoderInit> = {}) {
   const served = {
     generator,
     computed: 0,
+    pieces: [] as number[],
     ask: (prompt: number[], count = 1, signal = new AbortController().signal) =>
       Array.fromAsync(generator.generate({ prompt, count, temperature: 0, seed: 0 }, signal)),
   }
   const run = decoder.run.bind(decoder)
   decoder.run = step => {
     served.computed += step.tokens.length
+    served.pieces.push(step.tokens.length)
     return run(step)
   }
   return served
@@ -75,6 +77,12 @@ for (const weights of ['float32', 'int8'] as const)
         }
       }
     })
+
+test('a quantized model computes at least three tokens of a prompt at once, however much of it is known', async t => {
+  const served = await open(t, { weights: 'int8' })
+  for (const length of [65, 65, 67, 40]) await served.ask(text(1, length))
+  t.deepEqual(served.pieces, [62, 3, 3, 3, 3])
+})
 
 test('a short request overtakes a long prompt, which stops when it is aborted', async t => {
   const served = await open(t)

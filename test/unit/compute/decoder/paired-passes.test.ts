@@ -104,7 +104,8 @@ for (const [kind, settings] of Object.entries(kinds)) {
         const request = { prompt: [...prompt, seed], count: 96 - prompt.length - 1, temperature, seed }
         t.deepEqual(await written(paired, request), await written(plain, request))
       }
-      const tokens = 3 * (96 - prompt.length - 1)
+      // Each answer's first token comes with its prompt.
+      const tokens = 3 * (96 - prompt.length - 2)
       t.is(clock.passes() < tokens, await isExact(decoder), `${clock.passes()} passes for ${tokens} tokens`)
       await Promise.all([paired.close(), plain.close()])
     })
