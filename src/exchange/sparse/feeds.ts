@@ -3,7 +3,7 @@ import { lowerMedian } from '../../core/median.ts'
 import { receiveMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
-import { LinkMeter } from './link-meter.ts'
+import { LinkMeter, slowPath } from './link-meter.ts'
 import { ask, positionSchema, receiveBytes, SILENCE_MS, sendUpdate, TAKEN, whileMoving } from './protocol.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import type { StreamTally, Traffic } from './traffic.ts'
@@ -14,9 +14,6 @@ const RETRY_MS = { first: 250, most: 8000 }
 
 /** Updates that a receiver may lag, beyond which they say nothing about its link. */
 const MOST_MEASURED = 1024
-
-/** A path with this many times the usual delay is slow at its far end. */
-const SLOWER = 2
 
 /** Updates that may be unconfirmed before anything is known about a path. Each confirmation allows one more, as in TCP's slow start. */
 const FIRST_WINDOW = 3
@@ -84,9 +81,7 @@ export class Feeds {
     const paths = [...this.#feeds].flatMap(([site, { meter }]) =>
       meter ? { site, ms: Math.max(1, meter.delayMs - this.#turnOf(site)) } : [],
     )
-    const [slowest] = paths.toSorted((a, b) => b.ms - a.ms)
-    const usual = lowerMedian(paths.map(({ ms }) => ms)) + this.#latest.spreadMs / SLOWER
-    return slowest && slowest.ms > SLOWER * usual ? slowest.site : this.#c.transport.id
+    return slowPath(paths, this.#latest.spreadMs)?.site ?? this.#c.transport.id
   }
 
   /** The sites that find its next update too large. */

@@ -1,3 +1,5 @@
+import { lowerMedian } from '../../core/median.ts'
+
 /** Share of the time between two updates in which one should arrive. The rest is for heartbeats and reports. */
 const USED = 0.9
 
@@ -11,6 +13,22 @@ const BUSY = 1 / 10
 
 /** An update that takes this many times as long as it should is stuck in a queue. */
 const CONGESTED = 4
+
+/**
+ * A path with this many times the usual delay is slow at its far end. A site's updates queue behind each other on its own link,
+ * so even the paths to sites with equal links can differ more than fourfold.
+ */
+const SLOWER = 5
+
+/**
+ * The path whose far end has a much slower link than the rest, if there is one.
+ * @param paths with their delays beyond a round trip
+ * @param spreadMs over which an update leaves for all sites
+ */
+export function slowPath<Path extends { ms: number }>(paths: readonly Path[], spreadMs: number): Path | undefined {
+  const [slowest] = paths.toSorted((a, b) => b.ms - a.ms)
+  return slowest && slowest.ms > SLOWER * lowerMedian(paths.map(({ ms }) => ms)) + spreadMs ? slowest : undefined
+}
 
 /**
  * Finds how much the path to one site carries, from the time that updates take to be confirmed. Like delay-based TCP, it needs no probes

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { LinkMeter } from '../../../../src/exchange/sparse/link-meter.ts'
+import { LinkMeter, slowPath } from '../../../../src/exchange/sparse/link-meter.ts'
 
 /** The share of a link of 1,000 bytes a millisecond that the meter arrives at. */
 function usedShare({ stepMs = 1000, roundTripMs = 50, first = 1000, isEmpty = (_step: number): boolean => false }) {
@@ -36,4 +36,15 @@ test('on a fast link, updates grow also if a step has several', t => {
   meter.sent(0, 1000, 0)
   meter.confirmed(0, 2)
   t.is(meter.budget(1000, 5), 2000)
+})
+
+test('a slow far end is told from the queue on a site’s own link', t => {
+  const named = (...delays: number[]) =>
+    slowPath(
+      delays.map(ms => ({ ms })),
+      0,
+    )?.ms
+  // Measured at one of three sites: first with equal links, then beside one of a quarter of the rate.
+  t.deepEqual([named(610, 274), named(138, 525), named(832, 202)], [undefined, undefined, undefined])
+  t.deepEqual([named(106, 617), named(2069, 70)], [617, 2069])
 })
