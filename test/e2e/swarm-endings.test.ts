@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
 import type { DemoOutcome } from '../../src/cli/demo/outcome.ts'
@@ -6,6 +7,7 @@ import { RunDirectorySource } from '../../src/dashboard/sources/run-directory-so
 import { RunView } from '../../src/dashboard/view/run-view.ts'
 import { readCheckpoint } from '../../src/run/checkpoint/checkpoint.ts'
 import { readDemoComparison } from '../../src/run/records/demo-comparison.ts'
+import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { INTERRUPT, okWith, oncePrinted, spawnMurmur } from '../support/murmur-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
@@ -142,6 +144,10 @@ test.serial('the demo prints the results of the swarm', async t => {
   const notes = new RunView({ clock: systemClock, source }, { version: '' }).info().result!.notes.join()
   t.true(notes.includes(compared), notes)
   t.notRegex(notes, /Not compared/)
+  const [peer, page] = [join(directory, 'peer-1'), join(directory, 'report.html')]
+  t.true((await murmurInProcess('report', peer).ended).stdout.includes(compared), 'the report has it')
+  await murmurInProcess('report', peer, '--html', page).ended
+  t.true((await readFile(page, 'utf8')).includes(compared), 'and so has its page')
   t.is(await readDemoComparison(join(directory, 'peer-1'), 'another model'), undefined)
 })
 

@@ -57,6 +57,9 @@ async function showReport(
   const { readLoopComparison } = await import('../compare/loop-comparison.ts')
   const arms =
     (await readArms(path, report.model)) ?? (await readLoopComparison(armPath(path, 'loop.json'), report.model))
+  const { demoComparisonText, readDemoComparison } = await import('../../run/records/demo-comparison.ts')
+  const compared = await readDemoComparison(path, report.model)
+  const demo = compared && demoComparisonText(compared)
   const { readProtection } = await import('../report/site-protection.ts')
   const { statementOf, statementText } = await import('../report/statement.ts')
   const protection = specification && (await readProtection(path, specification, report, signal))
@@ -64,7 +67,7 @@ async function showReport(
   const statement = protection && statementOf(protection, { isInternal: internal || html === undefined })
   const partners = partnersText(report, protection)
   if (html === undefined) {
-    const alone = arms ? aloneText(arms) : notComparedText(report, specification, path)
+    const alone = arms ? aloneText(arms) : (demo ?? notComparedText(report, specification, path))
     return output.result(result, () =>
       [
         `Model ${report.model.slice(0, 16)}`,
@@ -84,6 +87,7 @@ async function showReport(
   const own = {
     statement,
     partners,
+    demo,
     self: protection?.id,
     times: await runTimes(path, report.model, signal),
     arms: specification && (await mayShareArms(path, specification)) ? arms : undefined,

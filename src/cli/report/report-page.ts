@@ -35,6 +35,8 @@ interface SiteFacts {
   partners?: string | undefined
   times?: RunTimes | undefined
   arms?: AloneSection | undefined
+  /** The demo's comparison with its lone peer. */
+  demo?: string | undefined
   statement?: Statement | undefined
 }
 
@@ -42,7 +44,7 @@ interface SiteFacts {
 export function reportPage(
   own: RunReport,
   specification: RunSpecification | undefined,
-  { times, arms, statement, self, partners }: SiteFacts = {},
+  { times, arms, demo, statement, self, partners }: SiteFacts = {},
 ): string {
   const report = shareableReport(own)
   const all = reportTable(report)
@@ -52,7 +54,9 @@ export function reportPage(
   const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
   const overall = overallText(report)
   const site = arms?.site ?? times?.site ?? 'this site'
-  const verdict = arms ? `At ${site}: ${arms.advice}` : notComparedText(report, specification, '<run directory>')
+  const verdict = arms
+    ? `At ${site}: ${arms.advice}`
+    : (demo ?? notComparedText(report, specification, '<run directory>'))
   const faults = shardNotes(report.shards)
   const body = [
     ...(times
