@@ -116,6 +116,7 @@ export async function prepareStart(
       data: options.data,
       model: options.model,
       rule: options.rule,
+      onDropped: message => context.output.warn(message),
       resumes: {
         directory: options.directory,
         moved: runKey ? directoryOfHost : undefined,

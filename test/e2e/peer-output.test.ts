@@ -17,6 +17,13 @@ test.serial('a lone run speaks of no other sites, and its summary names a better
   t.regex(stdout, /^validation loss \S+ -> /m)
 })
 
+test.serial('the start names a setting that a later --set discards', async t => {
+  const { folder, yaml } = await runFolder(t, { steps: 2 })
+  const settings = ['--set', 'averaging.timeout=60', '--set', 'averaging.algorithm=sparse']
+  const { stderr } = await murmurInProcess('train', yaml, ...settings, '-d', join(folder, 'run'), ...CPU).ended
+  t.regex(stderr, /warning: --set averaging\.algorithm=sparse discards .*averaging\.timeout/)
+})
+
 test.serial('the summary of a resumed run has one starting loss, and status says when its site has left', async t => {
   const { folder, yaml } = await runFolder(t, { sites: {}, evaluation: { every: 10, batches: 1 } })
   const run = join(folder, 'run')

@@ -108,9 +108,10 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
     const message = `Expected at least ${parts.length} peers, to host ${parts[0]} to ${parts.at(-1)}, got --peers ${peers}`
     throw new MurmurError({ code: 'USAGE', message })
   }
+  const onDropped = (message: string): void => context.output.warn(message)
   // Only the hosts of one part divide the data among themselves.
   const overrides = withPartitions(Math.ceil(peers / (parts?.length ?? 1)))
-  const { specification: written, model, rule } = await loadSpecification(path, { overrides })
+  const { specification: written, model, rule } = await loadSpecification(path, { overrides, onDropped })
   // The peers get a file with every setting, so they would not choose the pace of a new run themselves.
   const given = locateFiles(withDefaultPace(written), { path, overrides }, context.output)
   const specification = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)

@@ -6,8 +6,9 @@ import { withoutVersion } from '../../core/stored-formats.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'
 import { isEarlierRun } from './earlier-run.ts'
+import { withMasksOfFile } from './inherited-masks.ts'
 import { withModelFile } from './model-file.ts'
-import type { Override } from './overrides.ts'
+import { droppedSettingsText, type Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
 import { hasFrozenA } from './private-defaults.ts'
 import { withRuleFile } from './rule-file.ts'
@@ -24,6 +25,8 @@ export interface LoadSpecificationInit {
   model?: string
   /** The same for an averaging rule, which a file in a run directory cannot name. */
   rule?: string | undefined
+  /** Hears of settings that an override discards. @default nobody is told */
+  onDropped?(message: string): void
   /** For a command that resumes the run in its directory, by default the one below runs/. @default it begins a new run */
   resumes?: {
     directory?: string | undefined
@@ -41,7 +44,7 @@ export interface LoadSpecificationInit {
  */
 export async function loadSpecification(
   path: string | undefined,
-  { overrides, data, model: modelPath, rule, resumes }: LoadSpecificationInit = {},
+  { overrides, data, model: modelPath, rule, resumes, onDropped }: LoadSpecificationInit = {},
 ): Promise<{ specification: RunSpecification; directory: string; model?: string; rule?: string }> {
   const own = path === undefined ? '' : await read(path)
   const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
@@ -49,6 +52,11 @@ export async function loadSpecification(
   const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
   // Another run than the one whose file this may be: it begins with other parameters.
   const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
+  if (onDropped && overrides) {
+    const file = yamlSource(own, path ?? 'run.yaml', MAXIMUM_BYTES).value()
+    const dropped = droppedSettingsText(file, withMasksOfFile(file, overrides))
+    if (dropped) onDropped(dropped)
+  }
   const { parent, round, ...fresh } = written
   const isSet = (name: string): boolean => overrides?.some(({ key }) => key === name) ?? false
   // By naming the parent, a new node of a cluster gets the id of the run that the others continue.

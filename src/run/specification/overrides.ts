@@ -27,6 +27,31 @@ export function overridden(value: unknown, overrides: readonly Override[]): unkn
   return [withoutShorthands(value), ...given].reduce<unknown>(mergedRun, variantsOf(defaults()))
 }
 
+/**
+ * The warning for settings that an override drops by choosing a kind, algorithm or policy; undefined if there are none.
+ * Released commands keep that meaning. Settings of a variant that the user had named are meant to go with it.
+ */
+export function droppedSettingsText(file: unknown, overrides: readonly Override[]): string | undefined {
+  const final = keysOf(overridden(file ?? {}, overrides))
+  for (const [index, override] of overrides.entries()) {
+    const chosen = keysOf(asFile(override)).find(key => CHOOSERS.includes(key.split('.').at(-1)!))
+    if (chosen === undefined) continue
+    const written = [withoutShorthands(file), ...overrides.slice(0, index).map(asFile)].flatMap(each => keysOf(each))
+    if (written.includes(chosen)) continue
+    const section = chosen.slice(0, chosen.lastIndexOf('.') + 1)
+    const dropped = new Set(written.filter(each => each.startsWith(section) && !final.includes(each)))
+    if (dropped.size > 0)
+      return `${override.from} discards ${[...dropped].join(', ')}. To keep a setting, give it with --set after that option`
+  }
+  return undefined
+}
+
+/** The dotted keys of all values in nested mappings. */
+function keysOf(value: unknown, prefix = ''): string[] {
+  if (!isMapping(value)) return prefix === '' ? [] : [prefix]
+  return Object.entries(value).flatMap(([key, item]) => keysOf(item, prefix === '' ? key : `${prefix}.${key}`))
+}
+
 /** The keys of a section that the file or any override sets, without defaults. */
 export function writtenIn(section: string, file: unknown, overrides: readonly Override[]): Record<string, unknown> {
   const files = [withoutShorthands(file), ...overrides.map(asFile)].filter(isMapping)

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { MurmurError } from '../../../../src/core/errors.ts'
-import type { Override } from '../../../../src/run/specification/overrides.ts'
+import { droppedSettingsText, type Override } from '../../../../src/run/specification/overrides.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 const set = (text: string): Override => {
@@ -80,3 +80,20 @@ test("an algorithm without masks cannot replace a file's secure aggregation", t 
     message: /^The file's averaging.secure: /,
   })
 })
+
+const discarding: [file: object, overrides: string[], discarded?: string][] = [
+  [{}, ['averaging.timeout=60', 'averaging.algorithm=sparse'], 'averaging.timeout'],
+  [{ averaging: { every: 5, timeout: 60 } }, ['averaging.algorithm=sparse', 'averaging.every=5'], 'averaging.timeout'],
+  [{ optimizer: { learningRate: 1 } }, ['seed=1', 'optimizer={kind: sgd}'], 'optimizer.learningRate'],
+  [{}, ['averaging.algorithm=sparse', 'averaging.timeout=60']],
+  [{}, ['averaging.timeout=60', 'averaging.algorithm=pairwise']],
+  [{ averaging: { algorithm: 'diloco', every: 5 } }, ['averaging.algorithm=none']],
+  [{ steps: 5, optimizer: { learningRate: 1 } }, ['tokens=1M', 'averaging.algorithm=none']],
+]
+
+for (const [file, overrides, discarded] of discarding) {
+  test(`${JSON.stringify(file)} with ${overrides.join(' ')} discards ${discarded ?? 'nothing'}`, t => {
+    const text = droppedSettingsText(file, overrides.map(set))
+    t.is(text && / discards (.*)\. To keep/.exec(text)![1], discarded)
+  })
+}
