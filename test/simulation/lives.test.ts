@@ -182,7 +182,8 @@ test.serial('secure all-reduce exposes nobody through kills, a partition and a r
     { kind: 'partition', sites: 'de', at: 60, to: 90 },
     { kind: 'rollback', sites: 'a', at: 120, to: 120 },
   ]
-  const played = await play('all-reduce', faults, { sites, isMasked: true, overfitsAt: 30 })
+  // Candidates are scored near steps 22 and 41. The later one must be clearly better, to be kept too.
+  const played = await play('all-reduce', faults, { sites, isMasked: true, overfitsAt: 36 })
   t.deepEqual(findingsOf(played), {})
   t.true(played.machines.e!.best.length > 1)
 })
