@@ -9,7 +9,7 @@ export const WARNINGS = {
     ],
     'model-worse': [
       'The final model has a higher validation loss at this site than the starting model.',
-      "Check the learning rate, and every site's labels, data and weight.",
+      "If the training loss fell, the model overfits: train for fewer steps, or use `--early-stopping`. Otherwise check the learning rate, and every site's labels, data and weight.",
     ],
     'served-badly': [
       'A site reports that the common model answers with labels that it never uses.',

@@ -148,6 +148,10 @@ test.serial('the demo prints the results of the swarm', async t => {
   t.true((await murmurInProcess('report', peer).ended).stdout.includes(compared), 'the report has it')
   await murmurInProcess('report', peer, '--html', page).ended
   t.true((await readFile(page, 'utf8')).includes(compared), 'and so has its page')
+  for (const command of ['report', 'evaluate', 'compare']) {
+    const { message } = await t.throwsAsync(murmurInProcess(command, directory).ended)
+    t.true(message.includes(`such as ${peer}`), message)
+  }
   t.is(await readDemoComparison(join(directory, 'peer-1'), 'another model'), undefined)
 })
 

@@ -44,6 +44,10 @@ async function showReport(
   const report = await readReport(path)
   const specification = await readRunSpecification(runPaths(path))
   if (!report) {
+    const { innerDirectoryHint } = await import('../../run/checkpoint/inner-directory.ts')
+    const inner = innerDirectoryHint(path)
+    if (inner)
+      throw new MurmurError({ code: 'USAGE', message: `${path} has no report of its own: ${inner}`, details: { path } })
     const { currentRound } = await import('../../run/checkpoint/kept-rounds.ts')
     const current = specification && (await currentRound(path))
     const earlier =

@@ -4,6 +4,7 @@ import { openPartition } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { dataConfig } from '../../peer/training/progress/settle-run.ts'
+import { innerDirectoryHint } from '../../run/checkpoint/inner-directory.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { dataChange, dataFingerprint } from '../../run/own-data/data-fingerprint.ts'
@@ -32,12 +33,20 @@ export async function openFinishedRun(context: CommandContext, path: string): Pr
   if (!existsSync(runPaths(path).specification))
     throw refusal('is not a run directory. Pass the directory that start or join printed')
   const report = await readReport(path)
-  if (!report) throw refusal('has not finished: let it end, or repeat its start or join command')
+  if (!report) {
+    const inner = innerDirectoryHint(path)
+    throw refusal(
+      inner
+        ? `has no report of its own: ${inner}`
+        : 'has not finished: let it end, or repeat its start or join command',
+    )
+  }
   const run = await openCheckpoint(runPaths(await modelPath(context, path)).checkpoints, ({ message }) =>
     output.warn(message),
   )
   const { specification } = run
-  if (!specification.base) throw refusal('is no fine-tuning with --base. For a PyTorch loop, call murmur_mesh.compare')
+  if (!specification.base)
+    throw refusal('is not a fine-tuning with --base. `murmur report` says how to compare this run with training alone')
   if (report.sites.length < 2)
     throw refusal('trained without other sites: `murmur evaluate --show` compares it with its base')
   const record = await readDataRecord(path, runId(specification))

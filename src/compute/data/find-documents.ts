@@ -1,4 +1,4 @@
-import { globSync, readdirSync, realpathSync, type Stats, statSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
@@ -7,6 +7,9 @@ import { requireRealPaths } from './own-placeholder.ts'
 import { packageDocuments } from './package-documents.ts'
 import { shippedTextFolder } from './shipped-files.ts'
 import { shippedText } from './shipped-text.ts'
+
+/** A character with a special meaning in a glob. */
+const GLOB = /[*?[\]{}()!+@]/
 
 type OnSkip = (file: SkippedFile) => void
 
@@ -97,7 +100,7 @@ function attempt<T>(path: string, read: (path: string) => T, onSkip: OnSkip): T 
 
 /** The folders of a glob before its first special character: names of documents are relative to them. */
 function fixedPart(pattern: string): string {
-  const special = pattern.search(/[*?[\]{}()!+@]/)
+  const special = pattern.search(GLOB)
   const fixed = special < 0 ? pattern : pattern.slice(0, special)
   return fixed.slice(0, Math.max(fixed.lastIndexOf('/'), fixed.lastIndexOf(sep)) + 1)
 }
@@ -111,9 +114,11 @@ function missing(path: string, directory: string): MurmurError {
   const [, name] = /^(?:https:\/\/huggingface\.co\/datasets\/)?(\w[\w.-]*\/\w[\w.-]*)$/.exec(path) ?? []
   const hint =
     name && !/\.[a-z]+$/i.test(name) ? `; for a data set on the Hugging Face Hub, write hf://datasets/${name}` : ''
+  const isAbsent = !GLOB.test(path) && !existsSync(resolve(directory, expandHome(path)))
+  const cause = isAbsent ? 'there is no such file or folder; ' : ''
   return new MurmurError({
     code: 'CORPUS_MISSING',
-    message: `No text at data path ${JSON.stringify(path)}${where}: expected a file, a folder or a glob with at least one non-empty file, or ${shippedText}${hint}`,
+    message: `No text at data path ${JSON.stringify(path)}${where}: ${cause}expected a file, a folder or a glob with at least one non-empty file, or ${shippedText}${hint}`,
     details: { path, directory },
   })
 }

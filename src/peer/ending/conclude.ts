@@ -134,7 +134,7 @@ export async function conclude(
     const advice =
       2 * improved.length > 1 + roster.withData.length
         ? "It improved at most sites, so check this site's labels and how its data is prepared"
-        : "Check the learning rate, and every site's labels, data and weight"
+        : "If the training loss fell, the model overfits: train for fewer steps, or stop early. Otherwise check the learning rate, and every site's labels, data and weight"
     warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
   }
   telemetry.record({ type: 'result', ...progress.result })

@@ -17,6 +17,7 @@ import {
   readProgress,
   writeCheckpointFile,
 } from './checkpoint-file.ts'
+import { innerDirectoryHint } from './inner-directory.ts'
 import { runStorageError } from './run-directory.ts'
 
 export interface WriteCheckpointInit {
@@ -76,7 +77,8 @@ export async function readCheckpoint(path: string, expected: ExpectedCheckpoint 
   if (!(await isDirectory(path))) return { path, state: await readCheckpointFile(path, expected), problems: [] }
   const found = await latestCheckpoint(path, expected)
   if (found) return found
-  throw invalidCheckpoint(path, 'the folder contains no file checkpoint-<step>.safetensors')
+  const inner = innerDirectoryHint(path)
+  throw invalidCheckpoint(path, `the folder contains no file checkpoint-<step>.safetensors${inner ? `; ${inner}` : ''}`)
 }
 
 /**

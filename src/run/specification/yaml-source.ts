@@ -42,7 +42,13 @@ class Source implements YamlSource {
     if (fault?.code === 'DUPLICATE_KEY') {
       throw this.#error(fault.pos[0], `The key ${this.#keyAt(fault.pos[0])} is there twice: expected it once`)
     }
-    if (fault) throw this.#error(fault.pos[0], `Not YAML: ${fault.message.split('\n')[0]}`)
+    if (fault) {
+      const hint =
+        fault.code === 'BLOCK_AS_IMPLICIT_KEY'
+          ? '. Check the indentation of the next line, and quote a value that contains ": "'
+          : ''
+      throw this.#error(fault.pos[0], `Not YAML: ${fault.message.split('\n')[0]}${hint}`)
+    }
     visit(this.#document, {
       // An alias can make a small file mean an enormous one, and nothing here is worth repeating.
       Alias: (_, alias) => {

@@ -63,6 +63,12 @@ for (const [what, missing] of [
   })
 }
 
+test('a mistyped name is told from an empty file', t => {
+  const path = folder(t, { 'empty.txt': '' })
+  t.throws(() => findDocuments(['emtpy.txt'], path), { message: /no such file or folder/ })
+  for (const name of ['empty.txt', '*.md']) t.notRegex(t.throws(() => findDocuments([name], path)).message, /no such/)
+})
+
 test('reads cross documents, with fewer open files than documents', t => {
   const path = folder(t, { '1': 'abc', '2': 'd', '3': 'efghi', '4': 'jk' })
   const text = new Corpus(findDocuments(['.'], path), { openFiles: 2 })

@@ -177,6 +177,7 @@ const wrong: [yaml: string, where: string, says: RegExp][] = [
   // not what we call YAML
   ['steps: 3\nsteps: 4', '2:1', /^The key `steps` is there twice: expected it once$/],
   ['data: {paths: [a\nsteps: 3', '2:1', /^Not YAML: /],
+  ['model:\n  layers: 3\n    width: 8', '2:11', /^Not YAML: .*Check the indentation/],
   ['model:\n\tlayers: 3', '2:1', /^Not YAML: Tabs/],
   ['steps: !!js/function 3', '1:8', /^Not YAML: Unresolved tag/],
   ['steps: &a 3\nbatch: *a', '2:8', /aliases are not supported$/],
