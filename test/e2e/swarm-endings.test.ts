@@ -70,7 +70,8 @@ test.serial('a second Ctrl-C exits at once', async t => {
   const begin = (name: string, more = '') =>
     spawnMurmur(t, ['train', yaml, '--directory', join(folder, name)], { preload: `${preload}\n${more}` })
   const [impatient, patient] = [begin('impatient', insisting), begin('patient')]
-  await Promise.all([impatient, patient].map(peer => peer.event('step')))
+  // After the validation of step 50, the write to best/ hangs too.
+  await Promise.all([impatient.event('step'), patient.event('step', ({ step }) => step >= 100)])
   patient.kill('SIGINT')
   impatient.kill('SIGINT')
   const { signal, last } = await impatient.ended

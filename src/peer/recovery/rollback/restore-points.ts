@@ -1,4 +1,5 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
+import { abortable } from '../../../core/abortable.ts'
 import { alignStored } from '../../../core/aligned-layout.ts'
 import { hashLong, release } from '../../../core/long-vector.ts'
 import type { ReportedSite } from '../../../core/run-report.ts'
@@ -8,6 +9,7 @@ import { bareState } from '../../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
+import { withLastCheckpointDeadline } from '../../training/recording/last-checkpoint.ts'
 import type { Scorecard } from '../../training/report/scorecard.ts'
 import type { Recovery } from '../recovery.ts'
 import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
@@ -34,6 +36,8 @@ export class RestorePoints {
   /** The latest order for which the site's own state has been set aside. */
   #reserved: { rollbacks: number; done?: Promise<void> }
   #unwatch: (() => void) | undefined
+  readonly #stopped = new AbortController()
+  #interrupted: AbortSignal | undefined
 
   constructor(components: RestorePointsComponents, run: RunSpecification) {
     const { roster, pace, history } = components.progress
@@ -63,6 +67,7 @@ export class RestorePoints {
     if (best && losses)
       this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
     release(best?.parameters)
+    this.#interrupted = interrupted
     interrupted.addEventListener('abort', () => void this.#scoring.stop())
     if (this.#savesBest && trainer.score) await this.#scoring.start()
     this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
@@ -72,6 +77,7 @@ export class RestorePoints {
 
   async stop(): Promise<void> {
     this.#unwatch?.()
+    this.#stopped.abort()
     await this.#scoring.stop()
     await this.#c.checkpoints.kept?.siteState?.dropCandidate().catch(this.#onFailure)
   }
@@ -139,7 +145,7 @@ export class RestorePoints {
 
   async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
     const standing = this.#best.judge(scores)
-    if (standing) await this.#save(candidate, standing).catch(this.#onFailure)
+    if (standing) await this.#saveInTime(candidate, standing).catch(this.#onFailure)
   }
 
   async #saveFinal(standing: Standing): Promise<void> {
@@ -147,10 +153,18 @@ export class RestorePoints {
     const { parameters, step } = await progress.common.freeze()
     try {
       const model = progress.result?.model ?? (await hashLong(parameters, clock))
-      await this.#save({ parameters, model, step, version: progress.history.version }, standing)
+      await this.#saveInTime({ parameters, model, step, version: progress.history.version }, standing)
     } finally {
       release(parameters)
     }
+  }
+
+  /** Training does not wait for best/, but a peer that stops does. From then on, a disk that hangs gets a deadline. */
+  async #saveInTime(candidate: Candidate, standing: Standing): Promise<void> {
+    const saving = this.#save(candidate, standing)
+    await abortable(saving, this.#stopped.signal).catch(() =>
+      withLastCheckpointDeadline(this.#c, { isFinal: !this.#interrupted?.aborted }, () => saving),
+    )
   }
 
   async #save({ parameters, model, step, version }: Candidate, { losses, presumed }: Standing): Promise<void> {
