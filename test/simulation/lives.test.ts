@@ -188,6 +188,18 @@ test.serial('secure all-reduce exposes nobody through kills, a partition and a r
   t.true(played.machines.e!.best.length > 1)
 })
 
+test.serial('secure all-reduce goes on after a kill that cost some sites one more failed step than others', async t => {
+  for (const [own, others] of [
+    [3, 0.5],
+    [0.3, 2],
+  ]) {
+    const sites = Object.fromEntries([...'abcd'].map(id => [id, { step: id === 'a' ? own : others, up: 0.5 }]))
+    const changes = { sites, isMasked: true, length: 40, checkpointEvery: 1000, ballast: 20_000 }
+    const played = await play('all-reduce', [{ kind: 'kill', sites: 'c', at: 21.6, to: 23.6 }], changes)
+    t.deepEqual([findingsOf(played), warned(played, 'secure-sums-fail')], [{}, ''])
+  }
+})
+
 test.serial('secure loops that outlast their group change the model no more', async t => {
   const free = { step: 1, plans: 0 }
   const sites = { a: free, b: free, c: free, d: { ...free, makes: 10 } }

@@ -161,7 +161,9 @@ export class GradientModel extends AveragedModel {
     const wasInRound = counters.ok > ok
     this.#steppedFrom = wasInRound ? this.#checksum : undefined
     this.#checksum = (31 * this.#checksum + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
-    if (wasInRound !== this.#lockstep.wasInRound) models.forget()
+    // Under masks, a failed step moves the model by momentum, and not every site makes it. Sites that still counted each other as
+    // level would begin the next one while another fetches their model, and so fail for ever.
+    if (wasInRound !== this.#lockstep.wasInRound || (this.isMasked && !wasInRound)) models.forget()
     this.#lockstep.wasInRound = wasInRound
   }
 
