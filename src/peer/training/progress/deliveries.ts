@@ -10,8 +10,11 @@ import type { Roster, Site } from './roster.ts'
 /** Shares that are too little. Delivery lags while a site trains, and most of all in its first steps. */
 const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
 
-/** A weak link matters below this delivered share, and this share of the usual density. */
-const WEAK = { delivered: 0.85, density: 0.25 }
+/**
+ * A weak link matters below this delivered share, and this share of the usual density. Density swings tenfold even on equal links,
+ * so the site's delivered share must also lag the usual one by this much.
+ */
+const WEAK = { delivered: 0.85, density: 0.25, lag: 0.2 }
 
 interface DeliveriesComponents {
   self: PeerId
@@ -121,15 +124,16 @@ export class Deliveries {
 /** The site whose link limits most others, or makes its own updates far sparser than theirs. That costs accuracy long before delivery is low. */
 function weakLink(all: readonly (Delivery & { peer: PeerId })[]): PeerId | undefined {
   if (all.length < 3) return undefined // either end may be the slow one
-  const usual = median(all.map(({ density }) => density))
+  const usual = (key: 'density' | 'delivered'): number => median(all.map(site => site[key]))
+  const lags = ({ density, delivered }: Delivery): boolean =>
+    density < WEAK.density * usual('density') && delivered < usual('delivered') - WEAK.lag
   // A site names its own link whenever its paths are alike, so that is no evidence.
   const limitsMost = (named: PeerId): boolean => {
     const others = all.filter(({ peer }) => peer !== named)
     return 2 * others.filter(({ limitedBy }) => limitedBy === named).length > others.length
   }
   return all.find(
-    ({ limitedBy, delivered, density }) =>
-      limitedBy && delivered < WEAK.delivered && (limitsMost(limitedBy) || density < WEAK.density * usual),
+    site => site.limitedBy && site.delivered < WEAK.delivered && (limitsMost(site.limitedBy) || lags(site)),
   )?.limitedBy
 }
 

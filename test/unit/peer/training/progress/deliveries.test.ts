@@ -78,7 +78,9 @@ test('one weak link is named although most of each change arrives', t => {
     return a.warnings().join()
   }
   t.regex(warnings({}, {}), /^lab-b's link is much slower/)
-  t.regex(warnings({ limitedBy: 'a' }, { limitedBy: 'c', density: 0.00005 }), /^lab-c's link is much slower/)
+  const sparser = { limitedBy: 'c', density: 0.00005 }
+  t.regex(warnings({ limitedBy: 'a' }, { ...sparser, delivered: 0.45 }), /^lab-c's link is much slower/)
+  t.is(warnings({ limitedBy: 'a' }, { ...sparser, delivered: 0.59 }), '', 'equal links also have sparse moments')
   t.is(warnings({ limitedBy: 'a' }, { limitedBy: 'c' }), '')
   t.is(warnings({ limitedBy: 'b' }, { limitedBy: 'c' }), '', 'only one of the others names b')
   t.is(warnings({ delivered: 0.95 }, { delivered: 0.95 }), '')
