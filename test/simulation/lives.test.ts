@@ -192,7 +192,7 @@ test.serial('secure all-reduce goes on after a kill that cost some sites one mor
   for (const [own, others] of [
     [3, 0.5],
     [0.3, 2],
-  ]) {
+  ] as const) {
     const sites = Object.fromEntries([...'abcd'].map(id => [id, { step: id === 'a' ? own : others, up: 0.5 }]))
     const changes = { sites, isMasked: true, length: 40, checkpointEvery: 1000, ballast: 20_000 }
     const played = await play('all-reduce', [{ kind: 'kill', sites: 'c', at: 21.6, to: 23.6 }], changes)
