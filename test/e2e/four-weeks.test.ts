@@ -44,6 +44,12 @@ test.serial('the weekly command goes on from the round that the sites have finis
   t.like(await currentRound(plants.path('a')), { round: 2, specification: { origin: { model: result!.model } } })
 })
 
+/** Matches the line in which a server takes or refuses this round. */
+const verdictOn =
+  (wanted: number) =>
+  ({ type, round }: Record<string, unknown>): boolean =>
+    String(type).startsWith('round') && round === wanted
+
 /** @param firstFlags what each site adds to its first command only */
 async function fourWeeks(
   t: ExecutionContext,
@@ -85,7 +91,7 @@ async function fourWeeks(
   await b.takes(2)
   await agree('ae', 2)
   // A round without e may forget e's code, and its server is then right to refuse it.
-  const checked = await e.server.object(({ type, round }) => String(type).startsWith('round') && round === 2)
+  const checked = await e.server.object(verdictOn(2))
   const isTaken = checked.type === 'round'
   const [knows, week] = isTaken ? (['c', 2] as const) : (['e', 1] as const)
   t.is((await e.ask(promptOf(knows, week))).answer, partOf(knows, week))
@@ -116,10 +122,10 @@ async function fourWeeks(
   for (const week of [1, 2, 3, 4]) plants.deliver('e', week, 'none')
   await plants.expect(0, plants.announce('c', ...PATIENT, '--wait-for', '4'))
   await agree('bcef', 4)
-  t.like(await e.server.object(({ type }) => type === 'round-refused'), { round: 4 })
+  t.like(await e.server.object(verdictOn(4)), { type: 'round-refused' })
   t.is((await e.ask(promptOf('e', 1))).answer, partOf('e', 1))
   t.deepEqual(await e.stopLoad(), { failures: [], rounds: isTaken ? [1, 2, 3] : [1, 3] })
-  const verdict = await b.server.object(({ type, round }) => String(type).startsWith('round') && round === 4)
+  const verdict = await b.server.object(verdictOn(4))
   const { failures, rounds } = await b.stopLoad()
   t.deepEqual(failures, [])
   t.false(verdict.type === 'round-refused' && rounds.includes(4))
