@@ -33,13 +33,15 @@ export interface VirtualLoop {
   hasPlan?: boolean
   shareMetrics?: boolean
   /** Puts something else in its loop's place. */
-  wrap?(loop: ExternalTrainer): ExternalTrainer
+  wrap?(loop: ExternalTrainer, clock: VirtualTime): ExternalTrainer
   /** The same for its transport. */
   tap?(transport: Transport): Transport
   kept?: CheckpointStore['kept']
   /** Added to its labels. A site that gives this has all classes; the others have two each. */
   shift?: number
 }
+
+type Checkpoint = Parameters<CheckpointStore['write']>[0]
 
 const [CLASSES, FEATURES, BATCH, STEPS] = [10, 24, 16, 60]
 const WEIGHTS = CLASSES * FEATURES
@@ -130,14 +132,15 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })
   const events: (TelemetryEvent & { by: string; at: number })[] = []
   const models: Record<string, Float32Array> = {}
-  const live = async (id: string, site: VirtualLoop, resumed?: Parameters<CheckpointStore['write']>[0]) => {
+  const checkpoints: Record<string, Checkpoint[]> = Object.fromEntries(ids.map(id => [id, []]))
+  const live = async (id: string, site: VirtualLoop, resumed?: Checkpoint) => {
     await time.sleep(1000 * (site.joins ?? 0))
     const initial = random(id)
     models[id] = Float32Array.from({ length: WEIGHTS + 1 }, (_, i) => (i < WEIGHTS ? 0.1 * initial.normal() : 1))
     const loop = loopOf(id, site, models[id], time, 1000 * (specification.time ?? Infinity))
     const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })
     const trainer = new ExternalHost(
-      { trainer: site.wrap?.(loop) ?? loop, clock: time, need, scratch: length => new Float32Array(length) },
+      { trainer: site.wrap?.(loop, time) ?? loop, clock: time, need, scratch: length => new Float32Array(length) },
       { layout, spans: matchTensors(layout, loop) },
     )
     if (resumed) await trainer.restore(resumed)
@@ -145,9 +148,8 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
     await transport.start()
     const stop = new AbortController()
     if (site.stops) time.schedule(1000 * site.stops, () => stop.abort('stopped'))
-    let saved = resumed
     const write: CheckpointStore['write'] = async state => {
-      saved = state
+      checkpoints[id]!.push(state)
       return { path: id, bytes: 0 }
     }
     const record = (event: TelemetryEvent) => void events.push({ ...event, by: id, at: time.now() / 1000 })
@@ -171,13 +173,14 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
     ).run(stop.signal)
     await time.sleep(100) // its last messages are under way
     network.kill(id)
-    if (site.mends) await live(id, { joins: 0.1 }, saved)
+    if (site.mends) await live(id, { joins: 0.1 }, checkpoints[id]!.at(-1))
   }
   await time.run(Promise.all(ids.map(id => live(id, sites[id]!))))
   const all = <K extends TelemetryEvent['type']>(id: string, type: K) =>
     events.filter((event): event is Extract<(typeof events)[0], { type: K }> => event.by === id && event.type === type)
   return {
     all,
+    checkpoints,
     seconds: time.now() / 1000,
     result: (id: string) => all(id, 'result').at(-1)!,
     said: (id: string, reason: string) => all(id, 'warning').filter(warning => warning.reason === reason),

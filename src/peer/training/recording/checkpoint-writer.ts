@@ -1,8 +1,14 @@
 import { MurmurError } from '../../../core/errors.ts'
 import { release } from '../../../core/long-vector.ts'
 import { allFinite } from '../../../core/vector.ts'
-import { type CheckpointStore, pagedStore, type StoreOf } from '../../../run/checkpoint/checkpoint-store.ts'
+import {
+  type CheckpointStore,
+  pagedStore,
+  type StoreOf,
+  type TokenCounts,
+} from '../../../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../../../run/checkpoint/model-state.ts'
+import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { Scorecard } from '../report/scorecard.ts'
@@ -15,6 +21,14 @@ interface WriterComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   scorecard: Scorecard
+}
+
+/** How far the site and its run are. */
+interface Standing {
+  step: number
+  tokens: number
+  othersTokens: TokenCounts
+  saved: SavedProgress | undefined
 }
 
 /** Gathers a training peer's state for its store. One write at a time. */
@@ -66,7 +80,11 @@ export class CheckpointWriter {
     write: (state: Parameters<StoreOf<ModelState>['write']>[0]) => Promise<T>,
   ): Promise<T> {
     const { member, progress } = this.#c
+    const before = this.#standing()
     const frozen = await progress.common.freeze(taken)
+    // A user's loop trains on during the copy, which has the step at which it began. A rollback or resume needs the progress of that step.
+    const { tokens, othersTokens, saved } =
+      frozen.step === before.step && member.progress.step > before.step ? before : this.#standing()
     const { logs, ...state } = frozen
     // Pages are checked as they are read.
     if (!logs && state.parameters instanceof Float32Array && !allFinite(state.parameters))
@@ -78,10 +96,15 @@ export class CheckpointWriter {
     return await write({
       ...state,
       parameters,
-      tokens: member.progress.tokens,
-      othersTokens: member.others.counts(),
+      tokens,
+      othersTokens,
       hosts: member.hosts,
-      progress: origin ? { sites: [], ...progress.save(), ...origin } : progress.save(),
+      progress: origin ? { sites: [], ...saved, ...origin } : saved,
     }).finally(() => frozen === taken || release(state.parameters))
+  }
+
+  #standing(): Standing {
+    const { member, progress } = this.#c
+    return { ...member.progress, othersTokens: member.others.counts(), saved: progress.save() }
   }
 }
