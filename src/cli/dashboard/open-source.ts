@@ -7,7 +7,7 @@ import { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { LiveSource } from '../../dashboard/sources/live-source.ts'
 import { RunDirectorySource } from '../../dashboard/sources/run-directory-source.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
-import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { LEFT_PREFIX, ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
 import type { RoundsView } from '../rounds/rounds-view.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
@@ -85,7 +85,7 @@ export async function readRounds(
 
 /** Says that a site has left, if it has. Loads the schema of runs only for a directory in which `murmur leave` was used. */
 export async function readDeparture(path: string | undefined): Promise<string | undefined> {
-  if (path === undefined || !(await readdir(path).catch(() => [])).some(name => name.startsWith('left-')))
+  if (path === undefined || !(await readdir(path).catch(() => [])).some(name => name.startsWith(LEFT_PREFIX)))
     return undefined
   return await (await import('../rounds/departure-text.ts')).departureText(path)
 }

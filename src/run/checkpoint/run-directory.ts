@@ -16,6 +16,9 @@ import { storedYaml } from '../specification/stored-yaml.ts'
 /** In a run directory: a folder for each earlier round, which is a run directory without keys. */
 export const ROUNDS = 'rounds'
 
+/** In a run directory: how the name of the file begins that `murmur leave` writes. */
+export const LEFT_PREFIX = 'left-'
+
 /** The files of one peer's part in one run. */
 export interface RunPaths {
   /** The run directory itself, absolute. */

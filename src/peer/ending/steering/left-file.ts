@@ -7,13 +7,14 @@ import { storageError } from '../../../core/storage.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import { notAdmitted } from '../../../network/access/ticket.ts'
 import type { Transport } from '../../../network/transport.ts'
+import { LEFT_PREFIX } from '../../../run/checkpoint/run-directory.ts'
 import { announceDeparture } from './departure.ts'
 
 /** Milliseconds between two looks at the file, and for the others to take note. */
 const MS = { look: 500, announcement: 5000 }
 
 /** An empty file. It names one run, so that the site can join the next round, or else the group of an enrolment. */
-const fileOf = (directory: string, run: string): string => join(directory, `left-${run}`)
+const fileOf = (directory: string, run: string): string => join(directory, LEFT_PREFIX + run)
 
 /** Notes that the site of this directory leaves for good. If it runs, it tells the others and stops. @throws MurmurError `STORAGE_FAILED` */
 export async function markLeft(directory: string, run: string): Promise<void> {
