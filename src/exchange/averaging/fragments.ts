@@ -19,6 +19,7 @@ import { MAX_FRAGMENT_VALUES } from './fragment-message.ts'
 import type { MixingSettings } from './fragment-mixer.ts'
 import { FragmentPublisher } from './fragment-publisher.ts'
 import { FragmentReceiver } from './fragment-receiver.ts'
+import { secondMoment } from './second-moment.ts'
 
 const options = settings(
   { description: 'Slices of shards in int8, published to all peers by gossipsub; each receiver moves towards them.' },
@@ -41,6 +42,7 @@ const options = settings(
     }),
     aggregation: pairAggregation(),
     staleness: staleness(),
+    secondMoment: secondMoment(),
   },
 )
 

@@ -1,5 +1,4 @@
-import * as z from 'zod'
-import { keyDocumentation, settings } from '../../core/settings/setting.ts'
+import { settings } from '../../core/settings/setting.ts'
 import { PartnerTrust, pairAggregation } from '../aggregation/partner-trust.ts'
 import { staleness, stalenessPolicy } from '../aggregation/staleness.ts'
 import { codec } from '../compression/codecs.ts'
@@ -9,6 +8,7 @@ import { algorithm } from './algorithm.ts'
 import { asynchronousAverager, exchangeTimeout } from './asynchronous.ts'
 import { pacing, requireAuto } from './exchange-budget.ts'
 import { inPairs } from './in-pairs.ts'
+import { secondMoment } from './second-moment.ts'
 
 const options = settings(
   {
@@ -21,10 +21,7 @@ const options = settings(
     topology: topology(),
     aggregation: pairAggregation(),
     staleness: staleness(),
-    secondMoment: z.enum(['pooled', 'local']).optional().register(keyDocumentation, {
-      description:
-        "Whether Adam scales its steps as for the pooled batch of all sites, or as for one site's. `local` if unset.",
-    }),
+    secondMoment: secondMoment(),
     timeout: exchangeTimeout(),
   },
 ).superRefine(requireAuto)
