@@ -18,6 +18,7 @@ export function deriveTransport(transport: Transport, changes: Partial<Omit<Tran
     handle: (protocol, handler) => transport.handle(protocol, handler),
     publish: (topic, data) => transport.publish(topic, data),
     subscribe: (topic, validate) => transport.subscribe(topic, validate),
+    unsubscribe: async topic => await transport.unsubscribe?.(topic),
     watch: listener => transport.watch(listener),
     watchProblems: listener => transport.watchProblems?.(listener) ?? (() => {}),
     ...changes,

@@ -167,6 +167,10 @@ export class LocalTransport implements Transport {
     this.#topics.set(topic, validate)
   }
 
+  async unsubscribe(topic: string): Promise<void> {
+    this.#topics.delete(topic)
+  }
+
   watch(listener: (change: ConnectionChange) => void): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)

@@ -49,6 +49,8 @@ export interface Transport {
    * message. Own messages are not received.
    */
   subscribe(topic: string, validate: TopicValidator): Promise<void>
+  /** Leaves a topic, if subscribed: its validator is not called again. The topic can be subscribed anew. @default the subscription stays */
+  unsubscribe?(topic: string): Promise<void>
   /** Calls back on every first connection to and last disconnection from a peer. Returns a function that stops it. */
   watch(listener: (change: ConnectionChange) => void): () => void
   /** Calls back with each problem, past or to come. Returns a function that stops it. @default there are none */

@@ -409,6 +409,29 @@ export function transportSuite(test: TestFn, name: string, world: () => Transpor
     await t.notThrowsAsync(a.publish('nobody hears this', message('hello')))
   })
 
+  it('delivers nothing of a topic that was left, until it is subscribed again', async (t, peers) => {
+    const [author, reader] = [await peers.start('author'), await peers.start('reader')]
+    const heard = new Set<string>()
+    const hear = async (topic: string, word: string): Promise<void> => {
+      const reached = Promise.withResolvers<void>()
+      await reader.subscribe(topic, (_, data) => {
+        heard.add(`${topic} for ${word}: ${text(data)}`)
+        if (text(data) === word) reached.resolve()
+        return 'accept'
+      })
+      await peers.publishUntil(author, topic, [word], reached.promise)
+    }
+    await reader.dial(author.addresses()[0]!, peers.signal)
+    await hear('news', 'first')
+    await reader.unsubscribe!('news')
+    await author.publish('news', message('missed'))
+    await hear('weather', 'later')
+    t.deepEqual([...heard], ['news for first: first', 'weather for later: later'])
+    await hear('news', 'second')
+    t.false(heard.has('news for first: second'))
+    await t.notThrowsAsync(reader.unsubscribe!('never subscribed'))
+  })
+
   it('reports the first connection to a peer and the loss of the last one', async (t, peers) => {
     const [near, far] = [await peers.start('near'), await peers.start('far')]
     const changes: ConnectionChange[] = []

@@ -310,6 +310,12 @@ class Libp2pTransport implements Transport {
     this.#discovery.seek()
   }
 
+  async unsubscribe(topic: string): Promise<void> {
+    const { pubsub } = this.#node.services
+    pubsub.topicValidators.delete(topic)
+    if (this.#node.status === 'started') pubsub.unsubscribe(topic)
+  }
+
   /** Every honest peer would have refused the message that this one passed on. */
   #accuse(peer: Libp2pPeerId): void {
     if (this.#offences.report(peer.toString())) this.#node.hangUp(peer).catch(() => {}) // its streams are refused anyway
