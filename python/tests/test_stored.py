@@ -40,3 +40,17 @@ def test_sites_of_205f1de3_load_their_kept_models_and_follow_a_stored_rollback()
     events = map(json.loads, Path("back-b/events.jsonl").read_text().splitlines())
     assert [event["loss"] for event in events if event["type"] == "evaluation"][-1] < 0.15
     assert any(Path("back-b/own-model").glob("*.safetensors"))
+
+
+def test_sparse_sites_of_fb77b2c3_resume_with_their_declared_scheduler():
+    shutil.copytree(STORED.with_name("fb77b2c3"), ".", dirs_exist_ok=True)
+    # Each site's Ed25519 seed is the name of its directory. These are the public halves.
+    for site, public in {
+        "torch-a": "07711edf0433909e75437cd09cba3de6ba37778d690e8ebe64766ca05d9c1a57",
+        "torch-b": "b376606db51d2e870d74e1467b6bd690bd36359e381943a0f2cb17affacb1932",
+    }.items():
+        Path(site, "identity.key").write_bytes(b"\x08\x01\x12\x40" + site.ljust(32).encode() + bytes.fromhex(public))
+    Path("torch-a/run.key").write_bytes(b64encode(32 * b"0"))
+    Path("loop.py").write_text(Path("loop.py").read_text().replace("{28550 + k}", "0"))
+    printed = subprocess.check_output([sys.executable, "loop.py"], text=True, timeout=3 * HANG_SECONDS)
+    assert printed == Path("torch.expected.txt").read_text()

@@ -222,7 +222,7 @@ test.serial('a personal model of 205f1de3 is exported with its system message', 
   t.regex(await text('out/tokenizer_config.json'), /Sort\./)
 })
 
-/** A site of 274e7199, with the keys that signed its stored tickets. */
+/** A site of 274e7199 or later, with the keys that signed its stored tickets. */
 async function storedSite(t: ExecutionContext, site: string, ...args: string[]): Promise<RunningCommand> {
   const key = await generateKeyPairFromSeed('Ed25519', Buffer.from(site.padEnd(32)))
   await writeFile(`${site}/identity.key`, privateKeyToProtobuf(key))
@@ -230,26 +230,29 @@ async function storedSite(t: ExecutionContext, site: string, ...args: string[]):
   return background(t, ...args, '-d', site, ...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns')
 }
 
-for (const [run, steps] of Object.entries({ pair: [41, 41], secure: [12, 12, 12, 13], stages: [25, 25] })) {
-  test.serial(`the sites of ${run} of 274e7199 resume the same run, and end with one model`, async t => {
-    await enter(t, '274e7199')
+const EXAMPLES = '--data data/a.jsonl'
+
+/** The step at which each site was interrupted, and its flags if it has any. */
+const INTERRUPTED: [release: string, run: string, steps: number[], flags: string[]][] = [
+  ['274e7199', 'pair', [41, 41], [EXAMPLES]],
+  ['274e7199', 'secure', [12, 12, 12, 13], [EXAMPLES]],
+  ['274e7199', 'stages', [25, 25], [EXAMPLES]],
+  ['fb77b2c3', 'pooled', [26, 26], [EXAMPLES]],
+  ['fb77b2c3', 'fragments', [13, 13], [EXAMPLES]],
+  ['fb77b2c3', 'stages', [12, 13, 25], [EXAMPLES, '--host stage-0', '--host stage-1']],
+  ['fb77b2c3', 'experts', [18, 18], ['--data data/a.txt --own-text', '--own-text --host expert-1']],
+]
+
+for (const [release, run, steps, flags] of INTERRUPTED) {
+  test.serial(`the sites of ${run} of ${release} resume the same run, and end with one model`, async t => {
+    await enter(t, release)
     const id = await storedId(`${run}-a`)
-    const sites = [
-      await storedSite(
-        t,
-        `${run}-a`,
-        'start',
-        `${run}.yaml`,
-        '--data',
-        'data/a.jsonl',
-        '--wait-for',
-        `${steps.length}`,
-      ),
-    ]
+    const site = (i: number, ...args: string[]): Promise<RunningCommand> =>
+      storedSite(t, `${run}-${'abcd'[i]}`, ...args, ...(flags[i]?.split(' ') ?? []))
+    const sites = [await site(0, 'start', `${run}.yaml`, '--wait-for', `${steps.length}`)]
     const invitation = await sites[0]!.printed(INVITATION)
     t.is(parseInvitation(invitation).run, id)
-    for (const site of 'bcd'.slice(0, steps.length - 1))
-      sites.push(await storedSite(t, `${run}-${site}`, 'join', invitation))
+    while (sites.length < steps.length) sites.push(await site(sites.length, 'join', invitation))
     const printed = await Promise.all(sites.map(async site => Object.values(await site.ended).join('\n')))
     for (const [i, lines] of printed.entries()) t.regex(lines, new RegExp(`from step ${steps[i]} `))
     t.is(new Set(printed.map(lines => /^model [0-9a-f]+/m.exec(lines)![0])).size, 1)
@@ -264,3 +267,20 @@ test.serial('an enrolled site of 274e7199 keeps its rounds and their models', as
     t.true(covers(found, JSON.parse(await text(`weekly.${command[0]}.json`))), JSON.stringify(found))
   }
 })
+
+test.serial('the experts of fb77b2c3 evaluate as they did, and its checkpoint of format 3 is verified', async t => {
+  await enter(t, 'fb77b2c3')
+  const found = (await objects('evaluate', 'experts-a', '--from', 'experts-b', ...CPU)).at(-1)
+  t.true(covers(found, JSON.parse(await text('experts.evaluate.json'))), JSON.stringify(found))
+  const inspected = await objects('inspect', 'ended/checkpoints/checkpoint-0000000040.safetensors')
+  t.like(inspected, [{ run: await storedId('ended') }])
+})
+
+for (const file of [[], ['weekly.yaml']]) {
+  test.serial(`the next round of fb77b2c3 keeps its settings, from ${file[0] ?? 'the directory'}`, async t => {
+    await enter(t, 'fb77b2c3')
+    const run = await storedId('weekly-a')
+    const flags = ['--round', 'next', '--data', 'data/a.jsonl', '-d', 'weekly-a', ...CPU]
+    t.like((await objects('train', ...file, ...flags))[0]?.continues, { run, round: 2, changes: { length: 0 } })
+  })
+}
