@@ -9,7 +9,7 @@ import { type BenchmarkPreset, benchmarkPresets } from '../../src/compute/engine
 import { workerTrainer } from '../../src/compute/trainer/worker-trainer.ts'
 import { median } from '../../src/core/median.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
-import { checkSpecification } from '../../src/run/specification/schema.ts'
+import { checkSpecification } from '../../src/run/specification/check.ts'
 import { findChromium, launchChromium } from '../../test/support/browser.ts'
 import { openTrainerPage } from '../../test/support/web/open-trainer-page.ts'
 import { shippedDocuments } from '../../test/support/web/shipped-documents.ts'

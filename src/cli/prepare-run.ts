@@ -10,6 +10,7 @@ import { identifyFiles } from '../peer/starting/setup/identify-files.ts'
 import type { OwnData } from '../peer/training/progress/settle-run.ts'
 import { describePeft, peftBase } from '../pretrained/huggingface/read-peft.ts'
 import { currentRound, readRound } from '../run/checkpoint/kept-rounds.ts'
+import { storedRuns } from '../run/checkpoint/place-run.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
 import type { RunOrigin } from '../run/model-files/own-models.ts'
 import { founderData } from '../run/own-data/founder-data.ts'
@@ -44,8 +45,9 @@ export async function prepareRun(
   const files = await ownFiles(context, given, { ...origin, located }, options)
   const fetched = await fetchModels(context, given, { ...origin, located })
   if (isSettled(fetched)) return { identified: fetched, files }
+  const stored = await storedRuns(origin.directory)
   const identified = await showTokenising(context.output, onProgress =>
-    identifyFiles(fetched, files.tokenizerFolder ?? '.', context.signal, { ...files, onProgress }),
+    identifyFiles(fetched, files.tokenizerFolder ?? '.', context.signal, { ...files, stored, onProgress }),
   )
   return { identified, files }
 }
@@ -96,7 +98,7 @@ async function runOverrides(
   const hasBase = path !== undefined || given.some(({ key }) => key === 'base' || key === 'base.file')
   const implied = Object.entries({ ...(!hasBase && { base: peftBase(peft) }), adapter: peft.settings })
   const from = `--weights ${options.weights}`
-  return [...implied.map(([key, value]) => ({ key, value: JSON.stringify(value), from })), ...given]
+  return [...implied.map(([key, value]) => ({ key, value: JSON.stringify(value), from, isPreset: true })), ...given]
 }
 
 /** Shared by `start`, `train` and `invite`, so that all arrive at the same run id, key and directory. */
@@ -136,7 +138,7 @@ export async function prepareStart(
   // Inherited epochs would lengthen the round beyond what was asked for.
   const { sites } = loaded.specification
   if (sites && path !== given && overrides.some(({ key }) => LENGTHS.includes(key))) {
-    const { epochs: _, ...fixed } = sites
+    const { epochs: _, leastSteps: __, ...fixed } = sites
     loaded.specification = { ...loaded.specification, sites: fixed }
   }
   if (path && path !== given) loaded.specification = await withNamedBase(loaded.specification, path)

@@ -1,8 +1,8 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
 import type { TrainingStart } from '../peer/run-peer.ts'
-import { stepsOfEpochs } from '../peer/training/progress/epochs.ts'
 import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
+import { stepsOfEpochs } from '../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { formatPercent } from './format.ts'
 
@@ -55,7 +55,11 @@ export function epochsText(
   // Earlier releases kept no hash of the data, so an edited file may have passed for a longer run.
   if (parent && !round && resumedStep)
     return `${text}, but ${resumedStep} were made before; if the data is new, --round 2 at the founder makes all of them on it`
-  if (sites?.epochs !== undefined && steps < epochSteps && steps < stepsOfEpochs(sites.epochs, epochSteps))
+  if (
+    sites?.epochs !== undefined &&
+    steps < epochSteps &&
+    steps < stepsOfEpochs(sites.epochs, epochSteps, sites.leastSteps)
+  )
     return `${text}; the run grows with its largest site`
   return steps >= epochSteps ? text : `${text}; a run with --steps ${Math.ceil(epochSteps)} would cover all of it`
 }

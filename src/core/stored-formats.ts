@@ -33,7 +33,7 @@ export const FORMAT_VERSIONS = {
   service: 1,
   site: 1,
   source: 1,
-  specification: 6,
+  specification: 7,
   tensors: 2,
   terms: 1,
   'text-kind': 1,

@@ -2,6 +2,8 @@ import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { parse } from 'yaml'
+import { changesBetween } from '../../src/core/settings/changes.ts'
 import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
 import { createRun } from '../../src/peer/launch.ts'
 import { externalSpecification } from '../../src/peer/starting/external/external-specification.ts'
@@ -45,6 +47,22 @@ async function begin({ file, flags = '', settings }: Recorded, directory: string
   return await readFile(join(directory, 'run.yaml'), 'utf8')
 }
 
+const POOLED = 'averaging.secondMoment'
+const SHORTER = 'schedule.warmup sites.leastSteps steps'
+
+/** The settings in which a new run of some of these commands differs today. */
+const CHANGED: Record<string, string> = {
+  corpus: '',
+  large: '',
+  'own text': POOLED,
+  'fine-tune': `${POOLED} ${SHORTER}`,
+  'fine-tune with fragments': POOLED,
+  'secure fine-tune': SHORTER,
+  'private fine-tune': '',
+  'cnn in epochs': `${POOLED} optimizer.learningRate`,
+  loop: POOLED,
+}
+
 for (const [i, line] of lines.entries()) {
   const recorded: Recorded = JSON.parse(line)
 
@@ -53,4 +71,18 @@ for (const [i, line] of lines.entries()) {
     await writeFile(`old${i}/run.yaml`, recorded.stored)
     t.is(await begin(recorded, `old${i}`), recorded.stored)
   })
+
+  if (recorded.name in CHANGED)
+    test.serial(`${recorded.name}: a new run differs in ${CHANGED[recorded.name] || 'nothing'}`, async t => {
+      const stored = await begin(recorded, `new${i}`)
+      const keys = changesBetween(parse(recorded.stored), parse(stored)).map(({ key }) => key)
+      t.is(
+        keys
+          .filter(key => key !== 'version')
+          .toSorted()
+          .join(' '),
+        CHANGED[recorded.name]!,
+      )
+      t.is(await begin(recorded, `new${i}`), stored)
+    })
 }

@@ -79,7 +79,12 @@ const CALM_SECONDS = 60
 
 const ENDLESS = 1_000_000_000
 
-const setting = (key: string, value: string | number): Override => ({ key, value: `${value}`, from: 'murmur chaos' })
+const setting = (key: string, value: string | number): Override => ({
+  key,
+  value: `${value}`,
+  from: 'murmur chaos',
+  isPreset: true,
+})
 
 /** A model so small that many peers share a few cores. */
 const TINY = [

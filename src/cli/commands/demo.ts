@@ -78,7 +78,8 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { runDemo } = await import('../demo/run-demo.ts')
   const { newDirectory } = await import('../new-directory.ts')
   const { loadSpecification } = await import('../../run/specification/load.ts')
-  const { withDefaultPace } = await import('../../run/specification/default-pace.ts')
+  const { resolveDefaults } = await import('../../run/specification/resolve-defaults.ts')
+  const { withoutChoices } = await import('../../run/specification/unset-keys.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { partsOf, runSplitDemo } = await import('../demo/split-model.ts')
   const { identifyFiles } = await import('../../peer/starting/setup/identify-files.ts')
@@ -112,9 +113,10 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   // Only the hosts of one part divide the data among themselves.
   const overrides = withPartitions(Math.ceil(peers / (parts?.length ?? 1)))
   const { specification: written, model, rule } = await loadSpecification(path, { overrides, onDropped })
-  // The peers get a file with every setting, so they would not choose the pace of a new run themselves.
-  const given = locateFiles(withDefaultPace(written), { path, overrides }, context.output)
-  const specification = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)
+  const given = locateFiles(written, { path, overrides }, context.output)
+  const identified = await identifyFiles(await fetchModels(context, given, { path, overrides }), '.', context.signal)
+  // The peers get a file with every setting, so they would not choose the defaults of a new run themselves.
+  const specification = withoutChoices(resolveDefaults(identified, { start: {} }))
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
   await (fineTune ? runFineTuningDemo : parts ? runSplitDemo : runDemo)(context, {
     specification: {
@@ -146,6 +148,6 @@ function standardSettings(asked: readonly Override[], stages?: number): Override
     // A pipeline's step takes longer, for its many calls.
     { key: 'steps', value: `${stages ? STEPS / 2 : STEPS}`, from: 'murmur demo' },
     ...(shapesModel ? [] : [{ key: 'model.layers', value: `${stages ?? LAYERS}`, from: 'murmur demo' }]),
-    { key: 'data.tokenizer', value: JSON.stringify(tokenizer), from: 'murmur demo' },
+    { key: 'data.tokenizer', value: JSON.stringify(tokenizer), from: 'murmur demo', isPreset: true },
   ]
 }

@@ -1,8 +1,8 @@
 import type { Recorded } from '../../core/telemetry.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { trainAlone } from '../../peer/launch.ts'
-import { stepsOfEpochs } from '../../peer/training/progress/epochs.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { stepsOfEpochs } from '../../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { siteSettings } from '../../run/specification/sites.ts'
 import type { CommandContext } from '../command.ts'
@@ -39,7 +39,7 @@ export function armRecipes(
   // With the steps of a larger site's epochs, a small one would overfit, and that would flatter the joint run.
   const steps = Math.max(
     1,
-    Math.min(state.step, sites?.epochs ? stepsOfEpochs(sites.epochs, examples / batch) : Infinity),
+    Math.min(state.step, sites?.epochs ? stepsOfEpochs(sites.epochs, examples / batch, sites.leastSteps) : Infinity),
   )
   const tuning = Math.max(TUNING.leastSteps, Math.ceil(Math.min(examples / batch, TUNING.ofRun * steps)))
   return { alone: recipe('alone', steps, 1), personal: recipe('personal', Math.min(steps, tuning), TUNING.rate) }

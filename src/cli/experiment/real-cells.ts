@@ -12,8 +12,9 @@ import type { Experiment, Settings } from '../../experiment/specification/experi
 import { listCheckpoints } from '../../run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { dataFiles } from '../../run/specification/data-files.ts'
-import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
+import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import { Swarm } from '../swarm/swarm.ts'
 
 /** Limit of processes on one machine. */
@@ -154,7 +155,7 @@ async function newRun(directory: string, specification: RunSpecification): Promi
   try {
     await rm(directory, { recursive: true, force: true })
     await makeDirectory(directory)
-    await writeFile(path, `${canonicalSpecification(specification)}\n`) // JSON is YAML
+    await writeFile(path, storedYaml(specification)) // so that the peers add no default of a new run
     return path
   } catch (error) {
     throw storageError('prepare the run in', directory, error)

@@ -7,9 +7,9 @@ import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { keepTokenizer } from '../../run/model/run-tokenizer.ts'
-import { withDefaultAveraging } from '../../run/specification/default-averaging.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
 import { requireRoom } from '../../run/specification/peer-limit.ts'
+import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import type { CommandContext } from '../command.ts'
 import { formatBytes, formatDuration } from '../format.ts'
@@ -61,7 +61,7 @@ export async function planFineTuning(
   )
   const times = await timeSteps(context, config)
   const { description, parameters, stepMs, stepCpuMs } = times
-  const run = await withDefaultAveraging(specification, [], async () => parameters)
+  const run = resolveDefaults(specification, { start: { parameters } })
   const isSecure = runFeatures(run).secure
   const described = isSecure && !options.speeds ? { peers: LEAST_MEMBERS, ...options } : options
   const [peers, links] = [plannedPeers(described, undefined), plannedLinks(options, undefined)]

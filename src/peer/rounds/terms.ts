@@ -46,7 +46,8 @@ const within = (key: string, sections: string): boolean =>
 const NEUTRAL_DATA = 'data.paths data.images data.labels data.partitions data.validation data.reader'
 const DATA_USE = 'data teacher stages slices'
 /** What an enrolled site lets the organizer change. Any other key needs its operator, also one of a later release. */
-const WEEKLY = 'optimizer.learningRate schedule evaluation checkpoint heartbeat steps tokens time sites.epochs batch'
+const WEEKLY =
+  'optimizer.learningRate schedule evaluation checkpoint heartbeat steps tokens time sites.epochs sites.leastSteps batch'
 /** A smaller batch or round puts fewer examples behind each update. */
 const LEAST_SHARE = 0.25
 

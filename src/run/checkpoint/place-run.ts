@@ -85,6 +85,11 @@ export async function runsFrom(path: string): Promise<{ runs: PlacedRun[]; next:
   }
 }
 
+/** The specifications of the runs in a directory and its continuations, whether or not they have trained. */
+export async function storedRuns(path: string): Promise<RunSpecification[]> {
+  return (await runsFrom(runPaths(path).root)).runs.map(({ specification }) => specification)
+}
+
 async function continueRun(
   last: PlacedRun,
   asked: RunSpecification,
@@ -191,7 +196,7 @@ function earlierTokens(state: PagedCheckpoint): Record<string, number> {
 export function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
   // The command that began a run before there were `sites` still resumes it.
   const isImplied = !before.sites && after.sites?.pace === 'auto' && after.sites.weights === 'equal'
-  const lineage = { parent: undefined, round: undefined, ancestors: undefined, origin: undefined }
+  const lineage = { parent: undefined, round: undefined, ancestors: undefined, origin: undefined, choices: undefined }
   return changesBetween({ ...before, ...lineage }, { ...after, ...lineage, ...(isImplied && { sites: undefined }) })
 }
 

@@ -1,9 +1,9 @@
 import type { OptimizerConfig } from '../../compute/optim/registry.ts'
 
-export interface RateSettings {
+interface RateSettings {
   optimizer: Pick<OptimizerConfig, 'kind'>
   /** Anybody may join a run, so the partitions of its data stand for the number of peers. */
-  data: { partitions: number }
+  data: { kind: string; partitions: number }
   batch: number
   steps?: number | undefined
   tokens?: number | undefined
@@ -34,3 +34,23 @@ function noiseFactor(batchTokens: number, { data, steps, tokens = Infinity }: Ra
   const updates = steps ?? tokens / (data.partitions * batchTokens)
   return Math.min(FACTOR.most, Math.max(FACTOR.least, Math.cbrt(batchTokens / updates)))
 }
+
+/** The optimizers' own rates suit runs of this many steps and more. A shorter run's is higher, up to this factor. */
+const SHORT_RUN = { steps: 2000, mostFactor: 5 }
+
+/** The peak learning rate of an `mlp`, `cnn` or custom model. docs/internals/decisions/measured-defaults.md has the measurements. */
+export function rateOfLength(ofLongRun: number, steps: number): number {
+  const factor = Math.min(SHORT_RUN.mostFactor, Math.max(1, Math.sqrt(SHORT_RUN.steps / steps)))
+  return Number((factor * ofLongRun).toPrecision(2))
+}
+
+/** The steps of each peer in a run whose `tokens` counts images; undefined for any other run. */
+export function stepsOfImages({ data, batch, tokens }: RateSettings): number | undefined {
+  return tokens !== undefined && data.kind === 'images' ? tokens / (data.partitions * batch) : undefined
+}
+
+/** Longest warm-up, as a share of the run. With Muon, a tenth costs 0.01 nats in 500 steps. */
+const WARMUP_SHARE: Record<OptimizerConfig['kind'], number> = { muon: 0.02, adamw: 0.1, sgd: 0.1 }
+
+export const longestWarmup = ({ kind }: Pick<OptimizerConfig, 'kind'>, steps: number): number =>
+  Math.round(WARMUP_SHARE[kind] * steps)

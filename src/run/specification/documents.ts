@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { dataKindOf, type ModelKind } from '../../compute/models/registry.ts'
 import { chosenVariant, type Key, keyTree, type Variant } from '../../core/settings/key-tree.ts'
-import { isAveragingOpen } from './default-averaging.ts'
-import { derivedDefaults } from './derived-defaults.ts'
 import type { Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
+import { derivedDefaults } from './resolve-defaults.ts'
 import { type RunSpecification, specificationSchema } from './schema.ts'
+import { isUnset } from './unset-keys.ts'
 
 /** What a new run.yaml says where its user must choose a value. */
 const examples: Readonly<Record<string, string>> = {
@@ -37,10 +37,10 @@ export function commentedSpecification(specification: RunSpecification = example
     '# Peers of one run have the same specification: its hash is the id of the run.',
   ]
   const values: Readonly<Record<string, unknown>> = specification
-  const derived: Readonly<Record<string, unknown>> = derivedDefaults(specification)
+  const derived = derivedDefaults(specification)
   const lines = keyTree(specificationSchema).variants[0]!.keys.flatMap(key => {
     const section = yamlLines(key, values[key.name], derived[key.name])
-    return ['', ...(key.name === 'averaging' && isAveragingOpen(specification) ? leftOpen(section) : section)]
+    return ['', ...(key.name === 'averaging' && isUnset(specification, 'averaging') ? leftOpen(section) : section)]
   })
   return `${[...head, ...lines].join('\n')}\n`
 }
@@ -111,7 +111,7 @@ export function specificationReference(): string {
     '',
     'Every command that reads the file also takes settings, which have priority over it: `--set optimizer.learningRate=0.002`',
     'for any key, as often as needed, and `--base`, `--steps`, `--tokens` or `--epochs`, `--batch`, `--learning-rate` and `--seed` for the frequent',
-    'ones. The value is YAML. Another `kind`, `algorithm` or `policy` resets the other keys of its section to their defaults.',
+    "ones. The value is YAML, and the order of different keys does not matter. Another `kind`, `algorithm` or `policy` than the file's discards the file's keys of that section.",
     '',
     '## The name of a run',
     '',

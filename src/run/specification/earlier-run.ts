@@ -1,7 +1,8 @@
 import { changesBetween } from '../../core/settings/changes.ts'
+import { checkSpecification } from './check.ts'
 import { FIRST_DEFAULTS, withDefaults } from './former-defaults.ts'
 import { canonicalSpecification } from './run-id.ts'
-import { checkSpecification, type RunSpecification, withoutShorthands } from './schema.ts'
+import { type RunSpecification, withoutShorthands } from './schema.ts'
 import { checkStored } from './stored.ts'
 
 /** Whether a user's file gave the run `stored` under the defaults of the first release, and gives another one under today's. */

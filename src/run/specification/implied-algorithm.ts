@@ -1,17 +1,9 @@
 // Any key under `averaging` turns the automatic choice of an algorithm off. Released files keep that meaning, so the start warns instead.
 import { createAverager } from '../../exchange/averaging/registry.ts'
-import { leaveAveragingOpen, withDefaultAveraging } from './default-averaging.ts'
+import { defaultAveraging, dependsOnSize } from './default-algorithm.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
-
-type Section = Readonly<Record<string, unknown>>
-
-/** What users wrote in the `averaging` sections that name no algorithm. Copies of a specification share the section's object. */
-const unnamed = new WeakMap<object, Section>()
-
-export function noteWrittenAveraging(run: RunSpecification, written: Section): void {
-  if (written.algorithm === undefined) unnamed.set(run.averaging, written)
-}
+import { isUnset, settingAt } from './unset-keys.ts'
 
 /**
  * The warning for a run that would have a better algorithm if its user had not set another key under `averaging`.
@@ -22,24 +14,20 @@ export async function displacedDefaultText(
   countParameters: () => Promise<number>,
   { isPrivate = false } = {},
 ): Promise<string | undefined> {
-  const written = unnamed.get(run.averaging)
-  if (!written) return undefined
+  if (!run.choices || !isUnset(run, 'averaging.algorithm') || isUnset(run, 'averaging')) return undefined
   const { secure } = runFeatures(run)
   const { algorithm } = run.averaging
-  const open = { ...run, averaging: createAverager.settings.parse({}) }
-  leaveAveragingOpen(open)
-  const better = secure
-    ? 'all-reduce'
-    : (await withDefaultAveraging(open, [], countParameters, { isPrivate })).averaging.algorithm
+  const parameters = !secure && dependsOnSize(run) ? await countParameters() : 0
+  const better = secure ? 'all-reduce' : (defaultAveraging(run, { parameters, isPrivate })?.algorithm ?? 'pairwise')
   if (better === algorithm) return undefined
 
-  const keys = Object.keys(written)
+  const keys = run.choices.averaging
   const unfit = keys.filter(
-    key => !createAverager.settings.safeParse({ algorithm: better, [key]: written[key] }).success,
+    key => !createAverager.settings.safeParse({ algorithm: better, [key]: settingAt(run.averaging, key) }).success,
   )
   const cause = listed(secure ? ['secure'] : keys) || 'an empty averaging section'
   const secureOption = run.model.kind === 'external' ? 'secure=True' : '--secure'
-  const setting = secure ? secureOption : `averaging.algorithm=${better} before the other averaging settings`
+  const setting = secure ? secureOption : `averaging.algorithm=${better}`
   return [
     `This run averages with ${algorithm} only because it sets ${cause} and names no algorithm.`,
     `The usual choice for it is ${better}, which ${ADVANTAGE[secure ? 'secure' : better === 'sparse' ? 'large' : 'private']}.`,

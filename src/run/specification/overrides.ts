@@ -1,7 +1,9 @@
 import { MurmurError } from '../../core/errors.ts'
 import { CHOOSERS, isMapping, merged } from '../../core/settings/merge.ts'
 import type { Problem } from '../../core/settings/problems.ts'
-import { checkSpecification, MAXIMUM_BYTES, withoutShorthands } from './schema.ts'
+import { asWritten, checkSpecification } from './check.ts'
+import { MAXIMUM_BYTES, withoutShorthands } from './schema.ts'
+import { settingAt } from './unset-keys.ts'
 import { yamlSource } from './yaml-source.ts'
 
 /** A setting that has priority over the specification's file. */
@@ -12,24 +14,49 @@ export interface Override {
   value: string
   /** How the user gave it, for messages: `--learning-rate 0.004`. */
   from: string
+  /** Marks a command's own setting, which counts as part of the file: another kind or algorithm discards it. @default false */
+  isPreset?: boolean
 }
 
 /**
- * The value of a specification with overrides, in their order. A changed kind, algorithm or policy replaces its mapping.
+ * The value of a specification with overrides. The last one for a key wins. A changed kind, algorithm or policy replaces the file's
+ * mapping, and keeps the overrides that fit it, wherever they stand.
  * @throws MurmurError `SPECIFICATION_INVALID` for a value that is not YAML
  */
 export function overridden(value: unknown, overrides: readonly Override[]): unknown {
   if (!isMapping(value) || overrides.length === 0) return value
   // A later choice of the algorithm replaces its mapping, which must not turn masking off in silence.
   const isSecure = ({ key, value }: Override): number => Number(key === 'averaging.secure' && value !== 'false')
-  const given = overrides.toSorted((a, b) => isSecure(a) - isSecure(b)).map(asFile)
+  const given = overrides.toSorted((a, b) => isSecure(a) - isSecure(b))
   // A file that names no kind has the default one: naming the same again must not replace the mapping.
-  return [withoutShorthands(value), ...given].reduce<unknown>(mergedRun, variantsOf(defaults()))
+  const inOrder = [withoutShorthands(value), ...given.map(asFile)].reduce<unknown>(mergedRun, variantsOf(defaults()))
+  return withDiscarded(inOrder, given)
 }
 
+/** Puts back what a later override's kind, algorithm or policy has discarded, unless that variant refuses it. */
+function withDiscarded(value: unknown, overrides: readonly Override[]): unknown {
+  const present = keysOf(value)
+  const discarded = overrides
+    .filter(({ isPreset }) => !isPreset)
+    .map(asFile)
+    .flatMap(file => keysOf(file).map(key => ({ key, setting: nested(key.split('.'), settingAt(file, key)) })))
+    .filter(({ key }) => !LENGTHS.includes(key) && !present.some(each => isWithin(each, key)))
+    .toSorted((a, b) => rankOf(a.key) - rankOf(b.key))
+  if (discarded.length === 0) return value
+  const restored = (entries: typeof discarded): unknown =>
+    [...entries.map(({ setting }) => setting), value].reduce(merged, value)
+  const result = checkSpecification(restored(discarded))
+  const refused = 'problems' in result ? result.problems.map(pathOf) : []
+  return restored(discarded.filter(({ key }) => !refused.some(path => `${key}.`.startsWith(`${path}.`))))
+}
+
+/** Sorts outer keys before inner ones, and the choice of a variant before its settings. */
+export const rankOf = (key: string): number =>
+  2 * key.split('.').length - Number(CHOOSERS.includes(key.split('.').at(-1)!))
+
 /**
- * The warning for settings that an override drops by choosing a kind, algorithm or policy; undefined if there are none.
- * Released commands keep that meaning. Settings of a variant that the user had named are meant to go with it.
+ * The warning for settings that an override drops by choosing a kind, algorithm or policy: the file's, and overrides that this variant
+ * refuses. Undefined if there are none. Settings of a variant that the user had named are meant to go with it.
  */
 export function droppedSettingsText(file: unknown, overrides: readonly Override[]): string | undefined {
   const final = keysOf(overridden(file ?? {}, overrides))
@@ -41,7 +68,7 @@ export function droppedSettingsText(file: unknown, overrides: readonly Override[
     const section = chosen.slice(0, chosen.lastIndexOf('.') + 1)
     const dropped = new Set(written.filter(each => each.startsWith(section) && !final.includes(each)))
     if (dropped.size > 0)
-      return `${override.from} discards ${[...dropped].join(', ')}. To keep a setting, give it with --set after that option`
+      return `${override.from} discards ${[...dropped].join(', ')}. To keep a setting that the new choice also has, give it with --set`
   }
   return undefined
 }
@@ -92,12 +119,12 @@ export function overrideError(
   value: unknown,
   overrides: readonly Override[],
 ): MurmurError | undefined {
-  const own = checkSpecification(value)
+  const own = checkSpecification(withoutShorthands(value))
   const known = 'problems' in own ? own.problems.map(pathOf) : []
   for (const problem of problems) {
-    const exact = overrides.findLast(({ key }) => isWithin(pathOf(problem), key))
+    const exact = overrides.findLast(({ key }) => isWithin(pathOf(problem), key.replace(/^adapter\b/, 'model')))
     const cause = exact ?? (known.includes(pathOf(problem)) ? undefined : nearest(problem, overrides))
-    if (cause) return errorOf(cause, problem)
+    if (cause) return errorOf(cause, asWritten(problem, nested(cause.key.split('.'), parsedValue(cause))))
   }
   return undefined
 }

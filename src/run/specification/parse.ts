@@ -1,15 +1,14 @@
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
-import { leaveAveragingOpen, withSecureAlgorithm } from './default-averaging.ts'
-import { leavePaceOpen } from './default-pace.ts'
-import { withFineTuningDefaults } from './fine-tuning-defaults.ts'
-import { withImageDefaults } from './image-defaults.ts'
-import { noteWrittenAveraging } from './implied-algorithm.ts'
-import { declineMasks, withMasksOfFile } from './inherited-masks.ts'
+import { asWritten, checkSpecification } from './check.ts'
+import { DEFAULTS } from './default-table.ts'
+import { isFineTuning, withImpliedKinds, withSecureAlgorithm } from './implied-kinds.ts'
+import { withMasksOfFile } from './inherited-masks.ts'
 import { type Override, overridden, overrideError, writtenIn } from './overrides.ts'
-import { checkSpecification, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { MAXIMUM_BYTES, type RunSpecification, withoutShorthands } from './schema.ts'
 import { checkStored } from './stored.ts'
 import { isStoredYaml } from './stored-yaml.ts'
+import { type Choices, settingAt, unsetEntries, withoutChoices } from './unset-keys.ts'
 import { yamlSource } from './yaml-source.ts'
 
 export interface ParseSpecificationInit {
@@ -34,25 +33,50 @@ export function parseSpecification(
   { path = 'run.yaml', overrides = [], data, isPrivate }: ParseSpecificationInit = {},
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
-  let value = withoutVersion('specification', path, source.value())
-  const isStored = isStoredYaml(text, value)
-  if (isStored) {
-    const stored = checkStored(value)
-    if ('problems' in stored) throw source.problem(stored.problems)
-    if (overrides.length === 0) return stored.specification
-    value = stored.specification
-  } else value = withFineTuningDefaults({ file: withImageDefaults(value, overrides, data), overrides, data, isPrivate })
-  const written = writtenIn('averaging', value, overrides)
-  value = withSecureAlgorithm(value, overrides)
+  const written = withoutVersion('specification', path, source.value())
+  const stored = isStoredYaml(text, written) ? checkStored(written) : undefined
+  if (stored && 'problems' in stored) throw source.problem(stored.problems)
+  if (stored && overrides.length === 0) return stored.specification
+  const own = withoutOldChoices(withoutShorthands(written))
+  const file = stored?.specification ?? withImpliedKinds(own, { overrides, data })
+  const value = withSecureAlgorithm(file, overrides)
   const applied = withMasksOfFile(value, overrides)
-  const result = checkSpecification(overridden(value, applied))
-  if ('problems' in result) throw overrideError(result.problems, value, applied) ?? source.problem(result.problems)
-  const sections = [...Object.keys(isMapping(value) ? value : {}), ...overrides.map(({ key }) => key.split('.')[0])]
-  if (sections.includes('averaging')) noteWrittenAveraging(result.specification, written)
-  else leaveAveragingOpen(result.specification)
-  const chosen = overridden(isStored ? {} : value, overrides)
-  const averaging = isMapping(chosen) && isMapping(chosen.averaging) ? chosen.averaging : {}
-  if (averaging.algorithm !== undefined && averaging.every === undefined) leavePaceOpen(result.specification)
-  if (averaging.secure === false) declineMasks(result.specification)
-  return result.specification
+  const whole = overridden(value, applied)
+  const facts = { isFineTuning: !stored && isFineTuning(own, { overrides, data }), isPrivate, data }
+  const result = checkSpecification(whole, facts)
+  if ('specification' in result)
+    return {
+      ...result.specification,
+      choices: choicesOf(result.specification, { file, whole, overrides, isStored: !!stored }),
+    }
+  const { problems } = result
+  throw overrideError(problems, value, applied) ?? source.problem(problems.map(problem => asWritten(problem, written)))
+}
+
+/** A program may save a parsed specification as its file. That file then sets every key. */
+function withoutOldChoices(file: unknown): unknown {
+  return isMapping(file) && isMapping(settingAt(file, 'choices.unset')) ? withoutChoices(file) : file
+}
+
+interface Sources {
+  file: unknown
+  overrides: readonly Override[]
+  /** The file with its overrides. It also names the default kind or algorithm of every section. */
+  whole: unknown
+  isStored: boolean
+}
+
+/** The keys whose defaults can change after the file has been read. */
+const LATER_KEYS = [...new Set(DEFAULTS.filter(rule => rule.stage !== 'file' && !rule.isOpen).map(({ key }) => key))]
+
+function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: Sources): Choices {
+  const averaging = Object.keys(writtenIn('averaging', isStored ? {} : file, overrides)).toSorted()
+  const hasSection =
+    settingAt(file, 'averaging') !== undefined || overrides.some(({ key }) => key.split('.')[0] === 'averaging')
+  // The keys that a stored run's algorithm lacks keep their meaning.
+  const isKept = isStored && settingAt(file, 'averaging.algorithm') === run.averaging.algorithm
+  const isLeft = (key: string): boolean =>
+    key === 'averaging' ? !hasSection : settingAt(whole, key) === undefined && !(isKept && key.startsWith('averaging.'))
+  const unnamed = isStored || averaging.includes('algorithm') ? [] : ['averaging.algorithm']
+  return { unset: unsetEntries(run, [...LATER_KEYS.filter(isLeft), ...unnamed]), averaging }
 }

@@ -2,6 +2,7 @@ import { isMapping } from '../../core/settings/merge.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { type FormerDefault, withoutDefaults } from './former-defaults.ts'
 import type { RunSpecification } from './schema.ts'
+import { withoutChoices } from './unset-keys.ts'
 
 /**
  * On a specification of an earlier release: the keys that it lacked, which are no part of its id. A symbol follows copies made by
@@ -16,12 +17,13 @@ export type StoredSpecification = RunSpecification & { [ADDED_LATER]?: readonly 
  * began the run. Two files that mean the same run have the same.
  */
 export function canonicalSpecification(specification: StoredSpecification): string {
-  return canonicalJson(withVersion(withoutDefaults(specification, specification[ADDED_LATER] ?? [])))
+  return canonicalJson(withVersion(withoutDefaults(withoutChoices(specification), specification[ADDED_LATER] ?? [])))
 }
 
 /** Earlier releases lack these keys. The version makes them ask for an upgrade instead of reporting a damaged run. */
 export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
+  if (isMapping(value.sites) && value.sites.leastSteps !== undefined) return { ...value, version: 7 }
   const { algorithm, every, secondMoment } = isMapping(value.averaging) ? value.averaging : {}
   if (secondMoment !== undefined || (algorithm === 'fragments' && every === 'auto')) return { ...value, version: 6 }
   if (value.origin !== undefined) return { ...value, version: 5 }

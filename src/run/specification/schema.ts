@@ -6,16 +6,16 @@ import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
 import { algorithmsWith, traitsOf } from '../../core/combinations/algorithms.ts'
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
-import { isMapping, merged } from '../../core/settings/merge.ts'
-import { type Problem, problemsIn, valueAt } from '../../core/settings/problems.ts'
+import { isMapping } from '../../core/settings/merge.ts'
+import { valueAt } from '../../core/settings/problems.ts'
 import { count, keyDocumentation, seconds } from '../../core/settings/setting.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
-import { derivedDefaults } from './derived-defaults.ts'
 import { expectedScope, heartbeatScope } from './heartbeat-scope.ts'
 import { baseFile, modelFileSettings } from './model-file-settings.ts'
 import { runFeatures } from './run-features.ts'
 import { epochCount, obstacleToPacing, obstacleToWholeModel, siteSettings } from './sites.ts'
+import type { Choices } from './unset-keys.ts'
 
 /** Most bytes of a specification, as a file and on the wire. */
 export const MAXIMUM_BYTES = 64 * 1024
@@ -78,7 +78,7 @@ const teacher = z.strictObject({
 })
 
 /** Length of a run that has neither `steps` nor `tokens`. */
-const DEFAULT_STEPS = 2000
+export const DEFAULT_STEPS = 2000
 
 /** Keys in the order in which they are documented and written. Every one has a default but those of `images`. */
 export const specificationSchema = z
@@ -149,7 +149,7 @@ export const specificationSchema = z
     }),
     epochs: epochCount().optional().register(keyDocumentation, {
       description:
-        'Length of the run, instead of `steps`: passes over the data of the largest site. `auto`, which `--base` implies: 3, but 100 to 2000 steps.',
+        'Length of the run, instead of `steps`: passes over the data of the largest site. `auto`, which `--base` implies: 3, but 100 to 2000 steps; LoRA on little data ends after 6 epochs, or 50 steps.',
       unit: 'epochs',
     }),
     time: z.number().min(1).max(1e9).optional().register(keyDocumentation, {
@@ -306,51 +306,12 @@ export const specificationSchema = z
     }
   })
 
-/** Fills in defaults and checks everything: the specification, or all that is wrong with it. */
-export function checkSpecification(given: unknown): { specification: RunSpecification } | { problems: Problem[] } {
-  const value = withSecureCompressor(withLength(withoutShorthands(given)))
-  const result = specificationSchema.safeParse(value)
-  if (!result.success) {
-    const problems = problemsIn(specificationSchema, value, result.error).map(withKnownName)
-    return { problems: problems.map(problem => asWritten(problem, given)) }
-  }
-  return { specification: specificationSchema.parse(merged(derivedDefaults(result.data), value)) }
-}
-
-/** Before the check, so that a specification has its keys in one order. */
+/** Gives a stored specification without a length the one that it was trained with. */
 export function withLength(given: unknown): unknown {
   if (!isMapping(given) || [given.steps, given.tokens, given.epochs, given.time].some(length => length !== undefined))
     return given
   if (isMapping(given.model) && given.model.kind === 'external') return given // each loop ends by itself
   return { ...given, steps: DEFAULT_STEPS }
-}
-
-function withSecureCompressor(given: unknown): unknown {
-  if (!isMapping(given) || !isMapping(given.averaging)) return given
-  const { algorithm, secure, compressor = 'powersgd' } = given.averaging
-  return algorithm === 'all-reduce' && secure === true
-    ? { ...given, averaging: { ...given.averaging, compressor } }
-    : given
-}
-
-/** Many look for the default algorithm under the name of its family. */
-function withKnownName(problem: Problem): Problem {
-  if (problem.path.join('.') !== 'averaging.algorithm' || problem.value !== 'gossip') return problem
-  return {
-    ...problem,
-    message: `${problem.message}; gossip between two peers is called pairwise`,
-    suggestion: 'pairwise',
-  }
-}
-
-/** Names the settings of an adapter as its short form does, where the user wrote that. */
-function asWritten(problem: Problem, given: unknown): Problem {
-  const [section, key] = problem.path
-  if (section !== 'model' || !isMapping(given) || !('adapter' in given)) return problem
-  if (key !== undefined && !(isMapping(given.adapter) && String(key) in given.adapter)) return problem
-  const message = problem.message.replaceAll('`model', '`adapter')
-  const suggestion = problem.suggestion?.replace(/^model/, 'adapter')
-  return { ...problem, path: ['adapter', ...problem.path.slice(1)], message, suggestion }
 }
 
 /** Writes out what may be said in short: `model: {module: ...}` for `{kind: module, module: ...}`, `tokenizer: gpt2` for `{kind: gpt2}`, `{file: ...}` for `{kind: file, file: ...}`, `base: model.gguf` for `{file: model.gguf}`, `adapter: {...}` for `model: {kind: adapter, ...}`, `tokens: 20M` for 20000000. */
@@ -407,7 +368,10 @@ function fullTokenizer(value: unknown): unknown {
 }
 
 /** A validated specification with every default filled in. Once it is settled, it has `steps`, `tokens` or `time`, unless its model is external. */
-export type RunSpecification = z.output<typeof specificationSchema>
+export type RunSpecification = z.output<typeof specificationSchema> & {
+  /** What the user has left to defaults that depend on the data, the model's size or the directory. A run that has started has none. */
+  choices?: Choices | undefined
+}
 
 /** False while something depends on the founder's base or data: see `settleRun`. */
 export const isSettled = ({ epochs, model }: RunSpecification): boolean =>

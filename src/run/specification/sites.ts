@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
-import { keyDocumentation } from '../../core/settings/setting.ts'
+import { count, keyDocumentation } from '../../core/settings/setting.ts'
 import { runFeatures } from './run-features.ts'
 
 export const epochCount = () => z.union([z.literal('auto'), z.number().gt(0).max(10_000)])
@@ -24,6 +24,10 @@ export const siteSettings = z.strictObject({
   epochs: epochCount().optional().register(keyDocumentation, {
     description: 'Filled in from `epochs`: `steps` grows until the largest site makes this many.',
     unit: 'epochs',
+  }),
+  leastSteps: count(2000).optional().register(keyDocumentation, {
+    description: 'The fewest steps of `epochs: auto`; 100 if unset. Filled in where a fine-tuning run is shorter.',
+    unit: 'local steps',
   }),
 })
 

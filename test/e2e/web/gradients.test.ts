@@ -1,7 +1,7 @@
 import type { TracedBackend } from '../../../src/compute/engine/engine.ts'
 import type { TrainerConfig } from '../../../src/compute/trainer/trainer-config.ts'
 import { trainerConfig } from '../../../src/run/model/trainer-settings.ts'
-import { checkSpecification } from '../../../src/run/specification/schema.ts'
+import { checkSpecification } from '../../../src/run/specification/check.ts'
 import { findChromium, launchChromium } from '../../support/browser.ts'
 import { inBrowser } from '../../support/in-browser.ts'
 import { firstStep } from '../../support/web/one-step.ts'

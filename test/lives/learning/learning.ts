@@ -4,8 +4,8 @@ import { expertName, trainedShards } from '../../../src/core/expert-layout.ts'
 import { outlived } from '../../../src/experiment/simulation/abortable-clock.ts'
 import { timedGraph } from '../../../src/experiment/simulation/timed-graph.ts'
 import { externalSpecification } from '../../../src/peer/starting/external/external-specification.ts'
-import { withDefaultPace } from '../../../src/run/specification/default-pace.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
+import { resolveDefaults } from '../../../src/run/specification/resolve-defaults.ts'
 import type { RunSpecification } from '../../../src/run/specification/schema.ts'
 import type { Fault, Life } from '../life.ts'
 import { hostOf } from '../machine.ts'
@@ -62,10 +62,11 @@ function specificationOf(combination: Combination, task: Task): RunSpecification
     heartbeat: { interval: 2, timeout: 10 },
   }
   const split = isCut(combination) && { [layout]: 2 }
-  return withDefaultPace(
+  return resolveDefaults(
     trainer === 'loop'
       ? externalSpecification({ tensors: tensorsOf(task.pools.a!) }, sections)
       : parseSpecification(JSON.stringify({ ...settingsOf(layout), ...split, ...sections })),
+    { start: {} },
   )
 }
 

@@ -1,8 +1,7 @@
 import { MurmurError } from '../../../core/errors.ts'
-import { CHOOSERS } from '../../../core/settings/merge.ts'
 import { sha256Of } from '../../../core/sha256.ts'
 import { elements } from '../../../pretrained/huggingface/safetensors.ts'
-import type { Override } from '../../../run/specification/overrides.ts'
+import { type Override, rankOf } from '../../../run/specification/overrides.ts'
 import { parseSpecification } from '../../../run/specification/parse.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
@@ -41,9 +40,8 @@ export function externalSpecification(
     checkpoint: { every: PERIOD },
     evaluation: { every: EVALUATION_STEPS.external },
   }
-  // Choosing a variant resets its mapping, and the order of a dictionary should not matter.
-  const rank = (key: string): number => 2 * key.split('.').length - Number(CHOOSERS.includes(key.split('.').at(-1)!))
-  const entries = Object.entries(settings).toSorted(([a], [b]) => rank(a) - rank(b))
+  // A key that the chosen variant lacks is then refused, wherever it stands in the dictionary.
+  const entries = Object.entries(settings).toSorted(([a], [b]) => rankOf(a) - rankOf(b))
   return parseSpecification(JSON.stringify(defaults), { overrides: entries.map(overrideOf) })
 }
 

@@ -1,6 +1,6 @@
 import { isErrorCode } from '../../../core/errors.ts'
 import { registerPeer } from '../../../core/machine-share.ts'
-import { newAttempt, placeRun, runsFrom } from '../../../run/checkpoint/place-run.ts'
+import { newAttempt, placeRun, storedRuns } from '../../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunDirectory, runPaths } from '../../../run/checkpoint/run-directory.ts'
 import { identifyRouter, keepRouter } from '../../../run/model/run-router.ts'
@@ -10,14 +10,15 @@ import { type FounderInit, founderData } from '../../../run/own-data/founder-dat
 import { sharedSpecification } from '../../../run/own-data/shared-specification.ts'
 import type { SiteData } from '../../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../../run/specification/canonical.ts'
-import { withDefaultAveraging } from '../../../run/specification/default-averaging.ts'
-import { withDefaultPace } from '../../../run/specification/default-pace.ts'
+import { dependsOnSize } from '../../../run/specification/default-algorithm.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import { displacedDefaultText } from '../../../run/specification/implied-algorithm.ts'
-import { withInheritedMasks } from '../../../run/specification/inherited-masks.ts'
+import { requireMasksKept } from '../../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../../run/specification/model-file.ts'
+import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { isUnset, withoutChoices } from '../../../run/specification/unset-keys.ts'
 import type { Announcement } from '../../rounds/announcement.ts'
 import { beginRound, type RoundRequest, recordData } from '../../rounds/begin-round.ts'
 import { completeReplacement } from '../../rounds/replace-run.ts'
@@ -66,8 +67,9 @@ export async function openOwnRun(
   const { own, named, history } = await founderData(given, init)
   const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
   const place = { paths: runPaths(init.directory), data: files.data, redaction: files.reading?.redaction }
+  const stored = await storedRuns(init.directory)
   const { specification: local, router } = await identifyRouter(
-    await identifyFiles(given, here, signal, { ...init, ...files }),
+    await identifyFiles(given, here, signal, { ...init, ...files, stored }),
     place,
     signal,
   )
@@ -91,12 +93,19 @@ export async function openOwnRun(
   const isPrivate = !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy)))
   const { isUnique = false, nextRound, trial, announcement } = init
   const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
-  const last = (await runsFrom(place.paths.root)).runs.at(-1)?.specification
+  const last = stored.at(-1)
   const isBehind = text !== undefined && number > (last?.round ?? 1)
   // A run that came to nothing, often by a mistake, binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
-  const averaged = await withDefaultAveraging(withInheritedMasks(local, earlier), history.runs, size, { isPrivate })
-  const asked = await sharedSpecification(withDefaultPace(averaged, history.runs), files, history)
+  requireMasksKept(local, earlier)
+  const start = {
+    parameters: isUnset(local, 'averaging') && dependsOnSize(local, history.runs) ? await size() : 0,
+    isPrivate,
+    trained: history.runs,
+    predecessor: earlier,
+    stored: earlier ? [...stored, earlier] : stored,
+  }
+  const asked = await sharedSpecification(withoutChoices(resolveDefaults(local, { start })), files, history)
   if (init.secure) requireSecure(asked)
   const foreignWeights = from ? undefined : weights?.path
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }

@@ -5,7 +5,6 @@ import { shippedText } from '../../../compute/data/shipped-text.ts'
 import { formatOfModel } from '../../../compute/data/text-format.ts'
 import { findTextFiles } from '../../../compute/data/text-input.ts'
 import type { TokeniseInit } from '../../../compute/data/tokenise.ts'
-import { createSchedule } from '../../../compute/optim/schedule.ts'
 import { openPartition } from '../../../compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../../core/errors.ts'
@@ -18,11 +17,8 @@ import { type TrainerMachine, trainerConfig } from '../../../run/model/trainer-s
 import { keptModel } from '../../../run/model-files/kept-model.ts'
 import { withReading } from '../../../run/own-data/site-data.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
-import { longestWarmup } from '../../../run/specification/derived-defaults.ts'
-import { hasFrozenA, privateRate } from '../../../run/specification/private-defaults.ts'
+import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { isSettled, type RunSpecification } from '../../../run/specification/schema.ts'
-import { obstacleToPacing, siteSettings, trainsTogether } from '../../../run/specification/sites.ts'
-import { stepsOfEpochs } from './epochs.ts'
 
 /** An example costs only its own length, but every window of a document costs the whole context. */
 export const TUNING_CONTEXT = { examples: 1024, documents: 128 }
@@ -33,6 +29,8 @@ export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
     tokenizerFolder?: string | undefined
     /** The run exists already, and keeps its rules. */
     isStored?: boolean | undefined
+    /** The runs in its directory, whose defaults it keeps. */
+    stored?: readonly RunSpecification[] | undefined
   }
 
 /**
@@ -48,14 +46,8 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   if (epochs === undefined) return specification
   const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
   data.train.close()
-  const steps = stepsOfEpochs(epochs, epochSteps(data, config.batch))
-  const { schedule, optimizer } = specification
-  const isDefault = schedule.warmup === createSchedule.settings.parse({ kind: schedule.kind }).warmup
-  const warmup = isDefault ? Math.min(schedule.warmup, longestWarmup(optimizer, steps)) : schedule.warmup
-  const sites = trainsTogether(specification) && { sites: { ...specification.sites!, epochs } }
-  const followsSteps = hasFrozenA(given.model) && optimizer.learningRate === privateRate()
-  const rate = followsSteps && { optimizer: { ...optimizer, learningRate: privateRate(steps) } }
-  return { ...specification, ...sites, ...rate, steps, schedule: { ...schedule, warmup } }
+  const count = { epochs, epochSteps: epochSteps(data, config.batch), stored: own.stored }
+  return resolveDefaults(specification, { count })
 }
 
 /** The weights of bases differ tenfold in size. With an A of their size, one learning rate changes all by the same share. */
@@ -70,9 +62,7 @@ function withSites(run: RunSpecification, own: OwnData): RunSpecification {
   const namesFiles = (own.data ?? dataFiles(run)).some(path => path !== shippedText)
   const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
   const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
-  return isOwn && !own.isStored && !run.sites && !obstacleToPacing(run)
-    ? { ...run, sites: siteSettings.parse({}) }
-    : run
+  return resolveDefaults(run, { data: { hasSites: isOwn && !own.isStored } })
 }
 
 async function withImageFormat(given: RunSpecification, own: OwnData): Promise<RunSpecification> {

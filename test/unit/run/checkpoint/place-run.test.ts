@@ -7,8 +7,9 @@ import { placeRun } from '../../../../src/run/checkpoint/place-run.ts'
 import { openRunDirectory, readRunSpecification, runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
+import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
-const settings = (yaml: string) => parseSpecification(`name: a\n${yaml}`)
+const settings = (yaml: string) => withoutChoices(parseSpecification(`name: a\n${yaml}`))
 
 function folder(t: ExecutionContext): string {
   const path = mkdtempSync(join(tmpdir(), 'murmur-place-'))

@@ -4,6 +4,7 @@ import { parseCanonical } from '../../../../src/run/specification/canonical.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import type { RunSpecification } from '../../../../src/run/specification/schema.ts'
+import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
 const files = [
   '',
@@ -68,7 +69,7 @@ test('a run of former defaults keeps its id when the file names them', t => {
 
 test('keys are sorted at every level and the text survives a round trip', t => {
   for (const file of files) {
-    const specification = parseSpecification(file)
+    const specification = withoutChoices(parseSpecification(file))
     const text = canonicalSpecification(specification)
     t.deepEqual(parseCanonical(text), specification)
     t.deepEqual(JSON.parse(text), specification)

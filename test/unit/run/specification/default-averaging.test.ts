@@ -1,8 +1,8 @@
 import test from 'ava'
 import { countParameters } from '../../../../src/peer/starting/setup/count-parameters.ts'
-import { withDefaultAveraging } from '../../../../src/run/specification/default-averaging.ts'
 import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
 
@@ -12,7 +12,8 @@ const SPARSE = 'averaging: {algorithm: sparse}\n'
 async function algorithmOf(yaml: string, ...earlier: string[]) {
   const run = parseSpecification(yaml)
   const runs = earlier.map(each => parseSpecification(each))
-  return (await withDefaultAveraging({ ...run }, runs, () => countParameters(run, { folder: '.' }))).averaging.algorithm
+  const start = { trained: runs, parameters: await countParameters(run, { folder: '.' }) }
+  return resolveDefaults(structuredClone(run), { start }).averaging.algorithm
 }
 
 test('new runs of over 10 M parameters average sparsely', async t => {
@@ -46,25 +47,22 @@ test('earlier releases are asked to upgrade, and split models are refused', t =>
   t.throws(() => parseSpecification(`${SPARSE}stages: 2`), { message: /stages.*"sparse"/ })
 })
 
-test('only a flag about averaging counts as a choice', async t => {
+test('only a flag about averaging counts as a choice', t => {
   for (const [key, algorithm] of Object.entries({ steps: 'sparse', 'averaging.every': 'pairwise' } as const)) {
     const run = parseSpecification('', { overrides: [{ key, value: '5', from: '--set' }] })
-    t.is((await withDefaultAveraging(run, [], async () => 1e8)).averaging.algorithm, algorithm)
+    t.is(resolveDefaults(run, { start: { parameters: 1e8 } }).averaging.algorithm, algorithm)
   }
 })
 
-test('a new private run of a fixed length averages gradients, and an earlier one keeps its algorithm', async t => {
+test('a new private run of a fixed length averages gradients, and an earlier one keeps its algorithm', t => {
   const chosen = (yaml: string, size = 1, ...earlier: string[]) =>
-    withDefaultAveraging(
-      parseSpecification(yaml),
-      earlier.map(each => parseSpecification(each)),
-      async () => size,
-      { isPrivate: true },
-    )
-  t.like(await chosen('sites: {epochs: 2}'), { averaging: { algorithm: 'all-reduce' }, sites: { epochs: undefined } })
-  t.is((await chosen('', 1, 'averaging: {algorithm: all-reduce}')).averaging.algorithm, 'all-reduce')
-  t.is((await chosen('', 1, '')).averaging.algorithm, 'pairwise')
-  t.is((await chosen('', 1e8)).averaging.algorithm, 'sparse')
+    resolveDefaults(parseSpecification(yaml), {
+      start: { trained: earlier.map(each => parseSpecification(each)), parameters: size, isPrivate: true },
+    })
+  t.like(chosen('sites: {epochs: 2}'), { averaging: { algorithm: 'all-reduce' }, sites: { epochs: undefined } })
+  t.is(chosen('', 1, 'averaging: {algorithm: all-reduce}').averaging.algorithm, 'all-reduce')
+  t.is(chosen('', 1, '').averaging.algorithm, 'pairwise')
+  t.is(chosen('', 1e8).averaging.algorithm, 'sparse')
   for (const yaml of ['time: 60', 'sites: {pace: free}', 'sites: {weights: examples}', 'averaging: {every: 5}'])
-    t.is((await chosen(yaml)).averaging.algorithm, 'pairwise', yaml)
+    t.is(chosen(yaml).averaging.algorithm, 'pairwise', yaml)
 })

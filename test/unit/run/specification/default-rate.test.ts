@@ -18,3 +18,18 @@ test('peers share a budget of tokens', t => {
   const data = { partitions: 8 }
   t.is(rateOf({ data, tokens: 8 * 512 * 1000 }), rateOf({ data, steps: 1000 }))
 })
+
+test('a short run of an mlp, cnn or custom model gets a higher rate, within what was measured', t => {
+  const data = { kind: 'images', images: 'a' }
+  for (const model of [{ kind: 'mlp' }, { kind: 'cnn' }, { module: 'm.ts' }])
+    t.deepEqual(
+      [10, 100, 500, 2000, 1e6].map(steps => rateOf({ model, data, steps })),
+      [0.02, 0.018, 0.008, 0.004, 0.004],
+    )
+  const model = { kind: 'mlp' }
+  t.is(rateOf({ model, data, steps: 100, optimizer: { kind: 'sgd' } }), 0.1)
+  t.like(parseSpecification(JSON.stringify({ model, data, tokens: 4 * 8 * 500 })), {
+    optimizer: { learningRate: 0.008 },
+    schedule: { warmup: 10 },
+  })
+})

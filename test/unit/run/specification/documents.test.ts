@@ -8,6 +8,7 @@ import {
 } from '../../../../src/run/specification/documents.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { specificationSchema } from '../../../../src/run/specification/schema.ts'
+import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
 test('the commented file means exactly the defaults, and says every key of them', t => {
   const text = commentedSpecification()
@@ -58,7 +59,7 @@ test('a file with other values means them, and names their defaults', t => {
   ]
   const specification = exampleSpecification('gpt', overrides)
   const text = commentedSpecification(specification)
-  t.deepEqual(parseSpecification(text), specification)
+  t.deepEqual(withoutChoices(parseSpecification(text)), withoutChoices(specification))
   t.like(specification, { optimizer: { learningRate: 0.002 }, averaging: { algorithm: 'diloco' } })
   t.true(text.includes('learningRate: 0.002 # default: 0.0099'))
 })

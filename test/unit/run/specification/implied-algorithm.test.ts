@@ -22,9 +22,9 @@ test('a key that displaces the better default is named, with the setting to add 
   for (const run of [runOf(TIMEOUT), runOf('', 'averaging.timeout=300'), runOf('', 'averaging={timeout: 300}')]) {
     t.regex(
       await warningOf(run),
-      /sets averaging\.timeout .*add averaging\.algorithm=sparse .*remove averaging\.timeout\./,
+      /sets averaging\.timeout .*add averaging\.algorithm=sparse, and remove averaging\.timeout\./,
     )
-    t.regex(await warningOf(run, 1, true), /add averaging\.algorithm=all-reduce before the other averaging settings\./)
+    t.regex(await warningOf(run, 1, true), /add averaging\.algorithm=all-reduce\./)
   }
   for (const run of [runOf(SECURE), runOf('', 'averaging.secure=true')])
     t.regex(await warningOf(run, 1), /with local-sgd .*add --secure\./)

@@ -2,6 +2,7 @@ import test from 'ava'
 import { MurmurError } from '../../../../src/core/errors.ts'
 import { droppedSettingsText, type Override } from '../../../../src/run/specification/overrides.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
 const set = (text: string): Override => {
   const [key, ...value] = text.split('=')
@@ -39,9 +40,36 @@ const same: [yaml: string, overrides: string[], as: string][] = [
 
 for (const [yaml, overrides, as] of same) {
   test(`${JSON.stringify(yaml)} with ${overrides.join(' ')}`, t => {
-    t.deepEqual(parseSpecification(yaml, { overrides: overrides.map(set) }), parseSpecification(as))
+    const found = parseSpecification(yaml, { overrides: overrides.map(set) })
+    t.deepEqual(withoutChoices(found), withoutChoices(parseSpecification(as)))
   })
 }
+
+const orders = <T>(items: T[]): T[][] =>
+  items.length < 2 ? [items] : items.flatMap((item, i) => orders(items.toSpliced(i, 1)).map(rest => [item, ...rest]))
+
+for (const [overrides, as] of [
+  [['averaging.every=7', 'averaging.algorithm=diloco'], 'averaging: {algorithm: diloco, every: 7}'],
+  [['optimizer.learningRate=0.3', 'optimizer.kind=sgd'], 'optimizer: {kind: sgd, learningRate: 0.3}'],
+  [
+    ['averaging.rank=2', 'averaging.compressor=powersgd', 'averaging.algorithm=all-reduce'],
+    'averaging: {algorithm: all-reduce, compressor: powersgd, rank: 2}',
+  ],
+  [
+    ['averaging.staleness.bound=3', 'averaging.staleness.policy=bounded', 'averaging.algorithm=fragments'],
+    'averaging: {algorithm: fragments, staleness: {policy: bounded, bound: 3}}',
+  ],
+] as const) {
+  test(`every order of ${overrides.join(' ')} means the same`, t => {
+    for (const order of orders([...overrides]))
+      t.deepEqual(parseSpecification('', { overrides: order.map(set) }), parseSpecification(as), order.join(' '))
+  })
+}
+
+test("another kind discards a command's own settings, as it does a file's", t => {
+  const overrides = [{ ...set('optimizer.learningRate=0.002'), isPreset: true }, set('optimizer.kind=sgd')]
+  t.is(parseSpecification('', { overrides }).optimizer.learningRate, 0.1)
+})
 
 const wrong: [yaml: string, overrides: string[], message: RegExp][] = [
   ['', ['stepz=5'], /^--set stepz=5: Unknown key `stepz`, .* did you mean `steps`\?/],
@@ -59,6 +87,10 @@ const wrong: [yaml: string, overrides: string[], message: RegExp][] = [
     /^--set heartbeat\.interval=9: Expected `heartbeat\.timeout` to be at least twice/,
   ],
   ['', ['model.kind=cnn'], /^--set model\.kind=cnn: Expected `data\.kind` to be images/],
+  ['base: m\nadapter: {rank: 0}', [], /^run\.yaml:2:17: Expected `adapter\.rank` /],
+  ['adapter:\n  rank: 0', ['base=m', 'seed=1'], /^run\.yaml:2:9: Expected `adapter\.rank` /],
+  ['base: m\nmodel: {rank: 0}', [], /^run\.yaml:2:15: Expected `model\.rank` /],
+  ['base: m', ['seed=1', 'adapter.rank=0'], /^--set adapter\.rank=0: Expected `adapter\.rank` /],
   ['stepz: 5', ['seed=1'], /^run\.yaml:1:1: Unknown key `stepz`/],
   ['data: {kind: images}', ['seed=1'], /^run\.yaml:1:1: Expected `data\.images` to be .*, got nothing/],
   ['[1]', ['seed=1'], /^run\.yaml:1:1: Expected the specification to be a mapping of keys, got a list of 1$/],
@@ -87,6 +119,7 @@ const discarding: [file: object, overrides: string[], discarded?: string][] = [
   [{ optimizer: { learningRate: 1 } }, ['seed=1', 'optimizer={kind: sgd}'], 'optimizer.learningRate'],
   [{}, ['averaging.algorithm=sparse', 'averaging.timeout=60']],
   [{}, ['averaging.timeout=60', 'averaging.algorithm=pairwise']],
+  [{}, ['averaging.every=6', 'averaging.algorithm=sparse']],
   [{ averaging: { algorithm: 'diloco', every: 5 } }, ['averaging.algorithm=none']],
   [{ steps: 5, optimizer: { learningRate: 1 } }, ['tokens=1M', 'averaging.algorithm=none']],
 ]

@@ -8,6 +8,7 @@ import { isEarlierRun } from '../../../../src/run/specification/earlier-run.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
+import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
 /** A user's file, and what a release made of it. */
 interface Pinned {
@@ -74,7 +75,9 @@ test('a stored file keeps its id with a byte order mark, CRLF and comments', t =
 
 test("an override keeps the rest of a stored run's meaning; an edited copy gets today's defaults", t => {
   const longer = parseSpecification(OLD_YAML, { overrides: [{ key: 'steps', value: '500', from: '--steps' }] })
-  t.deepEqual(changesBetween(parseSpecification(OLD_YAML), longer), [{ key: 'steps', from: 400, to: 500 }])
+  t.deepEqual(changesBetween(parseSpecification(OLD_YAML), withoutChoices(longer)), [
+    { key: 'steps', from: 400, to: 500 },
+  ])
   t.like(parseSpecification(OLD_YAML.replace('steps: 400', 'steps: 500')).averaging, { aggregation: 'clipping' })
 })
 

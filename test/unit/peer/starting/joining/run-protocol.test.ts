@@ -3,9 +3,10 @@ import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { fetchRun, serveRun } from '../../../../../src/peer/starting/joining/run-protocol.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../../src/run/specification/run-id.ts'
+import { withoutChoices } from '../../../../../src/run/specification/unset-keys.ts'
 import { virtualClock } from '../../../../support/virtual-clock.ts'
 
-const specification = parseSpecification('')
+const specification = withoutChoices(parseSpecification(''))
 const signal = new AbortController().signal
 
 async function pair() {

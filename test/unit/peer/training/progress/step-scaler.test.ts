@@ -9,9 +9,7 @@ import { random } from '../../../../../src/core/random.ts'
 import { ALONE } from '../../../../../src/core/step-scaling.ts'
 import { Disclosure } from '../../../../../src/peer/training/disclosure/disclosure.ts'
 import { StepScaler } from '../../../../../src/peer/training/progress/step-scaler.ts'
-import { withDefaultPace } from '../../../../../src/run/specification/default-pace.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
-import { storedYaml } from '../../../../../src/run/specification/stored-yaml.ts'
 
 const MASKED = 'averaging: {algorithm: local-sgd, secure: true}'
 
@@ -110,15 +108,4 @@ test('from step 20, the second moment of noise is that of the pooled batch, with
     ['1.0', '0.3', '0.3'],
   )
   t.deepEqual(await secondMoments(count => arena.floats(count)), means)
-})
-
-test('only a new run gets fragments that follow the link', t => {
-  const run = parseSpecification('averaging: {algorithm: fragments}')
-  const [begun, stored] = [withDefaultPace(run), parseSpecification(storedYaml(run))]
-  t.like(begun.averaging, { every: 'auto' })
-  t.regex(storedYaml(begun), /^version: 6/m)
-  t.deepEqual(withDefaultPace(run, [begun]), begun)
-  t.is(withDefaultPace(run, [stored]), run)
-  for (const each of [stored, parseSpecification('averaging: {algorithm: fragments, every: 5}')])
-    t.is(withDefaultPace(each), each)
 })

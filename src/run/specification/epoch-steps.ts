@@ -1,0 +1,18 @@
+/** The length of `epochs: auto`. More steps take hours on a CPU. */
+const AUTO = { epochs: 3, mostSteps: 2000 }
+
+/** The fewest steps of `epochs: auto`, unless a run has `sites.leastSteps`. */
+export const LEAST_STEPS = 100
+
+/** LoRA overfits little data in that many steps. docs/internals/decisions/measured-defaults.md has the measurements. */
+const LITTLE_DATA = { epochs: 6, leastSteps: 50 }
+
+/** The fewest steps of a new LoRA run. @param epochSteps steps in which its founder sees its data once */
+export const leastStepsOfLora = (epochSteps: number): number =>
+  Math.min(LEAST_STEPS, Math.max(LITTLE_DATA.leastSteps, Math.ceil(LITTLE_DATA.epochs * epochSteps)))
+
+/** @param epochSteps steps in which a site sees its data once */
+export function stepsOfEpochs(epochs: number | 'auto', epochSteps: number, leastSteps: number = LEAST_STEPS): number {
+  if (epochs !== 'auto') return Math.ceil(epochs * epochSteps)
+  return Math.min(AUTO.mostSteps, Math.max(leastSteps, Math.ceil(AUTO.epochs * epochSteps)))
+}

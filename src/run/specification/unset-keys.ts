@@ -1,0 +1,30 @@
+import { isDeepStrictEqual } from 'node:util'
+import { valueAt } from '../../core/settings/problems.ts'
+
+/** What a user has left to the defaults. This is plain data, so every copy of a specification has it. It is no part of the run's id. */
+export interface Choices {
+  /** The dotted keys that the user did not set, each with its present value or null. A program that changes a value has set it. */
+  unset: Readonly<Record<string, unknown>>
+  /** The keys that the user wrote under `averaging`. */
+  averaging: readonly string[]
+}
+
+export const settingAt = (run: unknown, key: string): unknown => valueAt(run, key.split('.'))
+
+/** Whether a default may still change this key. */
+export function isUnset(run: { choices?: Choices | undefined }, key: string): boolean {
+  return isDeepStrictEqual(run.choices?.unset[key], settingAt(run, key) ?? null)
+}
+
+/** The entries of `Choices.unset` for these keys. */
+export function unsetEntries(run: unknown, keys: readonly string[]): Choices['unset'] {
+  return Object.fromEntries(keys.map(key => [key, settingAt(run, key) ?? null]))
+}
+
+/** The settings alone, as a run stores and compares them. */
+export function withoutChoices<T extends { choices?: Choices | undefined }>({
+  choices: _,
+  ...run
+}: T): Omit<T, 'choices'> {
+  return run
+}
