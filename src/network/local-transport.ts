@@ -1,12 +1,14 @@
+import { discard } from '../core/debug-log.ts'
 import { asError, MurmurError } from '../core/errors.ts'
 import { FramedChannel } from './framed-channel.ts'
 import { type LocalEnd, localStream, type Wire } from './local-stream.ts'
 import { protocolMismatch } from './protocol-mismatch.ts'
+import { ownerOf, requireAtMost } from './topics.ts'
 import {
   type Channel,
   type ChannelHandler,
   type ConnectionChange,
-  MAX_PUBLISH_BYTES,
+  MAX_CARRIED_BYTES,
   type PeerId,
   type TopicValidator,
   type Transport,
@@ -16,6 +18,7 @@ import {
 export interface Medium {
   /** Addresses are `/<name>/<peer id>`. */
   readonly name: string
+  transports(): Iterable<LocalTransport>
   /** The transport of that peer, if it runs and a message from `from` would reach it. */
   reach(from: PeerId, to: PeerId): LocalTransport | undefined
   /** Whether `from` knows the address of `to` without having learned it. */
@@ -57,6 +60,8 @@ export class LocalTransport implements Transport {
   readonly #topics = new Map<string, TopicValidator>()
   readonly #connections = new Map<PeerId, Connection>()
   readonly #known = new Set<PeerId>()
+  /** The owners of topics to which a connection is being made. */
+  readonly #sought = new Set<PeerId>()
   readonly #listeners = new Set<(change: ConnectionChange) => void>()
   #stopping = new AbortController()
   running = false
@@ -153,18 +158,30 @@ export class LocalTransport implements Transport {
 
   async publish(topic: string, data: Uint8Array): Promise<void> {
     this.#stopping.signal.throwIfAborted()
-    if (data.byteLength > MAX_PUBLISH_BYTES) {
-      throw new MurmurError({
-        code: 'MESSAGE_INVALID',
-        message: `Expected at most ${MAX_PUBLISH_BYTES} bytes to publish on ${topic}, got ${data.byteLength}`,
-        details: { topic, bytes: data.byteLength },
-      })
-    }
+    requireAtMost(MAX_CARRIED_BYTES, topic, data)
+    // Real subscribers try again on a timer, which would keep virtual time busy.
+    if (ownerOf(topic) === this.id) for (const each of this.#medium.transports()) each.#seekOwner(topic)
     this.#medium.relay(this, { from: this.id, topic, data: data.slice() })
   }
 
   async subscribe(topic: string, validate: TopicValidator): Promise<void> {
     this.#topics.set(topic, validate)
+    this.#seekOwner(topic)
+  }
+
+  hears(topic: string): boolean {
+    return this.#topics.has(topic)
+  }
+
+  #seekOwner(topic: string): void {
+    const owner = ownerOf(topic)
+    const isWanted = this.running && this.hears(topic) && owner !== this.id && !this.#connections.has(owner)
+    if (!isWanted || this.#sought.has(owner) || !this.#medium.reach(this.id, owner)) return
+    if (!this.#known.has(owner) && !this.#medium.introduces(this.id, owner)) return
+    this.#sought.add(owner)
+    this.#connect(owner, `peer ${owner}`, this.#stopping.signal)
+      .catch(discard("connecting to a topic's owner"))
+      .finally(() => this.#sought.delete(owner))
   }
 
   async unsubscribe(topic: string): Promise<void> {

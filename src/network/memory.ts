@@ -56,6 +56,10 @@ class Network implements MemoryNetwork, Medium {
     this.#lost = lost
   }
 
+  transports(): Iterable<LocalTransport> {
+    return this.#transports.values()
+  }
+
   reach(from: PeerId, to: PeerId): LocalTransport | undefined {
     const transport = this.#transports.get(to)
     return transport?.running && !this.#cuts.has(pairName(from, to)) ? transport : undefined

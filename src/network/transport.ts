@@ -47,6 +47,9 @@ export interface Transport {
   /**
    * Receives a topic's messages. The validator decides whether a message is relayed; it must not throw and runs once per
    * message. Own messages are not received.
+   *
+   * A topic that ends in `/<peer id>` is that peer's own, and suits bulk data: subscribers connect to that peer, and relay its messages
+   * only to those that it does not reach. As with streams, the owner can therefore tell different subscribers different things.
    */
   subscribe(topic: string, validate: TopicValidator): Promise<void>
   /** Leaves a topic, if subscribed: its validator is not called again. The topic can be subscribed anew. @default the subscription stays */
@@ -128,8 +131,17 @@ export const DIRECT_HEAD_START_MS = 600
 /** Largest control message, in bytes. */
 export const MAX_MESSAGE_BYTES = 64 * 1024
 
-/** Largest published message, in bytes. gossipsub drops anything over 4 MiB silently; control messages are small. */
+/** Largest published message, in bytes. The other limits of gossip follow from it. */
 export const MAX_PUBLISH_BYTES = 64 * 1024
+
+/** What a network carries of one message: a private run puts the author's credential in front, whose length fits in one byte. */
+export const MAX_CARRIED_BYTES = MAX_PUBLISH_BYTES + 255
+
+/** Bytes that a publisher may send before it waits for its subscribers. `publish` itself never waits for them. */
+export const MAX_PUBLISH_WINDOW_BYTES = 16 * MAX_PUBLISH_BYTES
+
+/** Bytes of gossip that may wait for one peer. A subscriber that falls further behind misses messages. */
+export const MAX_QUEUED_GOSSIP_BYTES = 4 * MAX_PUBLISH_WINDOW_BYTES
 
 /** Hands exactly `length` raw bytes to `take`, in the fastest way that the channel has. */
 export async function receiveChunks(

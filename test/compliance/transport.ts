@@ -10,8 +10,8 @@ import {
   type Channel,
   type ChannelHandler,
   type ConnectionChange,
+  MAX_CARRIED_BYTES,
   MAX_MESSAGE_BYTES,
-  MAX_PUBLISH_BYTES,
   receiveChunks,
   type Transport,
 } from '../../src/network/transport.ts'
@@ -405,8 +405,23 @@ export function transportSuite(test: TestFn, name: string, world: () => Transpor
     await a.dial(b.addresses()[0]!, peers.signal)
     await peers.publishUntil(a, 'news', ['bad', 'dull', 'good'], reached.promise)
     t.deepEqual([...new Set(heard)].sort(), ['b true bad', 'b true dull', 'b true good', 'c true good'])
-    await t.throwsAsync(a.publish('news', new Uint8Array(MAX_PUBLISH_BYTES + 1)), { code: 'MESSAGE_INVALID' })
+    await t.throwsAsync(a.publish('news', new Uint8Array(MAX_CARRIED_BYTES + 1)), { code: 'MESSAGE_INVALID' })
     await t.notThrowsAsync(a.publish('nobody hears this', message('hello')))
+  })
+
+  it("connects a subscriber to the topic's owner, and delivers its longest message", async (t, peers) => {
+    const [owner, reader] = [await peers.start('owner'), await peers.start('reader')]
+    const [topic, longest] = [`news/${owner.id}`, 'x'.repeat(MAX_CARRIED_BYTES)]
+    const [connected, reached] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    reader.watch(() => connected.resolve())
+    await reader.learn(owner.id, owner.addresses())
+    await reader.subscribe(topic, (_, data) => {
+      if (text(data) === longest) reached.resolve()
+      return 'accept'
+    })
+    await connected.promise
+    await peers.publishUntil(owner, topic, [longest], reached.promise)
+    t.deepEqual(reader.connected(), [owner.id])
   })
 
   it('delivers nothing of a topic that was left, until it is subscribed again', async (t, peers) => {

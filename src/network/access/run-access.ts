@@ -11,7 +11,8 @@ import { remember } from '../../core/remember.ts'
 import { deriveTransport } from '../derived-transport.ts'
 import { receiveMessage, sendMessage } from '../messages.ts'
 import { askOn, inTime } from '../request.ts'
-import type { Channel, PeerId, TopicValidator, Transport } from '../transport.ts'
+import { requireAtMost } from '../topics.ts'
+import { type Channel, MAX_PUBLISH_BYTES, type PeerId, type TopicValidator, type Transport } from '../transport.ts'
 import { type Admitted, checkCredential, credentialLength, makeCredential } from './credential.ts'
 import {
   endOf,
@@ -27,6 +28,9 @@ import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './
 
 /** Peers remembered as members. The oldest one shows its credential again. */
 const MAX_MEMBERS = 4096
+
+/** The pause after an introduction that got no answer doubles from the first value to the last. */
+const RETRY = { firstMs: 2_000, lastMs: 60_000 }
 
 const introduction = z.object({
   credential: z.base64().max(256).optional(),
@@ -125,12 +129,21 @@ export class RunAccess {
     const own = ticket && makeCredential(ticket, transport.id)
     await transport.handle(ACCESS_PROTOCOL.id, (channel, signal) => this.#answer(own, channel, signal))
     const introduce = (peer: PeerId) => this.#introduce(transport, own, peer)
+    const insisting = new Map<PeerId, AbortController>()
+    const insist = (peer: PeerId): void => {
+      insisting.get(peer)?.abort()
+      const over = new AbortController()
+      insisting.set(peer, over)
+      this.#untilAnswered(() => introduce(peer), over.signal).catch(discard('showing the credential'))
+    }
     this.#introduceAll = () => {
-      for (const peer of transport.connected()) introduce(peer).catch(discard('showing the credential')) // it is tried again before the next stream
+      for (const peer of transport.connected()) insist(peer)
     }
     transport.watch(({ peer, connected }) => {
-      if (!connected) this.#introduced.delete(peer)
-      else if (own) introduce(peer).catch(discard('showing the credential'))
+      if (connected) return own && insist(peer)
+      this.#introduced.delete(peer)
+      insisting.get(peer)?.abort()
+      insisting.delete(peer)
     })
     if (own) this.#introduceAll()
     return deriveTransport(transport, {
@@ -161,7 +174,10 @@ export class RunAccess {
           if (!this.admits(channel.peer)) throw notAdmitted(`Peer ${channel.peer} is not a member`) // resets the stream
           await handler(channel, signal)
         }),
-      publish: (topic, data) => transport.publish(topic, own ? concatBytes(own, data) : data),
+      publish: async (topic, data) => {
+        requireAtMost(MAX_PUBLISH_BYTES, topic, data)
+        await transport.publish(topic, own ? concatBytes(own, data) : data)
+      },
       subscribe: (topic, validate) => transport.subscribe(topic, own ? this.#ofMembers(validate) : validate),
     })
   }
@@ -210,6 +226,18 @@ export class RunAccess {
       if (this.#introduced.get(peer) === shown) this.#introduced.delete(peer)
     })
     return shown
+  }
+
+  /** Peers that have not seen each other's credentials exchange no heartbeats, and so may never have a reason to open a stream. */
+  async #untilAnswered(introduce: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    for (let pauseMs = RETRY.firstMs; ; pauseMs = Math.min(2 * pauseMs, RETRY.lastMs)) {
+      try {
+        return await introduce()
+      } catch (error) {
+        if (isErrorCode(error, 'NOT_ADMITTED') || isErrorCode(error, 'PROTOCOL_MISMATCH')) throw error
+      }
+      await this.#clock.sleep(pauseMs, signal, { ref: false })
+    }
   }
 
   async #ask(transport: Transport, own: Uint8Array | undefined, peer: PeerId, signal: AbortSignal): Promise<void> {

@@ -1,10 +1,20 @@
 import type { GossipSub } from '@libp2p/gossipsub'
 import { CODE_P2P, registry } from '@multiformats/multiaddr'
 import { random } from '../../core/random.ts'
+import { remember } from '../../core/remember.ts'
+import { ownerOf } from '../topics.ts'
 import type { PeerId } from '../transport.ts'
 
-/** A heartbeat topic, then the author and its recipients. Only heartbeats: on other topics, an author must not choose who hears it. */
-const RECIPIENTS = /^murmuration\/\S{1,256}\/status( \w{8}){1,1024}$/
+/** A topic, then the author and its recipients. */
+const RECIPIENTS = /^(\S{1,512})(?: \w{8}){1,1024}$/
+
+const HEARTBEATS = /^murmuration\/\S{1,256}\/status$/
+
+/** Lists that are remembered of one author, each for a topic. */
+const MOST_LISTS = 8
+
+/** On other topics, such as disputes, all must hear the same, so an author must not choose who hears it. */
+const mayName = (author: PeerId, topic: string): boolean => HEARTBEATS.test(topic) || ownerOf(topic) === author
 
 const entryOf = (peer: PeerId): string => ` ${peer.slice(-8)}`
 
@@ -39,7 +49,7 @@ interface Router {
 
 /**
  * An author sends each message to all its neighbours, and gossipsub has each of them relay it to six more: where all are connected,
- * only duplicates. So the author of heartbeats names its recipients, and relays skip them.
+ * only duplicates. So the author of heartbeats, or the owner of a topic, names its recipients, and relays skip them.
  */
 export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
   const draws = random(self)
@@ -51,8 +61,8 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
     message !== undefined && lists.get(message)?.includes(entryOf(peer)) === true
   const keep = router.mcache.put.bind(router.mcache)
   router.mcache.put = (id, message, isValid) => {
-    const list = message.from && listOf(printed(message.from))
-    if (list?.startsWith(`${message.topic} `)) lists.set(message, list)
+    const list = message.from && listOf(printed(message.from), message.topic)
+    if (list) lists.set(message, list)
     return keep(id, message, isValid)
   }
 
@@ -70,6 +80,7 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
   // A connection can be dead for long before its ends notice. So every second, one neighbour is offered what it should have already.
   router.doEmitGossip = (topicID, outsideMesh, ids) => {
     emit(topicID, outsideMesh, ids)
+    if (!HEARTBEATS.test(topicID)) return // a peer behind a slow link would ask for the bulk data that is still on its way
     const [peer] = draws.shuffle([...outsideMesh, ...(router.mesh.get(topicID) ?? [])])
     if (!peer) return
     const messageIDs = ids.filter(id => isRecipient(peer, router.mcache.get(id)))
@@ -78,32 +89,38 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
 }
 
 /**
- * Sends the list ahead of a heartbeat whenever it has changed. It travels as the message id of an IDONTWANT, which means nothing to
+ * Sends the list ahead of a message whenever it has changed. It travels as the message id of an IDONTWANT, which means nothing to
  * released peers, and holds for as long as its stream.
- * @returns the latest list of a neighbour, or of this peer
+ * @returns the latest list of a neighbour, or of this peer, for a topic
  */
-function shareRecipients(router: Router, self: PeerId): (author: PeerId) => string | undefined {
-  const byStream = new WeakMap<object, string>()
-  let own: string | undefined
+function shareRecipients(router: Router, self: PeerId): (author: PeerId, topic: string) => string | undefined {
+  /** By topic, for each stream and for this peer's router. */
+  const lists = new WeakMap<object, Map<string, string>>()
+  const store = (holder: object, topic: string, list: string): void => {
+    if (!lists.has(holder)) lists.set(holder, new Map())
+    remember(lists.get(holder)!, topic, list, MOST_LISTS)
+  }
   const select = router.selectPeersToPublish.bind(router)
   router.selectPeersToPublish = (topic, flood) => {
     const selected = select(topic, flood)
+    if (!mayName(self, topic)) return selected
     const reached = [...router.streamsOutbound].filter(([peer]) => selected.tosend.has(peer))
     const list = topic + entryOf(self) + reached.map(([peer]) => entryOf(peer)).join('')
     if (!RECIPIENTS.test(list)) return selected
-    own = list
+    store(router, topic, list)
     const idontwant = [{ messageIDs: [new TextEncoder().encode(list)] }]
-    for (const [peer, stream] of reached.filter(([, each]) => byStream.get(each) !== list)) {
+    for (const [peer, stream] of reached.filter(([, each]) => lists.get(each)?.get(topic) !== list)) {
       const control = { graft: [], prune: [], ihave: [], iwant: [], idontwant }
-      if (router.sendRpc(peer, { subscriptions: [], messages: [], control })) byStream.set(stream, list)
+      if (router.sendRpc(peer, { subscriptions: [], messages: [], control })) store(stream, topic, list)
     }
     return selected
   }
   const handle = router.handleIdontwant.bind(router)
   router.handleIdontwant = (peer, idontwant) => {
     const [stream, list] = [router.streamsInbound.get(peer), new TextDecoder().decode(idontwant[0]?.messageIDs[0])]
-    if (stream && RECIPIENTS.test(list)) byStream.set(stream, list)
+    const topic = RECIPIENTS.exec(list)?.[1]
+    if (stream && topic && mayName(peer, topic)) store(stream, topic, list)
     else handle(peer, idontwant)
   }
-  return author => (author === self ? own : byStream.get(router.streamsInbound.get(author) ?? {}))
+  return (author, topic) => lists.get(author === self ? router : (router.streamsInbound.get(author) ?? {}))?.get(topic)
 }

@@ -1,9 +1,10 @@
 import type { Connection, IdentifyResult, PeerId, Stream } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { systemClock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
 import { bestConnection } from './best-connection.ts'
-import type { MurmurNode } from './node.ts'
+import { IDENTIFY_MS, type MurmurNode } from './node.ts'
 
 /** By then the other side has noticed too: gossipsub would take its new stream for the lost one. */
 const NOTICED_MS = 1_000
@@ -18,7 +19,7 @@ export function renewGossip(node: MurmurNode, signal: AbortSignal): void {
     if (!openOne()) return
     await systemClock.sleep(NOTICED_MS, signal)
     const other = openOne()
-    if (other) await node.services.identify.identify(other, { signal })
+    if (other) await identifyAgain(node, other, signal)
   }
   const onClose = ({ detail }: CustomEvent<Connection>) =>
     void renew(detail.remotePeer).catch(discard('renewing gossip')) // it has ended too
@@ -48,6 +49,28 @@ export function gossipDirectly(node: MurmurNode, signal: AbortSignal): void {
     if (connection.direct && carrier?.direct === false) retire(node, peerId.toString())
   }
   node.addEventListener('peer:identify', onIdentify, { signal })
+}
+
+export async function identifyAgain(node: MurmurNode, connection: Connection, signal: AbortSignal): Promise<void> {
+  await withDeadline(systemClock, IDENTIFY_MS, 'Identifying a peer', signal, until =>
+    node.services.identify.identify(connection, { signal: until }),
+  )
+}
+
+/** Whether gossip can flow to the peer and from it. */
+export function hasGossipStreams(node: MurmurNode, peer: PeerId): boolean {
+  return outboundStreams(node).has(peer.toString()) && hasInboundStream(node, peer)
+}
+
+/** A peer that failed to open its stream tries again when this one opens a new one. Released peers do so at no other time. */
+export function retireUnanswered(node: MurmurNode, peer: PeerId): void {
+  if (!hasInboundStream(node, peer)) retire(node, peer.toString())
+}
+
+function hasInboundStream(node: MurmurNode, peer: PeerId): boolean {
+  const { streamsInbound } = node.services.pubsub as unknown as { streamsInbound: Map<string, { rawStream: Stream }> }
+  const stream = streamsInbound.get(peer.toString())?.rawStream
+  return stream?.status === 'open' && stream.remoteWriteStatus !== 'closed'
 }
 
 type OutboundStreams = Map<string, { rawStream: Stream; close(): Promise<void> }>

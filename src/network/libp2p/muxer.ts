@@ -5,10 +5,14 @@ import { SendWindow } from './send-window.ts'
 type Factory = ReturnType<ReturnType<typeof yamux>>
 type Muxer = ReturnType<Factory['createStreamMuxer']>
 
-const windows = new WeakMap<Stream, SendWindow>()
+/** Gossip has a window of its own: in a common one, whoever is woken first would take all the room. */
+type Windows = Record<'streams' | 'gossip', SendWindow>
+
+const windows = new WeakMap<Stream, Windows>()
 
 /** The window that a stream shares with all others of its connection; undefined under another muxer. */
-export const sendWindowOf = (stream: Stream): SendWindow | undefined => windows.get(stream)
+export const sendWindowOf = (stream: Stream, use: keyof Windows = 'streams'): SendWindow | undefined =>
+  windows.get(stream)?.[use]
 
 /** yamux with a `SendWindow` for each connection. Its own flow control opens every window to the maximum, however slow the path. */
 export function pacedYamux(): Factory {
@@ -29,18 +33,18 @@ interface Pings {
   handlePingResponse(id: number): void
 }
 
-/** yamux counts its own pings from 0. Pongs arrive in order, so one id serves for all of ours. */
-const PING_ID = 0x7fff_ffff
+/** yamux counts its own pings from 0. Pongs arrive in order, so one id serves for all pings of a window. */
+const PING_IDS = { streams: 0x7fff_ffff, gossip: 0x7fff_fffe }
 
-function sendWindowFor(muxer: Muxer): SendWindow {
+function sendWindowFor(muxer: Muxer, pingId: number): SendWindow {
   const pings = muxer as unknown as Pings
   const window = new SendWindow({
     now: () => performance.now(),
-    ping: () => muxer.status === 'open' && pings.sendPing(PING_ID),
+    ping: () => muxer.status === 'open' && pings.sendPing(pingId),
     keepAliveRtt: () => muxer.getRTT(),
   })
   const onOwnPong = pings.handlePingResponse.bind(pings)
-  pings.handlePingResponse = id => (id === PING_ID ? window.onPong() : onOwnPong(id))
+  pings.handlePingResponse = id => (id === pingId ? window.onPong() : onOwnPong(id))
   return window
 }
 
@@ -65,9 +69,9 @@ function batchWindowUpdates(stream: ReceiveWindow): void {
 
 /** libp2p offers no way from a stream to its muxer, so streams are registered as they are made. */
 function withWindow(muxer: Muxer): Muxer {
-  const window = sendWindowFor(muxer)
+  const own = { streams: sendWindowFor(muxer, PING_IDS.streams), gossip: sendWindowFor(muxer, PING_IDS.gossip) }
   const register = <S extends Stream>(stream: S): S => {
-    windows.set(stream, window)
+    windows.set(stream, own)
     batchWindowUpdates(stream as unknown as ReceiveWindow)
     return stream
   }

@@ -1,15 +1,23 @@
 import { circuitRelayTransport } from '@libp2p/circuit-relay-v2'
-import { type GossipSub, type GossipSubComponents, type GossipsubOpts, gossipsub } from '@libp2p/gossipsub'
+import type { GossipSub } from '@libp2p/gossipsub'
 import { type Identify, identify, identifyPush } from '@libp2p/identify'
-import type { Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap, Upgrader } from '@libp2p/interface'
+import type {
+  Libp2p,
+  MultiaddrConnection,
+  PeerId,
+  PrivateKey,
+  ServiceMap,
+  TopologyFilter,
+  Upgrader,
+} from '@libp2p/interface'
 import { type Ping, ping } from '@libp2p/ping'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import type { AdmissionGate } from '../admission.ts'
-import { MAX_PUBLISH_BYTES } from '../transport.ts'
 import { byDialOrder, isWebRtc } from './addresses.ts'
 import { type CarriersInit, carriers } from './carriers.ts'
-import { skipDirectRecipients } from './gossip-recipients.ts'
+import { MAX_FRAME_BYTES } from './gossip-queue.ts'
+import { adaptedGossipsub } from './gossipsub.ts'
 import { pacedYamux } from './muxer.ts'
 import { MAX_INBOUND, MAX_PENDING } from './open-connections.ts'
 
@@ -44,15 +52,23 @@ const STRANGER = -60
  */
 const ADDRESS_MS = 30 * 24 * 3600 * 1000
 
+/** A connection may stall for as long as the monitor allows. libp2p's default is five seconds. */
+export const IDENTIFY_MS = 30_000
+
+/** Topics of up to 256 characters to which one peer may subscribe: those of the run, and one or two for each neighbour. */
+const MAX_TOPICS = 64
+
 /** What a peer may make this one read and remember. The library's defaults let a stranger fill memory. */
 const GOSSIP_LIMITS = {
-  /** Bytes of one frame, which may hold hundreds of statuses. */
-  maxInboundDataLength: 1 << 20,
-  /** For the topics that one peer subscribes to: each counts its length and 1024 besides. */
-  maxTopicBytesPerPeer: 64 * 1024,
+  maxInboundDataLength: MAX_FRAME_BYTES,
+  /** Each topic counts its length and 1024 besides. */
+  maxTopicBytesPerPeer: MAX_TOPICS * (256 + 1024),
   /** Milliseconds for which messages are remembered, to read each once. They travel for a second or two. */
   seenTTL: 30_000,
 }
+
+/** libp2p would ask a relay for a reservation only once for each connection, also if that fails. */
+const EVERY_TIME: TopologyFilter = { has: () => false, add: () => {}, remove: () => {} }
 
 /** What every node of the mesh is made of. Not started yet. */
 export async function createNode(init: NodeInit): Promise<MurmurNode> {
@@ -80,7 +96,7 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       listen,
       ...(announce.length > 0 ? { announce: [...announce, ...pages] } : { appendAnnounce: pages, announceFilter }),
     },
-    transports: [...transports, circuitRelayTransport()],
+    transports: [...transports, circuitRelayTransport({ discoveryFilter: EVERY_TIME })],
     streamMuxers: [pacedYamux],
     // The defaults (5 new connections a second and host, 10 pending) refuse a swarm that starts on one machine. Pending ones are
     // limited by `pending`, where a silent one makes room for a new one; these are for those through relays besides. Open ones are limited by
@@ -95,12 +111,12 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
     // The monitor drops a connection at the first late ping; a busy machine answers late.
     connectionMonitor: { pingTimeout: { minTimeout: 30_000 } },
     services: {
-      identify: identify({ runOnLimitedConnection: true }),
+      identify: identify({ runOnLimitedConnection: true, timeout: IDENTIFY_MS }),
       // A relay gives a peer its address after the two have met: the relay has to hear of it, or it can introduce that peer to nobody.
-      identifyPush: identifyPush({ runOnLimitedConnection: true }),
+      identifyPush: identifyPush({ runOnLimitedConnection: true, timeout: IDENTIFY_MS }),
       // Behind a large transfer the monitor's pings overlap, and one more than is allowed ends the connection.
       ping: ping({ maxInboundStreams: 8, maxOutboundStreams: 8 }),
-      pubsub: ownTopics({
+      pubsub: adaptedGossipsub({
         ...GOSSIP_LIMITS,
         allowPublishToZeroTopicPeers: true,
         runOnLimitedConnection: true,
@@ -109,6 +125,9 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
         scoreParams: {
           // Many peers behind one address are a laboratory or a household, not an attack.
           IPColocationFactorWeight: 0,
+          // A peer that has restarted no longer knows when it may graft again, and gets two penalties for each topic. Three would
+          // already make this peer ignore its heartbeats and subscriptions.
+          behaviourPenaltyThreshold: 2 * MAX_TOPICS,
           appSpecificWeight: 1,
           appSpecificScore: peer => (init.isMember?.(peer) === false ? STRANGER : 0),
         },
@@ -120,23 +139,4 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       ...services,
     },
   })
-}
-
-/** gossipsub that drops messages on topics which this peer does not hear: it would keep and relay them. */
-function ownTopics(init: Partial<GossipsubOpts>): (components: GossipSubComponents) => GossipSub {
-  return components => {
-    const isOwn = (topic: string) => pubsub.getTopics().includes(topic)
-    const pubsub: GossipSub = gossipsub({
-      ...init,
-      dataTransform: {
-        inboundTransform: (topic, data) => {
-          if (isOwn(topic) && data.length <= MAX_PUBLISH_BYTES) return data
-          throw new Error('A message that nobody here hears')
-        },
-        outboundTransform: (_, data) => data,
-      },
-    })(components)
-    skipDirectRecipients(pubsub, components.peerId.toString())
-    return pubsub
-  }
 }

@@ -7,6 +7,9 @@ const WINDOW = { base: 16 * 1024, initial: 64 * 1024, max: 4 * 1024 * 1024 }
 /** The round trip to aim for under load. The margin keeps the link full through router queues in both directions and retransmissions. */
 const targetMs = (minRttMs: number): number => 300 + 2 * minRttMs
 
+/** A write of up to this many bytes is a control message, and does not wait for the connection's `SendWindow`. */
+export const UNPACED_BYTES = 16 * 1024
+
 export interface SendWindowComponents {
   now(): number
   /** Sends a ping behind the data so far. Its pong must lead to `onPong`. */

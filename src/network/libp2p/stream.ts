@@ -5,14 +5,11 @@ import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import { FramedChannel } from '../framed-channel.ts'
 import type { Channel, PeerId } from '../transport.ts'
 import { sendWindowOf } from './muxer.ts'
-import type { SendWindow } from './send-window.ts'
+import { type SendWindow, UNPACED_BYTES } from './send-window.ts'
 import { CLOSE_MS, StreamState } from './stream-state.ts'
 
 /** Bytes handed to libp2p at a time: smaller chunks cost throughput, larger ones defeat the bound on what is queued. */
 const CHUNK_BYTES = 64 * 1024
-
-/** A write of up to this many bytes is a control message, and does not wait for the connection's `SendWindow`. */
-const UNPACED_BYTES = 16 * 1024
 
 /**
  * Unread bytes at which the remote is asked to wait. One yamux window may still arrive after that, and one more when

@@ -17,11 +17,12 @@ import { Offences } from '../offences.ts'
 import { Problems } from '../problems.ts'
 import { protocolMismatch } from '../protocol-mismatch.ts'
 import { relaysOf } from '../reach.ts'
+import { ownerOf, requireAtMost } from '../topics.ts'
 import {
   type Channel,
   type ChannelHandler,
   type ConnectionChange,
-  MAX_PUBLISH_BYTES,
+  MAX_CARRIED_BYTES,
   type NetworkPath,
   type PeerId,
   type TopicValidator,
@@ -46,6 +47,7 @@ import { openStream } from './early-stream.ts'
 import { dialFailure, listenFailure } from './failures.ts'
 import { gossipDirectly, renewGossip } from './gossip-renewal.ts'
 import { DirectConnections } from './ice/direct-connections.ts'
+import { retryIdentify } from './identify-retry.ts'
 import { isSignedBy, loadIdentity, temporaryIdentity } from './identity.ts'
 import { Lanes } from './lanes.ts'
 import { MemberRelay } from './member-relay.ts'
@@ -61,6 +63,9 @@ const LANE_BYTES = 1024 * 1024
 
 /** Milliseconds between two attempts to replace a relayed connection with TCP. */
 const SEEK_DIRECT_MS = 60_000
+
+/** Milliseconds between two attempts to connect to the owner of a subscribed topic. */
+const SEEK_OWNER_MS = 10_000
 
 export type { Libp2pTransportInit }
 
@@ -212,10 +217,12 @@ class Libp2pTransport implements Transport {
     for (const topic of this.#node.services.pubsub.topicValidators.keys()) this.#node.services.pubsub.subscribe(topic)
     renewGossip(this.#node, this.#stopping.signal)
     gossipDirectly(this.#node, this.#stopping.signal)
+    retryIdentify(this.#node, this.#relays.length > 0, this.#stopping.signal)
     await this.#startChecks(this.#stopping.signal)
     await this.#relay.start(this.#stopping.signal)
     await this.#direct?.start(this.#stopping.signal)
     await this.#discovery.start(this.#stopping.signal)
+    this.#keepOwnersConnected().catch(discard("connecting to topics' owners")) // only stopping ends it
   }
 
   async stop(): Promise<void> {
@@ -287,13 +294,7 @@ class Libp2pTransport implements Transport {
   }
 
   async publish(topic: string, data: Uint8Array): Promise<void> {
-    if (data.byteLength > MAX_PUBLISH_BYTES) {
-      throw new MurmurError({
-        code: 'MESSAGE_INVALID',
-        message: `Expected at most ${MAX_PUBLISH_BYTES} bytes to publish on ${topic}, got ${data.byteLength}`,
-        details: { topic, bytes: data.byteLength },
-      })
-    }
+    requireAtMost(MAX_CARRIED_BYTES, topic, data)
     this.#stopping.signal.throwIfAborted()
     await this.#node.services.pubsub.publish(topic, data)
   }
@@ -307,7 +308,22 @@ class Libp2pTransport implements Transport {
     })
     if (this.#node.status !== 'started') return // `start` does the rest
     pubsub.subscribe(topic)
-    this.#discovery.seek()
+    if (isPeerId(ownerOf(topic))) this.#seekOwner(topic)
+    else this.#discovery.seek()
+  }
+
+  /** Without a connection to a topic's owner, this peer gets a copy of each message from several other subscribers, or none. */
+  #seekOwner(topic: string): void {
+    const owner = ownerOf(topic)
+    if (owner === this.id || !isPeerId(owner) || this.pathTo(owner)) return
+    this.#connect(owner, this.#stopping.signal).catch(discard("connecting to a topic's owner"))
+  }
+
+  async #keepOwnersConnected(): Promise<never> {
+    for (;;) {
+      for (const topic of this.#node.services.pubsub.getTopics()) this.#seekOwner(topic)
+      await systemClock.sleep(SEEK_OWNER_MS, this.#stopping.signal)
+    }
   }
 
   async unsubscribe(topic: string): Promise<void> {
@@ -391,13 +407,21 @@ class Libp2pTransport implements Transport {
 }
 
 function verdict(message: Message, validate: TopicValidator): TopicValidatorResult {
-  if (message.type !== 'signed' || message.data.byteLength > MAX_PUBLISH_BYTES) return TopicValidatorResult.Reject
+  if (message.type !== 'signed' || message.data.byteLength > MAX_CARRIED_BYTES) return TopicValidatorResult.Reject
   const results = {
     accept: TopicValidatorResult.Accept,
     ignore: TopicValidatorResult.Ignore,
     reject: TopicValidatorResult.Reject,
   }
   return results[validate(message.from.toString(), message.data)]
+}
+
+function isPeerId(text: string): boolean {
+  try {
+    return peerIdFromString(text).toString() === text
+  } catch {
+    return false // any other text
+  }
 }
 
 function parsePeerId(text: PeerId): Libp2pPeerId {

@@ -3,11 +3,13 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
 import type { Wire } from '../local-stream.ts'
 import { LocalTransport, type Medium, type Published, pairName } from '../local-transport.ts'
+import { ownerOf } from '../topics.ts'
 import { DIRECT_HEAD_START_MS, type PeerId, type Transport } from '../transport.ts'
 import { Flows } from './flows.ts'
 import { LinkWire } from './link-wire.ts'
 import type { Links } from './links.ts'
 import { Mesh } from './mesh.ts'
+import { OwnedTopics } from './owned-topics.ts'
 import { chained, hopsOf, type Route, Routes } from './routes.ts'
 import { type LinkTraffic, type PeerTraffic, TrafficLedger } from './traffic.ts'
 
@@ -101,6 +103,7 @@ class Network implements SimulatedNetwork, Medium {
   readonly #routes = new Routes()
   readonly #flows: Flows
   readonly #mesh = new Mesh()
+  readonly #owned: OwnedTopics
   readonly #ledger = new TrafficLedger()
   readonly #transports = new Map<PeerId, LocalTransport>()
   /** In the order of their starts. */
@@ -125,6 +128,11 @@ class Network implements SimulatedNetwork, Medium {
     this.#gossip = gossip
     this.#relays = relays
     this.#flows = new Flows(time, links)
+    this.#owned = new OwnedTopics({
+      transportOf: peer => this.#transports.get(peer),
+      wire: (from, to) => this.wire(from, to, 'published'),
+      envelopeBytes: gossip.envelopeBytes,
+    })
   }
 
   transport(id: PeerId): Transport {
@@ -176,6 +184,10 @@ class Network implements SimulatedNetwork, Medium {
     return this.#ledger.links()
   }
 
+  transports(): Iterable<LocalTransport> {
+    return this.#transports.values()
+  }
+
   reach(from: PeerId, to: PeerId): LocalTransport | undefined {
     const transport = this.#transports.get(to)
     return transport?.running && (!this.#isParted(from, to) || this.#routes.get(from, to) || this.#findRoute(from, to))
@@ -208,24 +220,24 @@ class Network implements SimulatedNetwork, Medium {
     this.#time.schedule(this.#time.now() + this.#trip(from, to), arrive)
   }
 
-  wire(from: PeerId, to: PeerId): Wire {
+  wire(from: PeerId, to: PeerId, kind: keyof PeerTraffic = 'streams'): Wire {
     return hopsOf(this.#routes.get(from, to) ?? [from, to])
-      .map(hop => this.#directWire(...hop))
+      .map(hop => this.#directWire(...hop, kind))
       .reduce(chained)
   }
 
-  #directWire(from: PeerId, to: PeerId): Wire {
+  #directWire(from: PeerId, to: PeerId, kind: keyof PeerTraffic): Wire {
     return new LinkWire(
       {
         time: this.#time,
         flows: this.#flows,
         flight: (a, b, bytes) => this.#flight(a, b, bytes),
-        allowance: peer => this.#allowances.get(peer) ?? Infinity,
+        allowance: peer => (kind === 'streams' ? this.#allowances.get(peer) : undefined) ?? Infinity,
         sent: (sender, receiver, bytes) => {
-          this.#ledger.sent('streams', sender, receiver, bytes)
-          this.#spend(sender, bytes)
+          this.#ledger.sent(kind, sender, receiver, bytes)
+          if (kind === 'streams') this.#spend(sender, bytes)
         },
-        received: (receiver, bytes) => this.#ledger.received('streams', receiver, bytes),
+        received: (receiver, bytes) => this.#ledger.received(kind, receiver, bytes),
       },
       from,
       to,
@@ -254,6 +266,7 @@ class Network implements SimulatedNetwork, Medium {
   }
 
   disconnected(transport: LocalTransport, peer: PeerId): void {
+    this.#owned.disconnected(transport.id, peer)
     for (const [a, b] of this.#routes.ends([transport.id, peer])) {
       this.#loseRelayed(a, b)
       this.#loseRelayed(b, a)
@@ -264,7 +277,8 @@ class Network implements SimulatedNetwork, Medium {
   }
 
   relay(via: LocalTransport, message: Published): void {
-    this.#spread(via.id, via.id, { message, reached: new Map([[via.id, HAS_IT]]) })
+    if (this.#transports.has(ownerOf(message.topic))) this.#owned.publish(via, message)
+    else this.#spread(via.id, via.id, { message, reached: new Map([[via.id, HAS_IT]]) })
   }
 
   #isOpen(from: PeerId, to: PeerId): boolean {
@@ -386,10 +400,12 @@ class Network implements SimulatedNetwork, Medium {
     const floods = this.#gossip.floodPublish && via === message.from
     for (const to of floods ? this.#directPeers(via) : this.#mesh.of(via)) {
       if (to === source || to === message.from || this.#isParted(via, to)) continue
-      this.#ledger.sent('published', via, to, bytes)
+      // Copies for peers that have not subscribed cost nothing, since gossipsub sends none.
+      const paid = this.#transports.get(to)?.hears(message.topic) ? bytes : 0
+      this.#ledger.sent('published', via, to, paid)
       // A lost copy is not sent again: another neighbour sends one.
       if (this.#links.loss > 0 && this.#streamOf(via).next() < this.#links.loss) continue
-      this.#ledger.received('published', to, bytes)
+      this.#ledger.received('published', to, paid)
       const at = this.#time.now() + bytes / this.#flows.share(via, to) + this.#latency(via, to)
       const expected = reached.get(to)
       if (expected && at >= expected.at) continue

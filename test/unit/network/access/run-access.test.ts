@@ -5,7 +5,7 @@ import { SigningKey } from '../../../../src/network/access/signatures.ts'
 import { type Ticket, ticketForAll, ticketForOne } from '../../../../src/network/access/ticket.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
-import type { Transport } from '../../../../src/network/transport.ts'
+import { MAX_PUBLISH_BYTES, type Transport } from '../../../../src/network/transport.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 const { signal } = new AbortController()
@@ -51,6 +51,45 @@ test('members reach each other, whichever ticket they have, also without the pee
   await peers.c!.transport.publish('topic', new TextEncoder().encode('hello'))
   await settle()
   t.deepEqual(heard, { a: ['c hello'], b: ['c hello'], c: [] })
+})
+
+test('a joiner publishes the longest message with its credential', async t => {
+  const open = ticketForAll(key, run)
+  const { peers, heard, settle } = await swarm(t, { a: open, b: open })
+  const longest = 'x'.repeat(MAX_PUBLISH_BYTES)
+  await peers.b!.transport.publish('topic', new TextEncoder().encode(longest))
+  await settle()
+  t.deepEqual(heard.a, [`b ${longest}`])
+  const tooLong = new Uint8Array(MAX_PUBLISH_BYTES + 1)
+  await t.throwsAsync(peers.b!.transport.publish('topic', tooLong), { code: 'MESSAGE_INVALID' })
+})
+
+test('a credential is shown again on a connection that stalled, but not to a peer that refused it', async t => {
+  const [network, clock] = [memoryNetwork(), virtualClock()]
+  const open = ticketForAll(key, run)
+  const tickets = { a: open, b: open, foreign: ticketForAll(new SigningKey(), run) }
+  const [accesses, opened] = [new Map<string, RunAccess>(), new Map<string, number>()]
+  const plain = new Map(Object.keys(tickets).map(id => [id, network.transport(id)]))
+  let isStalled = true
+  for (const [id, ticket] of Object.entries(tickets)) {
+    const transport = plain.get(id)!
+    const stalling = deriveTransport(transport, {
+      open: (...call) => {
+        opened.set(id, (opened.get(id) ?? 0) + 1)
+        return isStalled ? new Promise(() => {}) : transport.open(...call)
+      },
+    })
+    accesses.set(id, new RunAccess({ clock }))
+    await (await accesses.get(id)!.guard(stalling, ticket)).start()
+    t.teardown(() => transport.stop())
+  }
+  for (const other of ['b', 'foreign']) await plain.get('a')!.dial(`/memory/${other}`, signal)
+  await clock.advance(0)
+  isStalled = false
+  t.false(accesses.get('a')!.admits('b'))
+  for (let i = 0; i < 100; i++) await clock.advance(1000)
+  t.true(accesses.get('a')!.admits('b') && accesses.get('b')!.admits('a'))
+  t.is(opened.get('foreign'), 2)
 })
 
 test('a stranger reaches nothing, and learns why', async t => {

@@ -225,6 +225,49 @@ test('published messages reach all peers in few hops, for the bytes of about six
   t.true(sent > 3 * 200 && sent < 12 * 200, `${sent} copies`)
 })
 
+test("on a peer's own topic only subscribers pay, once each, and share its uplink", async t => {
+  const names = Array.from({ length: 40 }, (_, i) => `peer-${i}`)
+  const { time, network, peer } = await world(names, { ...EVEN, jitter: 0.5, loss: 0.0001 })
+  const readers = names.slice(1, 11)
+  const heard = new Map(readers.map(name => [name, [] as number[]]))
+  let last = 0
+  for (const name of readers) {
+    await peer(name).subscribe('shards/peer-0', (_, data) => {
+      heard.get(name)!.push(data[0]!)
+      last = time.now()
+      return 'accept'
+    })
+  }
+  await time.run(time.sleep(1000))
+  const numbers = Array.from({ length: 20 }, (_, i) => i)
+  for (const i of numbers) await peer('peer-0').publish('shards/peer-0', new Uint8Array(50_000).fill(i))
+  await time.run(time.sleep(10_000))
+  for (const name of readers) t.deepEqual(heard.get(name), numbers)
+  const received = names.map(name => network.traffic(name).published.received)
+  t.deepEqual(
+    received,
+    names.map(name => (readers.includes(name) ? 1_000_000 : 0)),
+  )
+  t.true(last - 1000 >= 1000, `ten copies of 1 MB took ${last - 1000} ms at 10 MB/s`)
+})
+
+test("a subscriber that cannot connect to a topic's owner hears it through another", async t => {
+  const { time, network, peer } = await world(['owner', 'near', 'far'], EVEN, { relays: false })
+  await time.run(time.sleep(1000))
+  network.cut('owner', 'far')
+  const heard: string[] = []
+  for (const name of ['near', 'far']) {
+    await peer(name).subscribe('shards/owner', from => {
+      heard.push(`${name} from ${from}`)
+      return 'accept'
+    })
+  }
+  await peer('owner').publish('shards/owner', new Uint8Array(50_000))
+  await time.run(time.sleep(1000))
+  t.deepEqual(heard, ['near from owner', 'far from owner'])
+  t.is(network.traffic('near').published.received, 50_000)
+})
+
 /** A hash of everything that happens to some busy peers, and when. */
 async function traceOf(seed: string): Promise<string> {
   const names = ['a', 'b', 'c', 'd', 'e', 'f']
