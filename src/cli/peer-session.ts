@@ -4,6 +4,7 @@ import { isExpert } from '../core/expert-layout.ts'
 import type { LaunchInit } from '../peer/launch.ts'
 import type { Listening } from '../peer/run-peer.ts'
 import { refuseExposure } from '../peer/training/secure/boundary.ts'
+import { lacksBestText } from '../run/checkpoint/delivered-model.ts'
 import { refuseFilesIfPrivate } from '../run/checkpoint/privacy-file.ts'
 import { runPaths } from '../run/checkpoint/run-directory.ts'
 import { readRedaction } from '../run/own-data/data-record.ts'
@@ -40,9 +41,6 @@ import { type SharedTextOption, serveWeb } from './web-option.ts'
 type PeerHooks = Required<Pick<LaunchInit, 'sinks' | 'onListening' | 'onReady'>> &
   Pick<LaunchInit, 'onStatus' | 'metrics'>
 
-/** A stopping peer names this folder if it holds a better model than the final one. */
-const BEST = 'best/'
-
 /**
  * Runs a peer and prints its run, an invitation, its progress and a summary. With --json, stdout gets one object per
  * line: `needs` for a joiner, `listening`, then every recorded event, then `summary`.
@@ -59,7 +57,6 @@ export async function showPeer(
   let summary: PeerSummary | undefined
   let where: Listening | undefined
   let backend: string | undefined
-  let bestNote: string | undefined
   const time = new TimeSpent()
   const health = new PeerHealth(context.clock)
   context.probes?.add(health)
@@ -76,8 +73,6 @@ export async function showPeer(
         {
           write(event) {
             summary = summarize(summary, event)
-            if (event.type === 'state' && event.state === 'stopping' && event.detail?.includes(BEST))
-              bestNote = event.detail
             view.write(event)
             dashboard?.source.write(event)
             if (output.json) output.result(event, () => '')
@@ -137,7 +132,7 @@ export async function showPeer(
   if (summary && where)
     output.result(
       { type: 'summary', ...outcome(summary) },
-      await outcomeText(summary, where, { time, bestNote, trains: options?.train }),
+      await outcomeText(summary, where, { time, trains: options?.train }),
     )
   // A PyTorch script gets a new directory each time, unless it names one.
   const resumes = where?.specification.model.kind !== 'external' && summary?.checkpoint && !summary.result
@@ -229,9 +224,11 @@ function outcome(summary: PeerSummary) {
     checkpoint: checkpoint?.path ?? null,
     warnings: warnings.reasons,
     result: summary.result ?? null,
+    best: summary.best ?? null,
     report: summary.report
       ? {
           model: summary.report.model,
+          bestModel: summary.report.bestModel,
           stoppedAt: summary.report.stoppedAt,
           stoppedBy: summary.report.stoppedBy,
           sites: summary.report.sites,
@@ -245,7 +242,7 @@ function outcome(summary: PeerSummary) {
 async function outcomeText(
   summary: PeerSummary,
   { specification, directory, peer }: Listening,
-  { time, bestNote, trains = true }: { time: TimeSpent; bestNote?: string; trains?: boolean },
+  { time, trains = true }: { time: TimeSpent; trains?: boolean },
 ): Promise<() => string> {
   const report = summary.report && (await wholeReport(summary.report, directory))
   const before = report?.sites.find(({ id }) => id === peer)?.before?.loss
@@ -265,13 +262,25 @@ async function outcomeText(
       cost && costText(cost),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
-      bestNote?.replace(BEST, () => join(directory, 'best')),
+      bestText(summary, specification, directory),
       report?.sites.some(({ after }) => after) && `\n${reportText(report, peer)}`,
       trains && summary.report && notComparedText(summary.report, specification, directory),
     ]
       .filter(Boolean)
       .join('\n')
   }
+}
+
+/** Says which model the commands will take from the directory, where best/ is clearly better than the final one. */
+function bestText({ best, report }: PeerSummary, { model }: RunSpecification, directory: string): string | undefined {
+  const folder = join(directory, 'best')
+  if (report?.bestModel && !best?.isUsed) return lacksBestText(folder)
+  if (!best) return undefined
+  const found = `the model of step ${best.step}, in ${folder}, has a lower validation loss than the final one`
+  if (model.kind === 'external') return `${found}; to use it, pass that folder to murmur_mesh.load`
+  return best.isUsed
+    ? `${found}, so serve, export, generate and evaluate use it; for the final model, pass ${join(directory, 'checkpoints')}`
+    : `${found}; serve, export, generate and evaluate use the final model unless you pass that folder`
 }
 
 /**

@@ -40,6 +40,24 @@ export interface PrivacyGuarantee {
   delta: number | null
 }
 
+/** The model in a site's best/ beside its final one, both measured as the validations during the run are. */
+export interface BestScore {
+  /** The hash of its parameters. */
+  model: string
+  /** The site's own step at that time. */
+  step: number
+  /** Both losses are null without validation data. */
+  loss: number | null
+  finalLoss: number | null
+  /** Only for classes and short answers. */
+  accuracy?: number | undefined
+  finalAccuracy?: number | undefined
+  /** What the site counts for in the mean of these numbers. */
+  weight: number
+  /** Whether the site could deliver it in place of the final model. */
+  isOffered: boolean
+}
+
 /** What a site tells the others at the end. */
 export interface SiteScores {
   /** Steps that it computed itself, without those whose sum lacked its gradient; null if unknown. */
@@ -60,6 +78,8 @@ export interface SiteScores {
   incidents?: Incident[] | undefined
   /** Absent without differential privacy. */
   privacy?: PrivacyGuarantee | undefined
+  /** A report has it only where the validation loss was clearly lower before the end. */
+  best?: BestScore | undefined
 }
 
 export interface ReportedSite extends SiteScores {
@@ -95,6 +115,8 @@ export interface ShardResult {
 export interface RunReport {
   /** See `RunResult.model`. */
   model: string
+  /** The hash of the model in best/, if the run delivers that in place of the final one. */
+  bestModel?: string | undefined
   /** Share of the run at which it ended early; null if it did not. */
   stoppedAt: number | null
   /** Absent if early stopping ended it. */

@@ -273,6 +273,8 @@ export interface StateEvent {
   resumed?: { step: number; tokens: number }
   /** Names of the shards that the peer hosts from now on, where they have changed. */
   shards?: readonly string[]
+  /** Given on stopping, if best/ holds a clearly better model than the final one. `isUsed` says whether commands take it by default. */
+  best?: { step: number; isUsed: boolean }
 }
 
 export interface CheckpointEvent {

@@ -525,7 +525,7 @@ class TrainingPeer implements Peer {
     })
   }
 
-  #enter(state: StateEvent['state'], detail?: string): void {
-    this.#c.telemetry.record({ type: 'state', state, ...(detail && { detail }) })
+  #enter(state: StateEvent['state'], more?: Pick<StateEvent, 'detail' | 'best'>): void {
+    this.#c.telemetry.record({ type: 'state', state, ...more })
   }
 }

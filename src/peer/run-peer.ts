@@ -41,6 +41,7 @@ import { keepRun } from './ending/keeping/keep-run.ts'
 import { refuseIfLeft, whenLeft } from './ending/steering/left-file.ts'
 import { createPeer, type PeerInit } from './peer.ts'
 import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
+import { isEnrolled } from './rounds/enrolment.ts'
 import type { TransferAudit } from './rounds/transfer-audit.ts'
 import { adviseForm } from './shards/hosting/advise-form.ts'
 import { withSparseState } from './starting/connection/sparse-state.ts'
@@ -284,7 +285,11 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const privacy = plan && kept && new PrivacyBudget(plan, kept.ledger)
   started = { trainer, privacy }
   deviceBytes = trainer.description.memory?.deviceBytes
-  const checkpoints = checkpointStore(trainer, { ...peer, experts }, telemetry)
+  const checkpoints = checkpointStore(
+    trainer,
+    { ...peer, experts, isFinalSigned: isEnrolled(peer.directory.paths) },
+    telemetry,
+  )
   const { introducer, alone, joins, keeps, trains } = peer
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
   const departed = (await readMetSites(directory.paths)).filter(hasDeparted)

@@ -2,6 +2,7 @@ import test from 'ava'
 import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
+import { overfitting } from '../support/overfitting.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
 const SITES = { a: {}, b: { step: 0.3 }, c: { step: 0.25 }, d: {} }
@@ -73,4 +74,24 @@ test.serial('a model that is too large to send competes only at the end, and the
     )
     t.regex(all(id, 'state').find(({ state }) => state === 'stopping')!.detail!, /no best model was kept before/)
   }
+})
+
+for (const averaging of [
+  { algorithm: 'pairwise', every: 4 },
+  { algorithm: 'local-sgd', every: 5, secure: true },
+]) {
+  test.serial(`sites that overfit all deliver the same best model: ${JSON.stringify(averaging)}`, async t => {
+    const { best, all, result } = await train({ ...overfitting(3), averaging })
+    for (const id of 'abcd') {
+      t.is(all(id, 'report')[0]!.bestModel, best.a!.at(-1)!.hash)
+      t.not(best[id]!.at(-1)!.hash, result(id).model)
+      t.true(all(id, 'state').find(({ state }) => state === 'stopping')!.best!.isUsed)
+    }
+  })
+}
+
+test.serial('all deliver the final model if one site joined after the best was scored', async t => {
+  const { all } = await train(overfitting(3), { a: {}, b: {}, c: { joins: 14, partition: 0 } })
+  t.like(all('a', 'state').find(({ state }) => state === 'stopping')!.best, { isUsed: false })
+  for (const id of 'abc') t.is(all(id, 'report')[0]!.bestModel, undefined)
 })

@@ -4,6 +4,7 @@ import { openPartition } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { dataConfig } from '../../peer/training/progress/settle-run.ts'
+import { deliveredModel } from '../../run/checkpoint/delivered-model.ts'
 import { innerDirectoryHint } from '../../run/checkpoint/inner-directory.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -18,7 +19,10 @@ import { modelPath } from '../fetch-models.ts'
 import { showTokenising } from '../progress/tokenising.ts'
 
 export interface FinishedRun {
+  /** Its final model. */
   run: OpenedCheckpoint
+  /** The checkpoint that it delivers, which may be the one in best/. */
+  delivered: string
   report: RunReport
   files: SiteData
   /** Closed: it yields no batches. */
@@ -58,5 +62,6 @@ export async function openFinishedRun(context: CommandContext, path: string): Pr
   const config = await dataConfig(specification, files)
   const split = await showTokenising(output, onProgress => openPartition(config, 0, { signal, onProgress }))
   split.train.close()
-  return { run, report, files, split }
+  const { path: file } = await deliveredModel(path, run, message => output.warn(message))
+  return { run, delivered: file, report, files, split }
 }

@@ -32,13 +32,13 @@ const BYTES_PER_PARAMETER = 12
 /** Trains and measures whatever the run directory does not hold yet. @throws MurmurError see `openFinishedRun`, `openTestSet`, `trainArm` */
 export async function runArms(context: CommandContext, path: string, options: ArmOptions): Promise<ArmComparison> {
   const { output, signal } = context
-  const { run, report, files, split } = await openFinishedRun(context, path)
+  const { run, delivered, report, files, split } = await openFinishedRun(context, path)
   const { specification } = run
   const open = (arm: Arm): Promise<AnyModel> =>
     arm === 'base'
       ? streamBase(specification)
       : streamLanguageModel(
-          arm === 'together' ? run.path : armPath(path, arm),
+          arm === 'together' ? delivered : armPath(path, arm),
           { fetchShards },
           ({ message }) => output.warn(message),
           signal,
@@ -58,7 +58,8 @@ export async function runArms(context: CommandContext, path: string, options: Ar
   const test = hashOfTest(set, [choice, options.weights, options.backend === 'pytorch'])
   if (record.test !== test) Object.assign(record, { test, scores: {} })
 
-  const recipes = armRecipes(run, split.examples!.count)
+  const keepsBest = (await readBaseline(path, runId(specification)))?.kept !== undefined
+  const recipes = armRecipes(run, split.examples!.count, keepsBest)
   const untrained = (['alone', 'personal'] as const).filter(
     arm => !record.trained.includes(arm) || !existsSync(armPath(path, arm)),
   )
@@ -85,7 +86,7 @@ export async function runArms(context: CommandContext, path: string, options: Ar
   const start = record.start ?? previousRound(path, specification)
   for (const arm of untrained) {
     await writeArmRecord(path, record)
-    const weights = arm === 'alone' ? start : run.path
+    const weights = arm === 'alone' ? start : delivered
     await trainArm(context, recipes[arm], {
       ...files,
       name: arm,

@@ -15,10 +15,15 @@ const NEVER = 1_000_000_000
 
 type Recipe = RunSpecification & { steps: number }
 
-/** The run's own settings, for one site. @param examples that it trains on */
+/**
+ * The run's own settings, for one site.
+ * @param examples that it trains on
+ * @param keepsBest whether the joint run could deliver its best model, in which case training alone gets the same chance
+ */
 export function armRecipes(
   { specification, state }: OpenedCheckpoint,
   examples: number,
+  keepsBest: boolean,
 ): Record<'alone' | 'personal', Recipe> {
   const { tokens, time, stages, stageBlocks, activations, round, parent, ancestors, origin, sites, ...run } =
     specification
@@ -34,7 +39,8 @@ export function armRecipes(
     averaging: createAverager.settings.parse({}),
     optimizer: { ...run.optimizer, learningRate: rate * run.optimizer.learningRate },
     schedule: { ...run.schedule, warmup: Math.round(run.schedule.warmup * Math.min(1, steps / (run.steps ?? steps))) },
-    evaluation: run.evaluation.patience ? run.evaluation : { every: NEVER, batches: 1 },
+    evaluation:
+      run.evaluation.patience || (keepsBest && arm === 'alone') ? run.evaluation : { every: NEVER, batches: 1 },
   })
   // With the steps of a larger site's epochs, a small one would overfit, and that would flatter the joint run.
   const steps = Math.max(

@@ -7,8 +7,9 @@ import { shareableReport } from '../../peer/training/disclosure/disclosure.ts'
 import { hashOfModel } from '../../peer/training/report/scorecard.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
-import { readReport } from '../../run/records/report-files.ts'
-import { decline, reportTable } from '../../run/records/report-table.ts'
+import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
+import { openReportStore, readReport } from '../../run/records/report-files.ts'
+import { decimal, decline, reportTable } from '../../run/records/report-table.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { runFacts } from '../report/run-facts.ts'
@@ -31,7 +32,13 @@ export async function writeModelCard(
 ): Promise<string> {
   const directory = join(dirname(path), '..')
   const found = await readReport(directory).catch(({ message }: Error) => warn(message))
-  const report = found && found.model === hashOfModel(state.parameters) ? shareableReport(found) : undefined
+  const model = hashOfModel(state.parameters)
+  // The best model is an earlier state of the run, so the privacy guarantee of the whole run covers it.
+  const isBest =
+    found?.model !== model &&
+    state.progress?.scored?.model === model &&
+    Boolean(found && (await openReportStore(directory, state.runId)).report)
+  const report = found && (found.model === model || isBest) ? shareableReport(found) : undefined
   const header = {
     library_name: 'transformers',
     pipeline_tag: 'text-generation',
@@ -49,6 +56,7 @@ export async function writeModelCard(
     `---\n${stringify(header)}---`,
     `# ${plain(specification.name)}`,
     `Exported with Murmuration ${version()}.${specification.base ? ' The adapter is merged into the weights, and is also in `adapter/` for PEFT.' : ''}`,
+    ...(report && isBest ? [bestText(report, model, state.step)] : []),
     '## Training',
     markdownTable(['Setting', 'Value'], [...runFacts(specification), ...totals]),
     '## Data protection',
@@ -61,6 +69,12 @@ export async function writeModelCard(
     throw storageError('write', file, error)
   })
   return file
+}
+
+function bestText({ sites }: RunReport, model: string, step: number): string {
+  const losses = clearlyLowerLoss(sites.filter(({ best }) => best?.model === model))
+  const figures = losses ? `: ${decimal(losses.loss)}, against ${decimal(losses.finalLoss)} at the end` : ''
+  return `This is the model of step ${step}, which had the run's lowest validation loss${figures}. The totals and the privacy guarantee below are those of the whole run, and the numbers after training are the final model's.`
 }
 
 /** Only a report tells of the other sites. */
@@ -95,6 +109,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
     share: null,
     delivery: undefined,
     privacy: undefined,
+    best: undefined,
     skipped: sum(measured.map(({ skipped = 0 }) => skipped)) || undefined,
     before: pooled(measured.map(({ before }) => before!)),
     after: pooled(measured.map(({ after }) => after!)),

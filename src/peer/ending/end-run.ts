@@ -57,6 +57,8 @@ export async function endRun(
   if (version) scores.steps = stepsOf(version, transport.id)
   // A later stage works on the others' batches, which they count.
   if (!member.hasText) scores.steps = null
+  const best = await init.restorePoints.finalScore()
+  if (best) scores.best = best
   const result = await conclude(components, member, { ...init, ending, scores, kept, shards, waitMs }, signal)
   const own = { id: transport.id, name: progress.roster.named(transport.id).name, ...scores }
   const report = buildReport(progress, result, own, kept ?? reportStore?.report)
@@ -68,7 +70,7 @@ export async function endRun(
       : site,
   )
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
-  await init.restorePoints.onFinal(sites)
+  await init.restorePoints.onFinal({ ...report, sites })
   telemetry.record(reportEvent(scorecard.report))
   if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save: init.save }, signal)
 }

@@ -44,6 +44,8 @@ export interface StoreOf<State> {
     writeBest(state: ModelState & PeerProgress): Promise<unknown>
     read(which: 'best' | 'rollback'): Promise<(ModelState & Pick<PeerProgress, 'progress'>) | undefined>
     readonly siteState?: KeptSiteState | undefined
+    /** Whether an organizer of announced rounds signs the final model, so that the best one cannot replace it. @default false */
+    readonly isFinalSigned?: boolean | undefined
   }
   /** For the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not kept */
   readonly outer?: {

@@ -13,12 +13,13 @@ interface StoreInit {
   directory: RunDirectory
   specification: RunSpecification
   experts?: { router: Uint8Array } | undefined
+  isFinalSigned?: boolean
 }
 
 /** A peer's checkpoints in its run directory. */
 export function checkpointStore(
   trainer: PeerTrainer,
-  { directory, specification, experts }: StoreInit,
+  { directory, specification, experts, isFinalSigned }: StoreInit,
   telemetry: Telemetry,
 ): StoreOf<ModelState> {
   const { keep } = specification.checkpoint
@@ -34,6 +35,7 @@ export function checkpointStore(
     isPaged: true,
     kept: {
       siteState,
+      isFinalSigned,
       async writeBest(state) {
         const { path } = await writeCheckpoint(
           join(directory.paths.root, 'best'),

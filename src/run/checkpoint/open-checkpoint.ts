@@ -9,6 +9,7 @@ import { shardNotes } from '../records/result-text.ts'
 import { parseCanonical } from '../specification/canonical.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type FoundCheckpoint, readCheckpoint } from './checkpoint.ts'
+import { deliveredModel } from './delivered-model.ts'
 import { currentRound, earlierRoundNames, readRound } from './kept-rounds.ts'
 import { runPaths } from './run-directory.ts'
 
@@ -20,19 +21,23 @@ export interface OpenedCheckpoint extends FoundCheckpoint {
 
 /**
  * Reads a checkpoint with its run's specification: a file, or the newest good one of a run directory or a folder of
- * checkpoints. A directory with earlier rounds gives its current model, also while the next round trains.
- * @param onProblem called for each damaged checkpoint that was passed over, and if the run ended without a shard or had one reset
+ * checkpoints. A directory with earlier rounds gives its current model, also while the next round trains. A run directory gives
+ * the model in best/ instead if its run ended with that choice.
+ * @param onProblem called for each damaged checkpoint that was passed over, if another model than the newest is chosen, and if the run ended without a shard or had one reset
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `MESSAGE_INVALID` for one of a later version of murmur
  */
 export async function openCheckpoint(
   path: string,
   onProblem: (problem: MurmurError) => void,
 ): Promise<OpenedCheckpoint> {
-  const { checkpoints } = runPaths((await offeredInstead(path, onProblem)) ?? path)
-  const found = await readCheckpoint((await isDirectory(checkpoints)) ? checkpoints : path)
-  for (const problem of found.problems) onProblem(problem)
-  for (const note of shardNotes(found.state.progress?.result?.shards))
-    onProblem(new MurmurError({ code: 'CHECKPOINT_INVALID', message: `${path}: ${note}` }))
+  const root = (await offeredInstead(path, onProblem)) ?? path
+  const { checkpoints } = runPaths(root)
+  const isRun = await isDirectory(checkpoints)
+  const newest = await readCheckpoint(isRun ? checkpoints : path)
+  for (const problem of newest.problems) onProblem(problem)
+  const onNotice = (message: string): void => onProblem(new MurmurError({ code: 'CHECKPOINT_INVALID', message }))
+  const found = isRun ? await deliveredModel(root, newest, onNotice) : newest
+  for (const note of shardNotes(found.state.progress?.result?.shards)) onNotice(`${path}: ${note}`)
   const specification = parseCanonical(found.state.specification, `the run specification in ${found.path}`)
   // Checkpoints lie in a folder of the run directory.
   const directory = runPaths(dirname(dirname(resolve(found.path))))

@@ -19,6 +19,10 @@ function positionOf({ step, progress }: Kept): number {
 export const targetOf = (model: Kept): string =>
   [hashOf(model), model.progress?.modelVersion?.rollbacks ?? 0, positionOf(model).toString(36)].join(':')
 
+/** Whether an order names the best model with this hash. */
+export const isTarget = (target: string | undefined, model: string): boolean =>
+  target?.startsWith(`${model.slice(0, 4)}:`) ?? false
+
 /** The same model, or else the nearest that was kept between the same two rollbacks. */
 export function nearestTo<T extends Kept>(target: string | undefined, models: readonly T[]): T | undefined {
   const [hash, rollbacks, position = ''] = target?.split(':') ?? []

@@ -74,6 +74,17 @@ export const incidentSchema = z.object({ kind: z.enum(INCIDENTS), step: count })
 
 export const guaranteeSchema = z.object({ epsilon: measured.min(0).nullable(), delta: share.nullable() })
 
+const bestSchema = z.object({
+  model: modelHash,
+  step: count,
+  loss: measured.nullable(),
+  finalLoss: measured.nullable(),
+  accuracy: measured.optional(),
+  finalAccuracy: measured.optional(),
+  weight: measured.positive(),
+  isOffered: z.boolean(),
+})
+
 export const scoresSchema = z.object({
   steps: count.nullable(),
   weight: share.optional().catch(undefined),
@@ -85,10 +96,11 @@ export const scoresSchema = z.object({
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
   incidents: z.array(incidentSchema).max(MOST_POINTS).optional().catch(undefined),
   privacy: guaranteeSchema.optional().catch(undefined),
+  best: bestSchema.optional().catch(undefined),
 })
 
 /** Stays at its site. */
-export const baselineSchema = scoresSchema.omit({ after: true }).extend({
+export const baselineSchema = scoresSchema.omit({ after: true, best: true }).extend({
   start: modelHash.optional(),
   systemMessage: z.string().optional(),
   promptTraits: z
@@ -96,6 +108,12 @@ export const baselineSchema = scoresSchema.omit({ after: true }).extend({
     .optional(),
   /** Its validation loss with the model in best/, if it withholds that. */
   bestLoss: measured.optional().catch(undefined),
+  /** The model in best/. Releases up to 0.7.0 did not note it, so their runs deliver the final model. */
+  kept: bestSchema
+    .pick({ model: true, step: true, loss: true, accuracy: true })
+    .extend({ rollbacks: count })
+    .optional()
+    .catch(undefined),
 })
 
 const site = z.object({
@@ -111,6 +129,7 @@ const site = z.object({
 
 export const reportSchema = z.object({
   model: modelHash,
+  bestModel: modelHash.optional().catch(undefined),
   stoppedAt: share.nullable(),
   stoppedBy: z.literal('organizer').optional(),
   sites: z.array(site).max(MOST_SITES),

@@ -7,6 +7,7 @@ import {
   type Score,
 } from '../../core/run-report.ts'
 import { areMany } from '../../core/spread.ts'
+import { clearlyLowerLoss, isFinalMoreAccurate } from './best-scores.ts'
 import { limitText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { missingText, namesText, REASONS, shardNotes } from './result-text.ts'
@@ -87,6 +88,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
     ['epsilon', ({ privacy }) => (privacy ? `${privacy.epsilon ?? 'unknown'}` : null)],
     ['validated on', site => (site.after?.count && !showsExact(site) ? `${site.after.count}` : null)],
     change('loss', ({ loss }) => decimal(loss)),
+    ['loss in best/', ({ best }) => (best && best.loss !== null ? `${decimal(best.loss)} at step ${best.step}` : null)],
     [exactTitle, site => (showsExact(site) ? exact(site) : null)],
     ...[...metrics].slice(0, MOST_METRICS).map(metricColumn),
     ['delivered', ({ delivery }) => (delivery ? shareText(delivery.delivered) : null)],
@@ -97,7 +99,7 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   return {
     titles: columns.map(([title]) => title),
     rows: sites.map(site => columns.map(([, cell]) => cell(site) ?? '-')),
-    notes: [...(undelivered ? [undelivered] : []), ...notesOf(report)],
+    notes: [...(undelivered ? [undelivered] : []), ...bestNotes(report), ...notesOf(report)],
   }
 }
 
@@ -130,6 +132,21 @@ export function decline({ before, after }: ReportedSite): string | undefined {
   if (after.loss - before.loss > NOISE * Math.abs(before.loss))
     return `loss rose from ${decimal(before.loss)} to ${decimal(after.loss)}`
   return undefined
+}
+
+/** Says which model the run delivers, where the validation loss was clearly lower before the end. */
+function bestNotes({ sites, bestModel }: RunReport): string[] {
+  const losses = clearlyLowerLoss(sites)
+  const rose =
+    losses &&
+    `The validation loss rose from ${decimal(losses.loss)} in best/ to ${decimal(losses.finalLoss)} at the end`
+  if (bestModel)
+    return [
+      `${rose ?? 'The validation loss was lower before the end'}, so the run delivers the model in best/. The numbers after "->" are the final model's.`,
+    ]
+  if (!rose) return []
+  const reason = isFinalMoreAccurate(sites) ? ', which is more accurate' : ''
+  return [`${rose}. The run delivers the final model${reason}.`]
 }
 
 const INCIDENT_WORDS: Record<Incident['kind'], string> = {

@@ -68,6 +68,7 @@ export interface PeerSummary extends ExchangeTotals {
   /** Undefined until the run is over. */
   readonly result?: RunResult | undefined
   readonly report?: ReportEvent | undefined
+  readonly best?: StateEvent['best']
   readonly concerns?: ConcernsEvent['concerns'] | undefined
   readonly warnings: WarningSummary
 }
@@ -204,6 +205,8 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
         ...(event.state === 'paused' && { pace: { ...state.pace, marks: undefined } }),
         ...(event.state === 'starting' && state.result && { result: undefined, report: undefined }),
         ...(event.state === 'starting' && state.concerns && { concerns: undefined }),
+        ...(event.state === 'starting' && state.best && { best: undefined }),
+        ...(event.best && { best: event.best }),
         ...(state.waiting && { waiting: undefined }),
         ...event.resumed,
         ...(event.shards && { shards: event.shards }),

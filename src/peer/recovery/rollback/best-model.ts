@@ -1,8 +1,6 @@
 import { MOST_AUTHORS } from '../../../core/model-version.ts'
+import { isClearlyHigher } from '../../../run/records/best-scores.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-
-/** A kept model is worth mentioning if the final one's joint loss is higher by this share. */
-const NOTABLE = 0.1
 
 /** Validation losses by peer id. */
 type Losses = Record<string, number>
@@ -25,6 +23,12 @@ export interface Standing {
 
 export const weightOf = ({ sites }: RunSpecification, examples: number | null | undefined): number =>
   (sites?.weights === 'examples' && examples) || 1
+
+/** The weighted mean over the sites. */
+function jointLoss(scores: readonly SiteScore[], lossOf = (score: SiteScore): number => score.loss): number {
+  const weights = scores.reduce((sum, { weight }) => sum + weight, 0)
+  return scores.reduce((sum, score) => sum + score.weight * lossOf(score), 0) / weights
+}
 
 interface BestModelInit {
   self: string
@@ -62,7 +66,9 @@ export class BestModel {
 
   /** The kept model's step, if it is clearly better than one with these scores. */
   stepIfBetter(scores: readonly SiteScore[]): number | undefined {
-    return this.current && this.#excess(scores) > NOTABLE ? this.current.step : undefined
+    const kept = jointLoss(scores, score => this.#currentLoss(score))
+    const start = jointLoss(scores, score => score.before ?? this.#currentLoss(score))
+    return isClearlyHigher(jointLoss(scores), kept, start) ? this.current?.step : undefined
   }
 
   /** The model that a newcomer found lacked its data, as the kept one does. */

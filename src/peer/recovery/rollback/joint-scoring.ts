@@ -46,6 +46,8 @@ export interface Candidate {
   model: string
   step: number
   version: ModelVersion
+  /** What this site measured for them, if it has validation data. */
+  evaluation?: Evaluation | undefined
 }
 
 interface ScoringComponents extends SwarmMemberComponents {
@@ -192,7 +194,8 @@ export class JointScoring {
       await poll.close({ pauseMs: 0 })
       throw error
     }
-    const own = this.#ownScore(known ?? (await this.#score(parameters).catch(giveUp)))
+    const evaluation = known ?? (await this.#score(parameters).catch(giveUp))
+    const own = this.#ownScore(evaluation)
     const answers = await poll.answers(Math.ceil(PATIENCE.ms + PATIENCE.times * (clock.now() - began)))
     const missed = others.filter(peer => !answers.has(peer))
     // All sites should keep the same model, but one that never answers must not prevent that for the rest.
@@ -203,7 +206,9 @@ export class JointScoring {
     this.#budget.onOthersPause(pauseMs)
     await poll.close({ scores: counts ? [...(this.sharesScore ? own : []), ...theirs] : undefined, pauseMs })
     if (counts)
-      await this.#budget.spendTime(() => this.#c.onScored({ parameters, model, step, version }, [...own, ...theirs]))
+      await this.#budget.spendTime(() =>
+        this.#c.onScored({ parameters, model, step, version, evaluation }, [...own, ...theirs]),
+      )
     else this.#passed = 0
   }
 
@@ -232,12 +237,13 @@ export class JointScoring {
         receiveCandidate({ channel, clock, layout: trainer.layout }, { values, model, holds }, inner),
       ),
     )
-    const own = this.#ownScore(await this.#score(values))
+    const evaluation = await this.#score(values)
+    const own = this.#ownScore(evaluation)
     await sendMessage(channel, { score: this.sharesScore ? own[0] : undefined, pauseMs: this.#budget.pauseMs }, signal)
     const result = await receiveMessage(channel, resultSchema, signal)
     this.#budget.onOthersPause(result.pauseMs)
     const theirs = result.scores?.filter(({ peer }) => peer !== transport.id && progress.roster.get(peer))
-    if (theirs) await this.#c.onScored({ parameters: values, model, step, version }, [...own, ...theirs])
+    if (theirs) await this.#c.onScored({ parameters: values, model, step, version, evaluation }, [...own, ...theirs])
   }
 
   async #score(values: LongVector, captures = false): Promise<Evaluation | undefined> {

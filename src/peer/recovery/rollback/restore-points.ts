@@ -2,11 +2,13 @@ import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { abortable } from '../../../core/abortable.ts'
 import { alignStored } from '../../../core/aligned-layout.ts'
 import { hashLong, release } from '../../../core/long-vector.ts'
-import type { ReportedSite } from '../../../core/run-report.ts'
-import { warn } from '../../../core/telemetry.ts'
+import type { BestScore, RunReport } from '../../../core/run-report.ts'
+import { type StateEvent, warn } from '../../../core/telemetry.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
+import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { predictsTokens } from '../../../run/specification/sites.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
 import { withLastCheckpointDeadline } from '../../training/recording/last-checkpoint.ts'
@@ -26,7 +28,7 @@ interface RestorePointsComponents extends SwarmMemberComponents {
 /** Saves the best common model beside the last, and goes back to an earlier one when the organizer orders that. */
 export class RestorePoints {
   /** Set at the end. It is no part of the report, which is the same at all sites. */
-  advice: string | undefined
+  advice: Pick<StateEvent, 'detail' | 'best'> = {}
   /** Training must not go on before this has resolved. */
   restoring: Promise<void> | undefined
   readonly #c: RestorePointsComponents
@@ -66,6 +68,7 @@ export class RestorePoints {
     const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
     if (best && losses)
       this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
+    if (scorecard.kept?.model !== scored?.model) scorecard.kept = undefined
     release(best?.parameters)
     this.#interrupted = interrupted
     interrupted.addEventListener('abort', () => void this.#scoring.stop())
@@ -92,21 +95,57 @@ export class RestorePoints {
     this.#scoring.onFinished()
   }
 
-  /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
-  async onFinal(sites: readonly ReportedSite[]): Promise<void> {
+  /** Ends the scoring of candidates. Call it after the last validation. @returns what this site may tell the others of best/ */
+  async finalScore(): Promise<BestScore | undefined> {
     await this.stop()
+    const { scorecard, progress, member, checkpoints, transport } = this.#c
+    const { kept, latest } = scorecard
+    // Which candidate a site has kept depends on its scores, so one that withholds them does not name it.
+    const mayTell = this.#scoring.sharesScore || progress.roster.sites.length === 0
+    if (!kept || !mayTell || !this.#savesBest || member.isLeftOut) return undefined
+    const { model, step, loss, accuracy, rollbacks } = kept
+    const finalAccuracy = this.#accuracyOf(latest)
+    // The organizer may have gone back because of what the models until then had learned.
+    const isAbandoned = rollbacks < progress.history.rollbacks && !isTarget(transport.orders?.rollbackTarget?.(), model)
+    return {
+      model,
+      step,
+      ...(loss !== null && latest ? { loss, finalLoss: latest.loss } : { loss: null, finalLoss: null }),
+      ...(accuracy !== undefined && finalAccuracy !== undefined && { accuracy, finalAccuracy }),
+      weight: weightOf(this.#run, progress.plan.examples),
+      // A user's loop ends with the final model in its own memory.
+      isOffered: !isAbandoned && this.#run.model.kind !== 'external' && !checkpoints.kept?.isFinalSigned,
+    }
+  }
+
+  /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
+  async onFinal({ sites, bestModel }: RunReport): Promise<void> {
+    const { kept } = this.#c.scorecard
+    if (kept && kept.model === bestModel) return this.#adviseBest(kept.step, true)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
     const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
       const [loss, weight] = [curve.at(-1)?.[1], weightOf(this.#run, examples)]
       return otherModel || !after || loss === undefined ? [] : { peer: id, loss, weight, before: before?.loss }
     })
     if (!this.#best.current && this.#scoring.wasTooCostly)
-      this.advice = 'no best model was kept before the final one: sending one to all sites would have slowed the run'
+      this.advice.detail =
+        'no best model was kept before the final one: sending one to all sites would have slowed the run'
     const standing = this.#best.judge(scores, { isFinal: true })
     if (standing) await this.#saveFinal(standing).catch(this.#onFailure)
     const step = this.#best.stepIfBetter(scores)
-    if (step !== undefined)
-      this.advice = `the model of step ${step}, in best/, has a lower validation loss than the final one`
+    if (step !== undefined) this.#adviseBest(step, false)
+  }
+
+  #adviseBest(step: number, isUsed: boolean): void {
+    const detail = `the model of step ${step}, in best/, has a lower validation loss than the final one`
+    this.advice = { detail, best: { step, isUsed } }
+  }
+
+  /** Guessing the next token of free text says little, so only classes and short answers have an accuracy that counts. */
+  #accuracyOf(evaluation: Evaluation | undefined): number | undefined {
+    const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
+    const counts = scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run)
+    return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
   }
 
   /** Sets aside the site's own state that belongs to the ordered model, before later writes replace it. */
@@ -153,7 +192,8 @@ export class RestorePoints {
     const { parameters, step } = await progress.common.freeze()
     try {
       const model = progress.result?.model ?? (await hashLong(parameters, clock))
-      await this.#saveInTime({ parameters, model, step, version: progress.history.version }, standing)
+      const [{ version }, evaluation] = [progress.history, this.#c.scorecard.latest]
+      await this.#saveInTime({ parameters, model, step, version, evaluation }, standing)
     } finally {
       release(parameters)
     }
@@ -167,7 +207,10 @@ export class RestorePoints {
     )
   }
 
-  async #save({ parameters, model, step, version }: Candidate, { losses, presumed }: Standing): Promise<void> {
+  async #save(
+    { parameters, model, step, version, evaluation }: Candidate,
+    { losses, presumed }: Standing,
+  ): Promise<void> {
     const { checkpoints, member, transport, scorecard } = this.#c
     const { sharesScore } = this.#scoring
     // People pass this file on, so a loss that the site withholds is kept apart.
@@ -187,8 +230,9 @@ export class RestorePoints {
       },
     })
     this.#best.current = { step, losses, presumed }
-    if (sharesScore) return
-    scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
+    const loss = losses[transport.id] ?? null
+    scorecard.kept = { model, step, loss, accuracy: this.#accuracyOf(evaluation), rollbacks: version.rollbacks }
+    if (!sharesScore) scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
     await scorecard.save()
   }
 

@@ -67,7 +67,12 @@ export function shareable<T extends SiteScores>(site: T): T {
   const incidents = site.incidents?.filter(({ kind }) => maySend(kind === 'spike' ? 'training' : 'validation', choices))
   return {
     ...site,
-    ...(!maySend('validation', choices) && { before: null, after: null, curve: [] }),
+    ...(!maySend('validation', choices) && {
+      before: null,
+      after: null,
+      curve: [],
+      ...(site.best && { best: undefined }),
+    }),
     ...(incidents && { incidents }),
   }
 }

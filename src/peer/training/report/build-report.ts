@@ -1,5 +1,6 @@
 import type { Incident, ReportedSite, RunReport, SiteScores } from '../../../core/run-report.ts'
 import type { ReportEvent, RunResult } from '../../../core/telemetry.ts'
+import { agreedBest, clearlyLowerLoss } from '../../../run/records/best-scores.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 
@@ -37,7 +38,16 @@ export function buildReport(
   const stop = isOrdered
     ? { stoppedAt: Math.max(...points.map(at => at ?? 0)), stoppedBy: 'organizer' as const }
     : { stoppedAt: stoppedAt ?? null }
-  return mergeReports(earlier, { model: result.model, ...stop, sites, shards: result.shards }, own.id)
+  // A site that has dropped out of the run cannot deliver its model, and has no say in the choice.
+  const holders = new Set([own.id, ...result.sharedWith.map(({ peer }) => peer)])
+  const bestModel = agreedBest(sites.filter(({ id, missing }) => holders.has(id) || !missing))
+  const report = mergeReports(
+    earlier,
+    { model: result.model, bestModel, ...stop, sites, shards: result.shards },
+    own.id,
+  )
+  if (report.bestModel || clearlyLowerLoss(report.sites)) return report
+  return { ...report, sites: report.sites.map(({ best: _, ...site }) => site) }
 }
 
 /** A report's author is believed about itself, and about sites of which no results are known yet. */
@@ -58,9 +68,10 @@ export function mergeReports(earlier: RunReport | undefined, later: RunReport, a
     share: site.steps === null || total === 0 ? null : site.steps / total,
   }))
   sites.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
-  const { stoppedAt, stoppedBy } = known ?? later
+  const { bestModel, stoppedAt, stoppedBy } = known ?? later
   return {
     model: later.model,
+    ...(bestModel && { bestModel }),
     stoppedAt,
     ...(stoppedBy && { stoppedBy }),
     sites,

@@ -44,6 +44,9 @@ export class Scorecard {
   /** Once the run is over. */
   report: RunReport | undefined
   bestLoss: Baseline['bestLoss']
+  kept: Baseline['kept']
+  /** The last validation, unless it failed. */
+  latest: Evaluation | undefined
   readonly #c: ScorecardComponents & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
   readonly #member: SwarmMember
   readonly #progress: RunProgress
@@ -79,6 +82,7 @@ export class Scorecard {
     }
     this.#notePrivacy()
     this.bestLoss = saved?.bestLoss
+    this.kept = saved?.kept
     progress.start = resumed?.start
   }
 
@@ -144,6 +148,7 @@ export class Scorecard {
     const { scores } = this
     const score = evaluation ? this.#scoreOf(evaluation) : null
     scores.after = score
+    this.latest = score ? evaluation : undefined
     if (!evaluation || !score) return
     this.#checkLabels(evaluation)
     const { step } = evaluation
@@ -153,11 +158,12 @@ export class Scorecard {
 
   /** @throws MurmurError `STORAGE_FAILED` */
   async save(): Promise<void> {
-    const { after: _, ...baseline } = this.scores
+    const { after: _, best: __, ...baseline } = this.scores
     await this.#c.reportStore?.writeBaseline({
       ...baseline,
       start: this.#progress.start,
       bestLoss: this.bestLoss,
+      kept: this.kept,
       systemMessage: this.#c.trainer.systemMessage,
       promptTraits: this.#c.trainer.promptTraits,
     })

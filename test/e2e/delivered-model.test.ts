@@ -1,0 +1,75 @@
+import { readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { openModel } from '../../src/serve/open-model.ts'
+import { murmurInProcess } from '../support/murmur-in-process.ts'
+import { overfitting } from '../support/overfitting.ts'
+import { runFolder } from '../support/run-folder.ts'
+
+const CPU = ['--backend', 'cpu', '--threads', '1']
+const USING = /Using the model of step \d+ in \S+best, .*for the final model, pass \S+checkpoints/
+
+const murmur = (...args: string[]) => murmurInProcess(...args).ended
+
+async function overfitted(t: ExecutionContext, command: string[]) {
+  const { folder, yaml } = await runFolder(t, overfitting())
+  const run = join(folder, 'run')
+  const train = () => murmur(...command, yaml, '-d', run, ...CPU)
+  const evaluate = async (path = run) => {
+    const { stdout, stderr } = await murmur('evaluate', path, '--json', ...CPU)
+    return { ...JSON.parse(stdout), stderr }
+  }
+  return { folder, run, train, evaluate, trained: await train() }
+}
+
+test.serial('a run that overfitted delivers best/, says so, and keeps its final model', async t => {
+  const { folder, run, train, evaluate, trained } = await overfitted(t, ['train'])
+  const [best, final] = [await evaluate(), await evaluate(join(run, 'checkpoints'))]
+  t.regex(
+    trained.stdout,
+    new RegExp(`the model of step ${best.step}, .* so serve, export, generate and evaluate use it`),
+  )
+  t.true(best.validationLoss < 0.9 * final.validationLoss)
+  t.is(final.step, 120)
+  t.regex(best.stderr, USING)
+  t.notRegex(final.stderr, USING)
+  t.regex((await murmur('generate', run, '--prompt', 'abc', '--tokens', '2')).stderr, USING)
+  const notices: string[] = []
+  await (await openModel(run, { onWarning: message => notices.push(message) })).close()
+  t.regex(notices.join(), USING)
+
+  const exported = await murmur('export', run, '--huggingface', join(folder, 'model'), '--json')
+  t.is(JSON.parse(exported.stdout).step, best.step)
+  const card = await readFile(join(folder, 'model', 'README.md'), 'utf8')
+  t.regex(card, new RegExp(`This is the model of step ${best.step},.*No site reported any.*\\| total \\|`, 's'))
+
+  await train()
+  t.is((await evaluate()).step, best.step, 'repeating the finished run changes nothing')
+
+  const path = join(run, 'report.json')
+  const report = await readFile(path, 'utf8')
+  await writeFile(path, JSON.stringify({ ...JSON.parse(report), model: '0'.repeat(64) }))
+  t.like(await evaluate(), { step: 120, stderr: '' }, 'the report is about another final model')
+
+  await writeFile(path, report)
+  await rm(join(run, 'best'), { recursive: true })
+  const lacking = await evaluate()
+  t.is(lacking.step, 120)
+  t.regex(lacking.stderr, /best model is not in/)
+})
+
+test.serial('a best model that an earlier release kept is not delivered, also when the run is repeated', async t => {
+  const { run, train, evaluate } = await overfitted(t, ['train'])
+  const { kept: _, ...baseline } = JSON.parse(await readFile(join(run, 'baseline.json'), 'utf8'))
+  await writeFile(join(run, 'baseline.json'), JSON.stringify(baseline))
+  await rm(join(run, 'report.json'))
+  t.regex((await train()).stdout, /use the final model unless you pass that folder/)
+  t.is((await evaluate()).step, 120)
+})
+
+test.serial('an announced round delivers the final model, which its organizer signs', async t => {
+  const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
+  const { evaluate, trained } = await overfitted(t, ['start', '--round', 'next', ...local])
+  t.regex(trained.stdout, /use the final model unless you pass that folder/)
+  t.is((await evaluate()).step, 120)
+})

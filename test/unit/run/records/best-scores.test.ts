@@ -1,0 +1,55 @@
+import test from 'ava'
+import type { BestScore, ReportedSite } from '../../../../src/core/run-report.ts'
+import { shareableReport } from '../../../../src/peer/training/disclosure/disclosure.ts'
+import { agreedBest } from '../../../../src/run/records/best-scores.ts'
+import { reportTable } from '../../../../src/run/records/report-table.ts'
+
+const MODEL = 'b'.repeat(64)
+
+const site = (best: Partial<BestScore> = {}, row: Partial<ReportedSite> = {}): ReportedSite => ({
+  id: 'a',
+  name: 'a',
+  examples: 100,
+  share: 1,
+  steps: 100,
+  before: { loss: 3, exactMatch: null, count: null, metrics: {} },
+  after: null,
+  measuredLate: false,
+  withheld: false,
+  curve: [],
+  otherModel: false,
+  missing: null,
+  best: { model: MODEL, step: 20, loss: 1, finalLoss: 1.5, weight: 1, isOffered: true, ...best },
+  ...row,
+})
+
+test('the best model is delivered only if every site offers the same one', t => {
+  t.is(agreedBest([site(), site({ step: 31 }), site({ loss: null, finalLoss: null })]), MODEL)
+  t.is(agreedBest([site(), site({ model: 'c'.repeat(64) })]), undefined)
+  t.is(agreedBest([site(), site({ isOffered: false })]), undefined)
+  t.is(agreedBest([site(), site({}, { best: undefined })]), undefined)
+  t.is(agreedBest([site(), site({}, { otherModel: true })]), undefined)
+})
+
+test('it must be clearly better, in the weighted mean of the sites', t => {
+  t.is(agreedBest([site({ finalLoss: 1.09 })]), undefined)
+  t.is(agreedBest([site({ loss: 0.01, finalLoss: 0.03 })]), undefined)
+  t.is(agreedBest([site(), site({ finalLoss: 0.95, weight: 9 })]), undefined)
+  t.is(agreedBest([site({ weight: 9 }), site({ finalLoss: 0.95 })]), MODEL)
+  t.is(agreedBest([site({ loss: null, finalLoss: null })]), undefined)
+})
+
+test('a final model that answers more often correctly stays, whatever its loss', t => {
+  const sites = [site({ accuracy: 0.8, finalAccuracy: 0.85 })]
+  t.is(agreedBest(sites), undefined)
+  t.regex(reportTable({ model: 'f', stoppedAt: null, sites }).notes[0]!, /the final model, which is more accurate/)
+  t.is(agreedBest([site({ accuracy: 0.8, finalAccuracy: 0.8 })]), MODEL)
+})
+
+test('a report that is passed on names the delivered model, without the losses that a site withholds', t => {
+  const report = { model: 'f', bestModel: MODEL, stoppedAt: null, sites: [site({}, { withheld: true })] }
+  t.regex(JSON.stringify(reportTable(report)), /1\.000 at step 20.*to 1\.500/)
+  const table = JSON.stringify(reportTable(shareableReport(report)))
+  t.regex(table, /delivers the model in best/)
+  t.notRegex(table, /1\.[05]00/)
+})
