@@ -79,7 +79,11 @@ export class JointScoring {
   constructor(components: ScoringComponents, run: RunSpecification) {
     this.#c = components
     this.#run = run
-    this.#budget = new ScoringBudget(components.clock, () => components.member.averaging.averager.counters.bytesSent)
+    this.#budget = new ScoringBudget(
+      components.clock,
+      () => components.member.averaging.averager.counters.bytesSent,
+      run.steps,
+    )
   }
 
   async start(): Promise<void> {

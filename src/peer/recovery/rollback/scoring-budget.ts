@@ -7,15 +7,21 @@ const TIME = { share: 0.05, advanceMs: 10_000 }
 /** Sending them gets this share of what the site sends for averaging, and these bytes for each candidate. */
 const TRAFFIC = { share: 0.1, freeBytes: 2 ** 20 }
 
+/** A run of so few steps would otherwise end before it could afford a candidate for three other sites. */
+const SHORT_RUN = { steps: 100, trafficShare: 0.5 }
+
 /** What a site may spend on finding the best model. */
 export class ScoringBudget {
   readonly #clock: Clock
   readonly #averagedBytes: () => number
+  readonly #trafficShare: number
   #readyAt = -Infinity
   #othersReadyAt = -Infinity
   #usedBytes = 0
 
-  constructor(clock: Clock, averagedBytes: () => number) {
+  /** @param steps the run's length, if it has one in steps */
+  constructor(clock: Clock, averagedBytes: () => number, steps: number = Infinity) {
+    this.#trafficShare = steps <= SHORT_RUN.steps ? SHORT_RUN.trafficShare : TRAFFIC.share
     this.#clock = clock
     this.#averagedBytes = averagedBytes
   }
@@ -32,12 +38,12 @@ export class ScoringBudget {
   /** For the next candidate, to all sites together. */
   get bytes(): number {
     // The counter begins again with each new averager.
-    this.#usedBytes = Math.min(this.#usedBytes, TRAFFIC.share * this.#averagedBytes())
-    return TRAFFIC.freeBytes + TRAFFIC.share * this.#averagedBytes() - this.#usedBytes
+    this.#usedBytes = Math.min(this.#usedBytes, this.#trafficShare * this.#averagedBytes())
+    return TRAFFIC.freeBytes + this.#trafficShare * this.#averagedBytes() - this.#usedBytes
   }
 
   spendBytes(bytes: number): void {
-    this.#usedBytes = Math.min(this.#usedBytes + bytes, TRAFFIC.share * this.#averagedBytes())
+    this.#usedBytes = Math.min(this.#usedBytes + bytes, this.#trafficShare * this.#averagedBytes())
   }
 
   /** @param otherMs a running total of time that is not the task's, such as that of the steps which it waits for */

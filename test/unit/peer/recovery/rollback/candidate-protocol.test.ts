@@ -66,3 +66,8 @@ test('candidates get a twentieth of the time and a tenth of the traffic', async 
   averaged += 1e8
   t.is(budget.bytes, 2 ** 20 + 1e7)
 })
+
+test('a short run may spend more of its traffic on candidates', t => {
+  const earned = (steps?: number): number => new ScoringBudget(clock, () => 1000, steps).bytes - 2 ** 20
+  t.deepEqual([earned(100), earned(101), earned()], [500, 100, 100])
+})
