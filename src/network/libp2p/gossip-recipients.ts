@@ -42,6 +42,7 @@ interface Router {
   sendRpc(peer: PeerId, rpc: object): boolean
   selectPeersToPublish(topic: string, flood?: boolean): { tosend: Set<PeerId> }
   handleIdontwant(peer: PeerId, lists: Ids[]): void
+  handleIHave(peer: PeerId, offers: { topicID?: string }[]): Ids[]
   forwardMessage(id: string, message: RawMessage, source?: PeerId, excluded?: Set<PeerId>): void
   doEmitGossip(topic: string, outsideMesh: Set<PeerId>, ids: Uint8Array[]): void
   pushGossip(peer: PeerId, ihave: Ids & { topicID: string }): void
@@ -66,10 +67,27 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
     return keep(id, message, isValid)
   }
 
+  /** A peer that the owner does not reach cannot tell who else lacks the message, so it offers it instead of sending it. */
+  const isOnlyOffered = (message: RawMessage | undefined): boolean =>
+    message?.from !== undefined && !lists.has(message) && ownerOf(message.topic) === printed(message.from)
+  // A recipient behind a slow link would accept such an offer, though its own copy is on the way.
+  const isServed = (topic = ''): boolean => listOf(ownerOf(topic), topic)?.includes(entryOf(self)) === true
+  const consider = router.handleIHave.bind(router)
+  router.handleIHave = (peer, offers) =>
+    consider(
+      peer,
+      offers.filter(({ topicID }) => !isServed(topicID)),
+    )
+
   const forward = router.forwardMessage.bind(router)
   router.forwardMessage = (id, message, source) => {
     const mesh = [...(router.mesh.get(message.topic) ?? [])]
-    forward(id, message, source, new Set(mesh.filter(peer => isRecipient(peer, message))))
+    forward(
+      id,
+      message,
+      source,
+      new Set(isOnlyOffered(message) ? mesh : mesh.filter(peer => isRecipient(peer, message))),
+    )
   }
 
   const [offer, emit] = [router.pushGossip.bind(router), router.doEmitGossip.bind(router)]
@@ -80,7 +98,12 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
   // A connection can be dead for long before its ends notice. So every second, one neighbour is offered what it should have already.
   router.doEmitGossip = (topicID, outsideMesh, ids) => {
     emit(topicID, outsideMesh, ids)
-    if (!HEARTBEATS.test(topicID)) return // a peer behind a slow link would ask for the bulk data that is still on its way
+    emit(
+      topicID,
+      new Set(router.mesh.get(topicID)),
+      ids.filter(id => isOnlyOffered(router.mcache.get(id))),
+    )
+    if (!HEARTBEATS.test(topicID)) return
     const [peer] = draws.shuffle([...outsideMesh, ...(router.mesh.get(topicID) ?? [])])
     if (!peer) return
     const messageIDs = ids.filter(id => isRecipient(peer, router.mcache.get(id)))

@@ -98,6 +98,31 @@ for (const bytes of [MAX_PUBLISH_BYTES, 8 * 1024]) {
   })
 }
 
+test.serial('a subscriber that the owner does not reach sends no copies back, but serves those behind it', async t => {
+  const [author, quick, slow, far, last] = (await Promise.all(range(5).map(() => start(t)))) as [
+    Peer,
+    Peer,
+    Peer,
+    Peer,
+    Peer,
+  ]
+  const topic = topicOf(author)
+  await attach(author, [quick, slow], [topic])
+  far.node.services.pubsub.subscribe(topic)
+  await attach(far, [quick, slow, last], [topic])
+  await until(async () => far.router.mesh.get(topic)!.size === 3 && quick.router.mesh.get(topic)!.size === 1)
+  await publish(author, topic, 0)
+  await until(async () => slow.heard.has(topic))
+  const { rawStream } = slow.router.streamsInbound.get(author.id)!
+  rawStream.pause()
+  for (const i of range(WINDOW)) await publish(author, topic, i + 1)
+  await until(async () => last.heard.get(topic)?.length === WINDOW + 1)
+  t.deepEqual(slow.heard.get(topic), [0])
+  rawStream.resume()
+  await until(async () => slow.heard.get(topic)!.length === WINDOW + 1)
+  t.true(bytesRead(slow) < 1.15 * (WINDOW + 1) * MAX_PUBLISH_BYTES)
+})
+
 test.serial("an author cannot name the recipients on another peer's topic", async t => {
   const [author, relay, other] = [await start(t), await start(t), await start(t)]
   const topic = topicOf(other)
@@ -108,6 +133,7 @@ test.serial("an author cannot name the recipients on another peer's topic", asyn
   const list = new TextEncoder().encode([topic, author.id.slice(-8), other.id.slice(-8)].join(' '))
   const control = { graft: [], prune: [], ihave: [], iwant: [], idontwant: [{ messageIDs: [list] }] }
   author.router.sendRpc(relay.id, { subscriptions: [], messages: [], control })
+  Reflect.deleteProperty(author.router, 'selectPeersToPublish') // it sends no list of its own
   await publish(author, topic, 7)
   await until(async () => other.heard.has(topic))
   t.deepEqual(other.heard.get(topic), [7])
@@ -158,6 +184,8 @@ test.serial('a peer with 64 topics is heard on all, also after it has grafted to
   for (const topic of topics) one.node.services.pubsub.subscribe(topic)
   await attach(one, [other], topics)
   await until(async () => topics.every(topic => [one, other].every(each => each.router.mesh.get(topic)!.size === 1)))
+  other.node.services.pubsub.subscribe('end') // it arrives after the first grafts
+  await until(async () => subscribers(one, 'end') === 1)
   // As after a restart, which makes a peer forget that it has left these topics a moment ago.
   for (const topic of topics) {
     one.router.mesh.get(topic)!.clear()
