@@ -78,6 +78,8 @@ export interface SiteScores {
   incidents?: Incident[] | undefined
   /** Absent without differential privacy. */
   privacy?: PrivacyGuarantee | undefined
+  /** Present if it found at its last validation that the model overfits. */
+  overfits?: true | undefined
   /** A report has it only where the validation loss was clearly lower before the end. */
   best?: BestScore | undefined
 }

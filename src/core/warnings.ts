@@ -11,6 +11,10 @@ export const WARNINGS = {
       'The final model has a higher validation loss at this site than the starting model.',
       "If the training loss fell, the model overfits: train for fewer steps, or use `--early-stopping`. Otherwise check the learning rate, and every site's labels, data and weight.",
     ],
+    overfitting: [
+      'The validation loss has risen well above its lowest value, while the training loss went on falling.',
+      'Train for fewer steps, use `--early-stopping`, or add data. `murmur stop` ends the run now, and `best/` holds the model with the lowest loss.',
+    ],
     'served-badly': [
       'A site reports that the common model answers with labels that it never uses.',
       'Compare how the sites spell their labels.',

@@ -187,7 +187,10 @@ class TrainingPeer implements Peer {
     const { concerns } = this.#progress.comparison
     this.#incidents = new Incidents({ ...site, concerns, scores: this.#scorecard.scores })
     this.#writer = new CheckpointWriter({ ...site, scorecard: this.#scorecard })
-    this.#restorePoints = new RestorePoints({ ...site, scorecard: this.#scorecard }, init.specification)
+    this.#restorePoints = new RestorePoints(
+      { ...site, scorecard: this.#scorecard, incidents: this.#incidents },
+      init.specification,
+    )
     this.#steering = new Steering({ ...site, writer: this.#writer }, init.specification)
   }
 
@@ -516,6 +519,7 @@ class TrainingPeer implements Peer {
 
   #onValidation(evaluation: Evaluation | undefined): void {
     this.#scorecard.onValidation(evaluation)
+    if (evaluation) this.#incidents.onValidation(evaluation.loss)
     if (evaluation && this.#progress.disclosure.allows('validation')) this.#progress.onValidation(evaluation)
   }
 

@@ -162,7 +162,7 @@ export const FIELDS: Record<string, Classified> = {
     decisions: 'stoppedAt otherModel missing bestModel isOffered',
     candidates: 'best finalLoss accuracy finalAccuracy',
     validation: 'before after loss exactMatch count metrics generated foreignLabels curve',
-    training: 'incidents kind step',
+    training: 'incidents kind step overfits',
     statistics: 'skipped',
   },
   'peer/recovery/claim': {

@@ -43,7 +43,14 @@ test.serial('a run that overfitted delivers best/, says so, and keeps its final 
   const card = await readFile(join(folder, 'model', 'README.md'), 'utf8')
   t.regex(card, new RegExp(`This is the model of step ${best.step},.*No site reported any.*\\| total \\|`, 's'))
 
+  t.regex(trained.stderr, /warning: .*the model overfits.*\nstep \d+ {2}validation/s)
+  t.regex(
+    (await murmur('status', run)).stdout,
+    /^Finished: .*The model overfitted\. .* in best\/, is better and is used/,
+  )
+
   await train()
+  t.regex((await murmur('report', run)).stdout, /delivers the model in best.*the model overfits/s)
   t.is((await evaluate()).step, best.step, 'repeating the finished run changes nothing')
 
   const path = join(run, 'report.json')

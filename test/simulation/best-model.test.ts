@@ -36,7 +36,8 @@ for (const [isSent, averaging] of [
   [false, { algorithm: 'local-sgd', every: 5, secure: true }],
 ] as const) {
   test.serial(`all sites score and keep the same parameters: ${JSON.stringify(averaging)}`, async t => {
-    const { best, result, all } = await train({ averaging })
+    const { best, result, all, warnings } = await train({ averaging })
+    t.false(warnings('a').includes('overfitting'))
     t.true(best.a!.length >= 4)
     t.deepEqual([best.b, best.c, best.d], Array(3).fill(best.a))
     // These sites share their validation data, so only equal parameters give equal losses.
@@ -81,8 +82,10 @@ for (const averaging of [
   { algorithm: 'local-sgd', every: 5, secure: true },
 ]) {
   test.serial(`sites that overfit all deliver the same best model: ${JSON.stringify(averaging)}`, async t => {
-    const { best, all, result } = await train({ ...overfitting(3), averaging })
+    const { best, all, result, warnings } = await train({ ...overfitting(3), averaging })
     for (const id of 'abcd') {
+      t.deepEqual(warnings(id), ['overfitting'])
+      t.is(result(id).remedy, null)
       t.is(all(id, 'report')[0]!.bestModel, best.a!.at(-1)!.hash)
       t.not(best[id]!.at(-1)!.hash, result(id).model)
       t.true(all(id, 'state').find(({ state }) => state === 'stopping')!.best!.isUsed)

@@ -3,6 +3,7 @@ export type AlertKind =
   | 'loss-diverged'
   | 'loss-spike'
   | 'served-badly'
+  | 'overfitting'
   | 'staleness-high'
   | 'exchange-success-low'
   | 'round-trip-slow'

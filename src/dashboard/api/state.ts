@@ -50,6 +50,8 @@ interface WaitingShares {
 export interface PeerState {
   /** What to do, if it mostly waits for the network. */
   linkRemedy?: string
+  /** Whether the model overfitted, and whether best/ holds a clearly better one. For people. */
+  modelNote?: string
   sites?: SitesState
   /** Only under `sparse`. `limitText` is for people, such as "lab-b's link"; null without a limit. */
   delivery?: DeliveryEvent['delivery'] & { limitText: string | null }

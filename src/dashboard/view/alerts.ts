@@ -71,6 +71,7 @@ export function raiseAlerts(
   const swarmWide = [
     concern(live, 'loss-spike', 'critical'),
     concern(live, 'served-badly', 'warning'),
+    concern(live, 'overfitting', 'warning'),
     failing(live, thresholds.exchangeSuccess),
     stagnating(live, thresholds.lossProgress),
     drifting(live, thresholds.consensusDistanceGrowth),

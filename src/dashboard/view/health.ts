@@ -31,7 +31,9 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
     const end = ended(states, left, alerts, run)
     const fault =
       loss ?? undelivered(states.filter(deliversLittle)) ?? states.find(({ sites }) => sites?.remedy)?.sites?.remedy
-    return fault ? { ...end, level: 'warning', sentence: `${end.sentence}. ${fault}` } : end
+    if (fault) return { ...end, level: 'warning', sentence: `${end.sentence}. ${fault}` }
+    const note = states.find(({ modelNote }) => modelNote)?.modelNote
+    return note ? { ...end, sentence: `${end.sentence}. ${note}` } : end
   }
   const [worst] = alerts
   const [wait] = live.flatMap(each => (each.wait && each.wait.reason !== 'behind' ? each.wait : []))
@@ -157,6 +159,7 @@ const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {
   'loss-diverged': who => `Loss not finite on ${who}`,
   'loss-spike': () => 'Loss spike',
   'served-badly': () => 'The model serves a site badly',
+  overfitting: () => 'The model overfits',
   'memory-high': who => `Memory almost full on ${who}`,
   'exchange-success-low': () => 'Exchanges fail',
   'round-trip-slow': who => `Slow exchanges on ${who}`,

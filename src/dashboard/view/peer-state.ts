@@ -72,6 +72,7 @@ export function peerState(
     memory: memoryState(record),
     cost: summary?.cost ? costOf(summary.cost) : null,
     ...sitesState(record),
+    ...modelNote(record),
     ...deliveryState(record, context),
     ...(presence === 'live' && waitState(record, at)),
     ...waitingState(record, context),
@@ -138,6 +139,17 @@ function waitState({ summary, heartbeat }: PeerRecord, at: number): Pick<PeerSta
       limitMs,
     },
   }
+}
+
+function modelNote({ summary }: PeerRecord): Pick<PeerState, 'modelNote'> {
+  const { best, concerns, report } = summary ?? {}
+  const overfits = concerns?.some(({ reason }) => reason === 'overfitting') || report?.sites.some(site => site.overfits)
+  const sentences = [
+    overfits && 'The model overfitted',
+    best &&
+      `The model of step ${best.step}, in best/, ${best.isUsed ? 'is better and is used' : 'has a lower validation loss'}`,
+  ].filter(Boolean)
+  return sentences.length > 0 ? { modelNote: sentences.join('. ') } : {}
 }
 
 function sitesState({ summary }: PeerRecord): Pick<PeerState, 'sites'> {

@@ -96,6 +96,7 @@ export const scoresSchema = z.object({
   curve: z.array(z.tuple([count, measured])).max(MOST_POINTS),
   incidents: z.array(incidentSchema).max(MOST_POINTS).optional().catch(undefined),
   privacy: guaranteeSchema.optional().catch(undefined),
+  overfits: z.literal(true).optional().catch(undefined),
   best: bestSchema.optional().catch(undefined),
 })
 

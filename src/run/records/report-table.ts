@@ -174,6 +174,10 @@ function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport
       names => `The scores got worse at ${names}.`,
     ),
     ...about(
+      site => site.overfits,
+      names => `At ${names}, the model overfits: the validation loss rose while the training loss fell.`,
+    ),
+    ...about(
       site => site.after?.foreignLabels,
       names =>
         `At ${names}, the model answers with labels that are never used there: check that all sites name and spell their classes alike.`,

@@ -8,6 +8,7 @@ const titles: Readonly<Record<AlertKind, string>> = {
   'loss-stagnating': 'Loss stagnates',
   'loss-diverged': 'Loss diverged',
   'loss-spike': 'Loss spike',
+  overfitting: 'Overfitting',
   'served-badly': 'Site served badly',
   'staleness-high': 'Stale exchanges',
   'exchange-success-low': 'Exchanges fail',

@@ -25,7 +25,7 @@ export const weightOf = ({ sites }: RunSpecification, examples: number | null | 
   (sites?.weights === 'examples' && examples) || 1
 
 /** The weighted mean over the sites. */
-function jointLoss(scores: readonly SiteScore[], lossOf = (score: SiteScore): number => score.loss): number {
+export function jointLoss(scores: readonly SiteScore[], lossOf = (score: SiteScore): number => score.loss): number {
   const weights = scores.reduce((sum, { weight }) => sum + weight, 0)
   return scores.reduce((sum, score) => sum + score.weight * lossOf(score), 0) / weights
 }

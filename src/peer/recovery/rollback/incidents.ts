@@ -6,7 +6,9 @@ import type { PeerId } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { Concerns } from '../../training/comparison/concerns.ts'
+import { jointLoss, type SiteScore } from './best-model.ts'
 import { confirmsSpike, LossSpike } from './loss-spike.ts'
+import { Overfitting } from './overfitting.ts'
 
 const MOST = { ofKind: 12, peers: MOST_SITES }
 
@@ -24,7 +26,7 @@ const withAdvice = ({ reason, message }: Standing): Standing => ({
   message: reason === 'loss-spike' ? `${message}. Then \`murmur rollback\` returns all sites to a kept model` : message,
 })
 
-interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer'> {
+interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer' | 'transport'> {
   member: SwarmMember
   concerns: Concerns
   scores: SiteScores
@@ -37,6 +39,12 @@ export class Incidents {
   /** The last step without a spike. */
   #calmAt = 0
   #isSpikeTold = false
+  /** Follows this site's own validations. */
+  #own = new Overfitting()
+  /** Follows the joint loss of the candidates, for as long as the same sites score them. */
+  #joint: { peers: string; overfitting: Overfitting } | undefined
+  #hasWarnedOfOverfitting = false
+  #hasStepped = false
   /** When each peer was last heard, and this site's step then. */
   readonly #heard = new Map<
     PeerId,
@@ -87,6 +95,9 @@ export class Incidents {
     const { concerns, clock, scores, member, trainer } = this.#c
     const held = this.#isSpikeTold
     if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
+    this.#hasStepped = true
+    this.#own.onStep(loss)
+    this.#joint?.overfitting.onStep(loss)
     if (!this.hasSpike) this.#calmAt = member.progress.step
     // What a user's loop minimizes may rise by design, as in a GAN or a curriculum.
     const isOwnLoop = trainer.finished !== undefined
@@ -97,9 +108,48 @@ export class Incidents {
     if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
   }
 
+  onValidation(loss: number): void {
+    this.#own.onValidation(loss, this.#c.scores.before?.loss)
+    // A finished run that is started again makes no step, and keeps its earlier finding.
+    if (this.#hasStepped) this.#judgeOverfitting()
+  }
+
+  /** The sites have scored a candidate for the best model. */
+  onScored(scores: readonly SiteScore[]): void {
+    // A site that validates alone has its own validations, which are never skipped.
+    if (scores.every(({ peer }) => peer === this.#c.transport.id)) {
+      this.#joint = undefined
+      return
+    }
+    const peers = scores
+      .map(({ peer }) => peer)
+      .sort()
+      .join()
+    if (this.#joint?.peers !== peers) this.#joint = { peers, overfitting: new Overfitting() }
+    this.#joint.overfitting.onValidation(
+      jointLoss(scores),
+      jointLoss(scores, ({ before, loss }) => before ?? loss),
+    )
+    this.#judgeOverfitting()
+  }
+
+  /** A site's own validation decides only where there is no joint loss, since the common model may gain at one site's cost. */
+  #judgeOverfitting(): void {
+    const { concerns, scores, member } = this.#c
+    const holds = (this.#joint?.overfitting ?? this.#own).holds && !member.isLeftOut
+    if (holds === Boolean(scores.overfits)) return
+    if (holds) scores.overfits = true
+    else delete scores.overfits
+    concerns.set('overfitting', holds)
+    this.#look()
+  }
+
   /** An earlier model has its own usual loss. */
   onRollback(): void {
     this.#spike = new LossSpike()
+    this.#own = new Overfitting()
+    this.#joint = undefined
+    this.#judgeOverfitting()
     this.note('rollback')
   }
 
@@ -112,5 +162,9 @@ export class Incidents {
     telemetry.record({ type: 'concerns', concerns: now })
     const [earlier, spike] = [before, now].map(list => list.find(({ reason }) => reason === 'loss-spike'))
     if (spike && !earlier) warn(telemetry, 'loss-spike', spike.message)
+    const overfitting = now.find(({ reason }) => reason === 'overfitting')
+    if (!overfitting || this.#hasWarnedOfOverfitting) return
+    this.#hasWarnedOfOverfitting = true
+    warn(telemetry, 'overfitting', overfitting.message)
   }
 }

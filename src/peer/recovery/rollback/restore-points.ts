@@ -15,10 +15,12 @@ import { withLastCheckpointDeadline } from '../../training/recording/last-checkp
 import type { Scorecard } from '../../training/report/scorecard.ts'
 import type { Recovery } from '../recovery.ts'
 import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
+import type { Incidents } from './incidents.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
 
 interface RestorePointsComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
+  incidents: Incidents
   member: SwarmMember
   progress: RunProgress
   recovery: Recovery
@@ -183,6 +185,7 @@ export class RestorePoints {
   readonly #onFailure = (error: unknown): void => warn(this.#c.telemetry, 'checkpoint-failed', error)
 
   async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
+    this.#c.incidents.onScored(scores)
     const standing = this.#best.judge(scores)
     if (standing) await this.#saveInTime(candidate, standing).catch(this.#onFailure)
   }

@@ -13,6 +13,10 @@ const WORDS: Record<Concern, { reason: WarningReason; text: string }> = {
     reason: 'served-badly',
     text: 'the common model answers with labels that this site never uses. Compare how the sites spell their labels',
   },
+  overfitting: {
+    reason: 'overfitting',
+    text: 'the model overfits: the validation loss has risen while the training loss fell. Train for fewer steps, stop early, or add data',
+  },
   reload: {
     reason: 'reload-refused',
     text: 'the loop loaded other weights, which the other sites cannot follow, so it got the common model back. To return all sites to an earlier model, use `murmur rollback`',
@@ -57,8 +61,9 @@ export class Concerns {
     })
   }
 
+  /** Overfitting is no fault of the ending, and must not hide the remedy for one. The report tells of it. */
   get remedy(): string | undefined {
-    return this.standing[0]?.message
+    return this.standing.find(({ reason }) => reason !== 'overfitting')?.message
   }
 
   set(concern: Concern, holds: boolean): void {
@@ -76,8 +81,8 @@ export class Concerns {
 
   #tell(key: Site | this, peer: PeerId, concern: Concern): void {
     const told = this.#told.get(key) ?? new Set()
-    // All sites see a spike, and there may be several: `Incidents` warns once of each.
-    if (told.has(concern) || concern === 'spike') return
+    // All sites see a spike, and there may be several: `Incidents` warns once of each. It also warns of overfitting.
+    if (told.has(concern) || concern === 'spike' || concern === 'overfitting') return
     this.#told.set(key, told.add(concern))
     warn(this.#c.telemetry, WORDS[concern].reason, concernText(this.#c.roster.named(peer).name, concern))
   }

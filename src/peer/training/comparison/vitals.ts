@@ -27,7 +27,7 @@ export const readingsSchema = z
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
 /** The most specific comes first. */
-export const CONCERNS = ['spike', 'answers', 'reload'] as const
+export const CONCERNS = ['spike', 'answers', 'overfitting', 'reload'] as const
 
 /** Of the tensors that are neither averaged nor local. */
 export const fingerprintSchema = z.object({

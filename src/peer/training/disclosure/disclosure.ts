@@ -11,7 +11,12 @@ const READINGS: Record<Reading['measure'], CategoryName> = {
   loss: 'training',
 }
 
-const CONCERNS: Record<Concern, CategoryName> = { spike: 'training', answers: 'validation', reload: 'decisions' }
+const CONCERNS: Record<Concern, CategoryName> = {
+  spike: 'training',
+  answers: 'validation',
+  overfitting: 'training',
+  reload: 'decisions',
+}
 
 export interface DisclosureComponents extends GuaranteeSources {
   reportStore?: { readonly baseline: Pick<SiteScores, 'withheld'> | undefined } | undefined
@@ -73,6 +78,7 @@ export function shareable<T extends SiteScores>(site: T): T {
       curve: [],
       ...(site.best && { best: undefined }),
     }),
+    ...(site.overfits && !maySend('training', choices) && { overfits: undefined }),
     ...(incidents && { incidents }),
   }
 }

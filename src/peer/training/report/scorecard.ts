@@ -78,6 +78,7 @@ export class Scorecard {
         return !progress.disclosure.allows('validation')
       },
       curve: resumed?.curve.filter(([at]) => at <= step) ?? [],
+      ...(resumed?.overfits && { overfits: true }),
       ...(resumed?.incidents && { incidents: resumed.incidents }),
     }
     this.#notePrivacy()

@@ -44,6 +44,7 @@ test('what the sites find wrong with the model stands as an alert until they wit
     concerns: reasons.map(reason => ({ reason, message: '' })),
   })
   t.deepEqual(standing([training, told('served-badly', 'loss-spike')]), ['loss-spike', 'served-badly'])
+  t.deepEqual(standing([training, told('overfitting')]), ['overfitting'])
   t.deepEqual(standing([training, told('loss-spike'), told()]), [])
 })
 
