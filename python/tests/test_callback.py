@@ -1,15 +1,17 @@
 import gc
 import weakref
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import torch
-from support import LOCAL, events, shift
+from support import LOCAL, events, network, shift
 from transformers import LlamaConfig, LlamaForCausalLM, Trainer, TrainerCallback, TrainingArguments
 
-from murmur_mesh import MurmurCallback, MurmurWarning
+from murmur_mesh import MurmurCallback, MurmurWarning, _joining
 
 
-def train(*callbacks, resume=None, kind=Trainer):
+def train(*callbacks, resume=None, kind=Trainer, **more):
     torch.manual_seed(0)
     sizes = {"vocab_size": 32, "hidden_size": 16, "intermediate_size": 32, "num_attention_heads": 2}
     model = LlamaForCausalLM(LlamaConfig(**sizes, num_hidden_layers=1, tie_word_embeddings=True))
@@ -23,6 +25,7 @@ def train(*callbacks, resume=None, kind=Trainer):
         use_cpu=True,
         report_to="none",
         learning_rate=0.01,
+        **more,
     )
     trainer = kind(model, args, train_dataset=data, callbacks=list(callbacks))
     trainer.train(resume_from_checkpoint=resume)
@@ -76,3 +79,42 @@ def test_a_cell_can_run_again_while_the_notebook_holds_the_failed_one():
     with pytest.warns(MurmurWarning, match="still open"):
         train(MurmurCallback(directory="run", **LOCAL))
     assert [event["step"] for event in events("run", "step")] == [1, 2, 3, 4]
+
+
+def test_a_retry_with_a_smaller_batch_goes_on_in_its_run_under_the_first_invitation():
+    invitations = []
+
+    class Once(TrainerCallback):
+        def on_train_begin(self, *_, **__):
+            invitations.append(callback.swarm.invitation)
+
+        def on_step_begin(self, args, state, control, **_):
+            if state.global_step == 2 and len(invitations) == 1:
+                raise torch.OutOfMemoryError("CUDA out of memory.")
+
+    train(callback := MurmurCallback(**LOCAL), Once(), auto_find_batch_size=True)
+    (directory,) = Path("runs").iterdir()
+    assert [event["step"] for event in events(directory, "step")] == [1, 2, 3, 4]
+    assert len(invitations) == 2
+    assert invitations[0].partition("#")[0] == invitations[1].partition("#")[0]  # its address and identity
+
+
+@pytest.mark.parametrize("invitation", [None, "an invitation"])
+def test_a_callback_leaves_its_directory_only_for_another_training_after_the_end(invitation, monkeypatch):
+    def swarm(model, optimizer, run, options):
+        training, plan = SimpleNamespace(model=model), {"steps": options["total_steps"]}
+        return SimpleNamespace(directory=options["directory"], result=None, _training=training, _plan=plan)
+
+    monkeypatch.setattr(_joining, "Swarm", swarm)
+    model = network()
+
+    def stays(result, second, steps):
+        joining = _joining.Joining(invitation, None, {})
+        first = joining.open(model, [], {"total_steps": 4})
+        first.result = result
+        return joining.open(second, [], {"total_steps": steps}).directory == first.directory
+
+    assert stays(None, network(), 4)
+    assert stays("ended", model, 8)
+    assert not stays("ended", model, 4)
+    assert not stays("ended", network(), 8)

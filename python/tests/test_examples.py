@@ -1,4 +1,5 @@
 import os
+import json
 import re
 import sys
 from pathlib import Path
@@ -55,6 +56,7 @@ def test_sft_trainer_and_a_built_in_peer_train_one_adapter(spawn):
     (directory,) = Path("runs").iterdir()
     losses = [event["loss"] for event in events(directory, "step")]
     assert losses[-1] < losses[0]
+    assert json.loads(next(directory.glob("tensors-*.json")).read_text())["tokens"][2] == "<|im_end|>"
     assert any(event["outcome"] == "ok" for event in events(directory, "exchange"))
     assert events("founder", "final-mean")[0]["after"] < events("founder", "evaluation")[0]["loss"]
     assert murmur("export", "founder", "--huggingface", "out").returncode == 0

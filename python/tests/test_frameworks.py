@@ -2,6 +2,7 @@
 
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import lightning
 import pytest
@@ -136,3 +137,13 @@ def test_sigterm_ends_lightning_while_it_waits_for_other_sites():
     with pytest.raises(SystemExit, match="143"):
         with_lightning(model, wait_for=2, wait_timeout="60s", **LOCAL)
     assert model.batches == 0
+
+
+def test_lightning_finds_the_tokenizer_of_its_module():
+    model = Model()
+    model.tokenizer = SimpleNamespace(get_vocab=lambda: {"b": 0, "a": 1})
+    with (
+        murmur_mesh.start(Model(), None, tokenizer=["a", "b"], **LOCAL) as founder,
+        pytest.raises(murmur_mesh.MurmurError, match='token 0 is "b" here and "a" in the run'),
+    ):
+        with_lightning(model, founder.invitation, **LOCAL)

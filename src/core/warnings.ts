@@ -93,8 +93,12 @@ export const WARNINGS = {
       'Load the same base everywhere, or name the tensors in `local=`.',
     ],
     'meanings-unchecked': [
-      'Only one side has named its labels or features, so they were not compared.',
-      'Pass `labels=` and `features=` at every site.',
+      'Only one side has named its labels, features or tokens, so they were not compared.',
+      'Pass `labels=`, `features=` and `tokenizer=` at every site, from the start of a run.',
+    ],
+    'template-differs': [
+      "This site's chat template is not the one with which the run began.",
+      'Use the same template at every site.',
     ],
   },
   'Sites and pace': {

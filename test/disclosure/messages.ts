@@ -122,7 +122,8 @@ export const FIELDS: Record<string, Classified> = {
   'peer/shards/copies/expert-subject': { protocol: 'run shard layout' },
   'peer/shards/copies/feedback-protocol': { protocol: 'type' },
   'peer/starting/external/tensor-list': {
-    setup: 'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features',
+    setup:
+      'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features tokens chatTemplate',
     buffers: 'constants fixed.sample fixed.data',
   },
   'run/checkpoint/part-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },

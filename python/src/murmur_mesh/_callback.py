@@ -19,6 +19,7 @@ from ._errors import MurmurError, warn
 from ._joining import FinalWeights, Joining, examples_of, other_batches, vote_to_stop
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
+from ._tokenizer import find_tokenizer
 
 
 class MurmurCallback(TrainerCallback):
@@ -49,18 +50,19 @@ class MurmurCallback(TrainerCallback):
                 "the swarm's final mean; trainer.state.best_model_checkpoint still names this site's best checkpoint"
             )
         _abandon(self._resources, os.getpid())
-        model = kwargs["model"]
+        model, trainer = kwargs["model"], _calling_trainer()
         defaults: Options = {"step": state.global_step or None, "total_steps": state.max_steps, "skip_steps": True}
         defaults["examples"] = examples_of(kwargs.get("train_dataloader"))
+        defaults["tokenizer"] = find_tokenizer(kwargs.get("processing_class"), getattr(trainer, "data_collator", None))
         self.swarm = self._resources.enter_context(self._joining.open(model, kwargs["optimizer"], defaults))
-        self._is_open = True
+        self._is_open, self._tokens = True, 0
         # Trainer tells no callback of an exception, and an open swarm would keep the model on its device.
         weakref.finalize(self, _abandon, self._resources, os.getpid()).atexit = False
         if (skipped := min(self.swarm.steps, state.max_steps) - state.global_step) > 0:
             scheduler = kwargs["lr_scheduler"]
             advance(getattr(scheduler, "scheduler", scheduler), skipped)  # accelerate may wrap it
             state.global_step += skipped
-        if trainer := _calling_trainer():
+        if trainer:
             self._record_losses(trainer)
             self._clip_through(self.swarm, trainer)
             handler = trainer.callback_handler

@@ -13,7 +13,7 @@ import torch
 from torch import Tensor, nn
 
 from ._errors import MurmurError, warn
-from ._model import Entry, named_tensors
+from ._model import Entry, named_tensors, unused_parameters
 from ._roles import Roles
 from ._sharding import is_sharded, local, rows_by_rank
 from ._site import Site
@@ -71,6 +71,7 @@ class Frozen:
 
     def _rest(self) -> dict[str, Tensor]:
         known = {_address(entry.get()) for entry in self._entries if entry.role != "constant"}
+        known |= set(map(_address, unused_parameters(self._model)))
         rest = {}
         for name, value in named_tensors(self._model):
             is_counter = value.dim() == 0 and not value.is_floating_point()

@@ -1,33 +1,51 @@
 """What the callbacks of training frameworks have in common."""
 
+import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from torch import nn
 
 from ._batches import Batches
 from ._errors import MurmurError, warn
+from ._model import unwrap
 from ._optimizer import Optimizers
+from ._options import directory_of
 from ._swarm import Options, Swarm
 
 
-@dataclass(frozen=True)
+@dataclass
 class Joining:
     invitation: str | None
     settings: Mapping[str, object] | None
     options: Options
+    _directory: Path | None = field(default=None, init=False)
+    _last: Swarm | None = field(default=None, init=False)
 
     def __post_init__(self) -> None:
         if self.invitation is not None and self.settings:
             raise MurmurError("Only the peer that starts a run chooses its settings")
 
     def open(self, model: nn.Module, optimizer: Optimizers, defaults: Options) -> Swarm:
+        """A further call, as after `auto_find_batch_size` has run out of memory, resumes from the same directory."""
+        options = defaults | self.options
+        if self._directory is None or self._is_other_training(model, options):
+            self._directory = directory_of(options)
+        options["directory"], self._last = self._directory, None
         run = {"settings": dict(self.settings or {})} if self.invitation is None else {"invitation": self.invitation}
         # A framework counts its steps itself, and cannot repeat any.
-        swarm = Swarm(model, optimizer, {**run, "rewinds": False}, defaults | self.options)
+        self._last = swarm = Swarm(model, optimizer, {**run, "rewinds": False}, options)
         swarm._ends_itself = True
         return swarm
+
+    def _is_other_training(self, model: nn.Module, options: Options) -> bool:
+        """After its end, a run goes on only with more steps for its own model, unlike a search for hyperparameters."""
+        if self._last is None or self._last.result is None:
+            return False
+        has_more_steps = (options.get("total_steps") or 0) > self._last._plan.get("steps", math.inf)
+        return not has_more_steps or unwrap(model) is not self._last._training.model
 
 
 class FinalWeights:

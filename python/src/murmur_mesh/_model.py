@@ -73,6 +73,19 @@ def named_tensors(model: nn.Module) -> Iterator[tuple[str, Tensor]]:
                 yield WRAPPERS.sub("", f"{path}.{key}" if path else key), value
 
 
+def unused_parameters(model: nn.Module) -> set[Tensor]:
+    """The originals that PEFT keeps beside the copies of `modules_to_save`, unless another layer is tied to them."""
+    replaced = tuple(
+        f"{path}.original_module."
+        for path, module in model.named_modules()
+        if isinstance(copies := module._modules.get("modules_to_save"), nn.ModuleDict)
+        and any(value.requires_grad for value in copies.parameters())
+    )
+    named = list(model.named_parameters(remove_duplicate=False)) if replaced else []
+    used = {value for name, value in named if value.requires_grad or not name.startswith(replaced)}
+    return {value for _, value in named if value not in used}
+
+
 def vector_entries(entries: list[Entry]) -> list[Entry]:
     """What the peer can read and change. Constants are among it, because runs from before roles average them."""
     return [entry for entry in entries if entry.role != "local" and _fits_vector(entry.get())]
@@ -198,7 +211,9 @@ def _sample_of_shard(value: Tensor) -> list[float]:
 
 def _constants(model: nn.Module, site: Site) -> dict[str, list[float]]:
     constants: dict[str, list[float]] = {}
-    frozen = {name: value for name, value in model.named_parameters() if not value.requires_grad and _is_plain(value)}
+    unused = unused_parameters(model)
+    used = ((name, value) for name, value in model.named_parameters() if value not in unused)
+    frozen = {name: value for name, value in used if not value.requires_grad and _is_plain(value)}
     shards = site.gather({name: _sample_of_shard(value) for name, value in frozen.items() if is_sharded(value)})
     for name, value in frozen.items():
         if is_sharded(value):

@@ -41,6 +41,11 @@ class Options(TypedDict, total=False):
     """What the outputs mean, in order; a site with others is refused. Default: the config's `id2label`."""
     features: Iterable[object] | None
     """The same for the inputs, such as a table's columns."""
+    tokenizer: object | None
+    """A tokenizer or processor, a dictionary from tokens to ids, or a list of tokens; a site with others is refused.
+
+    The callbacks find it themselves, unless this is None.
+    """
     secure: bool
     """`start` makes a run with secure aggregation, and `join` refuses one without it. It takes four sites."""
     share_loss: bool

@@ -28,6 +28,7 @@ from ._roles import Roles
 from ._sharding import sharded_modules
 from ._site import Site
 from ._site_state import SiteState
+from ._tokenizer import describe_tokenizer
 from ._vitals import Vitals
 
 
@@ -41,6 +42,7 @@ class Training:
         roles = Roles(options.pop("local", ()), options.pop("roles", None))
         self.entries = entries = model_entries(self.model, roles)
         self._meanings = meanings(self.model, entries, options.pop("labels", None), options.pop("features", None))
+        self._tokenizer = describe_tokenizer(options.pop("tokenizer", None), self.model, entries)
         self.site = site = Site(entries[0].get().device)
         self.directory = site.share(directory_of(options))
         self.parameters = Parameters(vector_entries(entries), self.directory)
@@ -72,7 +74,7 @@ class Training:
 
     def describe(self) -> dict[str, Any]:
         """The `trainer` of docs/reference/external-trainers.md."""
-        trainer = announcement(self.model, self.entries, self.site) | self._meanings
+        trainer = announcement(self.model, self.entries, self.site) | self._meanings | self._tokenizer
         trainer |= {"evaluates": self._evaluate is not None, "gradients": self.optimizer is not None}
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)

@@ -16,6 +16,7 @@ from ._declared import advance
 from ._errors import warn
 from ._joining import FinalWeights, Joining, examples_of, other_batches, vote_to_stop
 from ._swarm import Options, Swarm
+from ._tokenizer import find_tokenizer
 
 # The two distributions have classes of their own, and each refuses the other's.
 if not TYPE_CHECKING and "pytorch_lightning" in sys.modules and "lightning" not in sys.modules:
@@ -55,6 +56,8 @@ class MurmurCallback(pl.Callback):
         if trainer.max_steps > 0:
             self._total = min(self._total, math.ceil(trainer.max_steps / len(trainer.optimizers)))
         defaults: Options = {"step": done or None, "examples": examples_of(trainer.train_dataloader)}
+        collate = getattr(trainer.train_dataloader, "collate_fn", None)
+        defaults["tokenizer"] = find_tokenizer(module, getattr(trainer, "datamodule", None), collate)
         if self._total < math.inf:
             defaults |= {"total_steps": int(self._total), "skip_steps": True}
         self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))

@@ -45,6 +45,8 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly fixed: ExternalTrainer['fixed']
   readonly labels: ExternalTrainer['labels']
   readonly features: ExternalTrainer['features']
+  readonly tokens: ExternalTrainer['tokens']
+  readonly chatTemplate: ExternalTrainer['chatTemplate']
   readonly backend: ExternalTrainer['backend']
   readonly base: ExternalTrainer['base']
   readonly totalParameters: ExternalTrainer['totalParameters']
@@ -92,6 +94,8 @@ export class RemoteTrainer implements ExternalTrainer {
     this.fixed = announced.fixed
     this.labels = announced.labels
     this.features = announced.features
+    this.tokens = announced.tokens
+    this.chatTemplate = announced.chatTemplate
     this.backend = announced.backend
     this.base = announced.base
     this.totalParameters = announced.totalParameters

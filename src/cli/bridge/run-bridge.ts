@@ -9,6 +9,8 @@ import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { openGate } from '../../peer/starting/connection/open-gate.ts'
 import { externalSpecification } from '../../peer/starting/external/external-specification.ts'
 import { asFounded } from '../../peer/starting/external/founded-model.ts'
+import { templatesDiffer } from '../../peer/starting/external/match-tensors.ts'
+import { OTHER_TEMPLATE } from '../../peer/starting/external/open-external.ts'
 import { findRun } from '../../peer/starting/joining/find-run.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -49,6 +51,7 @@ export async function runBridge(
 
   const directory = options.directory ?? DEFAULT_DIRECTORY
   const announced = hello.invitation === undefined ? await asFounded(hello.trainer, directory) : hello.trainer
+  if (templatesDiffer(announced, hello.trainer)) context.output.warn(OTHER_TEMPLATE)
   await using memory = hello.memory ? await openShared(hello.memory) : undefined
   const external = new RemoteTrainer(frames, announced, () => interrupt.abort('the training program stops'), memory)
   const over = AbortSignal.any([signal, external.lost])

@@ -34,6 +34,10 @@ export interface ExternalModel {
   readonly labels?: readonly string[] | undefined
   /** What its inputs mean, in order. @default unchecked */
   readonly features?: readonly string[] | undefined
+  /** Its tokenizer's vocabulary, in the order of the ids. @default unchecked */
+  readonly tokens?: readonly string[] | undefined
+  /** A hash of that tokenizer's chat template, in at most 64 characters. Another one than the run's gives a warning. @default it has none */
+  readonly chatTemplate?: string | undefined
 }
 
 interface ExternalPlan {

@@ -5,7 +5,8 @@ import { decodeTensorList, encodeTensorList, listPath, type TensorList } from '.
 
 /**
  * A founder's model as it was described when the run in its directory began, so that the run keeps its id. A script may draw its fixed
- * tensors anew at each start, and releases before tensor roles described less. Another model is returned as it is.
+ * tensors anew at each start, or edit its chat template. Earlier releases described no tokenizer, or not even tensor roles, and sampled
+ * frozen tensors that are never used. Another model is returned as it is.
  */
 export async function asFounded<Model extends TensorList>(own: Model, directory: string): Promise<Model> {
   const paths = runPaths(directory)
@@ -14,15 +15,18 @@ export async function asFounded<Model extends TensorList>(own: Model, directory:
   const { sha256 } = specification.model
   const path = listPath(paths.root, specification)
   const content = await readFile(path).catch(() => undefined)
-  const stored = (content && decodeTensorList(content, path))?.fixed
+  const stored = (content && decodeTensorList(content, path)) || undefined
   const fixed = Object.entries(own.fixed ?? {}).map(([name, tensor]) => {
-    const first = stored?.[name]
+    const first = stored?.fixed?.[name]
     return [name, first?.data !== undefined && first.shape.join() === tensor.shape.join() ? first : tensor] as const
   })
   const tensors = own.tensors.map(({ role: _, ...tensor }) => tensor)
+  const constants = { ...stored?.constants, ...own.constants }
+  const founded = { ...own, constants, fixed: Object.fromEntries(fixed), chatTemplate: stored?.chatTemplate }
   const descriptions = [
-    { ...own, fixed: Object.fromEntries(fixed) },
-    { ...own, tensors, fixed: undefined, labels: undefined, features: undefined },
+    founded,
+    { ...founded, tokens: undefined },
+    { ...founded, tensors, fixed: undefined, labels: undefined, features: undefined, tokens: undefined },
   ]
   return descriptions.find(model => sha256Of(encodeTensorList(model)) === sha256) ?? own
 }

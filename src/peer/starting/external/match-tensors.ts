@@ -60,7 +60,8 @@ export function requireSameConstants(run: ExternalModel, own: ExternalModel): vo
     const found = here.get(name)
     if (!found || isClose(found, expected)) continue
     const values = expected.length === 1 ? `is ${found[0]} here and ${expected[0]} in the run` : undefined
-    throw mismatch(name, values ?? "is frozen, so it does not travel, and its values are not the run's")
+    const remedy = 'load the same weights at every site, or set the same seed before the model is built'
+    throw mismatch(name, values ?? `is frozen, so it does not travel, and its values are not the run's: ${remedy}`)
   }
 }
 
@@ -92,7 +93,7 @@ export function matchMeanings(run: ExternalModel, own: ExternalModel): string[] 
     if (!expected && !found) return []
     if (!expected || !found)
       return `Only ${found ? 'this site' : 'the run'} declares its ${key}, so their order cannot be checked: pass \`${key}\` at every site`
-    const at = (found.length > expected.length ? found : expected).findIndex((_, i) => found[i] !== expected[i])
+    const at = firstDifference(found, expected)
     if (at < 0) return []
     const order = expected.slice(0, SHOWN).map(quoted).join(', ') + (expected.length > SHOWN ? ', ...' : '')
     throw mismatch(
@@ -101,6 +102,45 @@ export function matchMeanings(run: ExternalModel, own: ExternalModel): string[] 
     )
   })
 }
+
+/**
+ * Compares what the rows of the embeddings mean.
+ * @returns a warning if only one side declares its tokens
+ * @throws MurmurError `MODEL_MISMATCH` with the first token that differs
+ */
+export function matchTokens({ tokens: expected }: ExternalModel, { tokens: found }: ExternalModel): string[] {
+  if (!expected && !found) return []
+  if (!expected || !found)
+    return [
+      found
+        ? 'The run began without declaring its tokenizer, so check yourself that all sites have the same tokens and ids'
+        : "Only the run declares its tokenizer, so this site's tokens cannot be checked: pass `tokenizer`",
+    ]
+  const at = firstDifference(found, expected)
+  if (at < 0) return []
+  throw mismatch(
+    `token ${at}`,
+    `is ${quoted(found[at])} here and ${quoted(expected[at])} in the run: use the same tokenizer at every site, and add tokens in the same order`,
+  )
+}
+
+/**
+ * The same where the run's tokens are its base's. Only the ids that both sides have are compared, because transformers appends tokens to some
+ * bases as it loads them.
+ * @throws MurmurError `MODEL_MISMATCH`
+ */
+export function matchBaseTokens(run: ExternalModel, own: ExternalModel): string[] {
+  if (!run.tokens) return []
+  const common = Math.min(run.tokens.length, own.tokens?.length ?? 0)
+  if (common === 1) return [] // a checksum stands for a vocabulary that is too large
+  return matchTokens({ ...run, tokens: run.tokens.slice(0, common) }, { ...own, tokens: own.tokens?.slice(0, common) })
+}
+
+export const templatesDiffer = (run: ExternalModel, own: ExternalModel): boolean =>
+  Boolean(run.tokens && own.tokens) && run.chatTemplate !== own.chatTemplate
+
+const firstDifference = (found: readonly string[], expected: readonly string[]): number =>
+  (found.length > expected.length ? found : expected).findIndex((_, i) => found[i] !== expected[i])
 
 /** Names in a message. */
 const SHOWN = 12

@@ -3,6 +3,7 @@ import { basename } from 'node:path'
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import { systemClock } from '../../../core/clock.ts'
 import { requireCombinable } from '../../../core/combinations/conflicts.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import { obtainableMemory } from '../../../core/free-memory.ts'
 import { replaceFile } from '../../../core/replace-file.ts'
@@ -12,13 +13,24 @@ import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import { freeDisk, scratchVector } from '../../../run/checkpoint/scratch-file.ts'
+import { keptModel } from '../../../run/model-files/kept-model.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import { fetchFile, serveFile } from '../joining/file-protocol.ts'
+import { baseTokens } from './base-tokens.ts'
 import { ExternalHost } from './external-host.ts'
 import type { ExternalTrainer } from './external-trainer.ts'
-import { matchFixed, matchMeanings, matchTensors, requireSameConstants, withAdapterNames } from './match-tensors.ts'
+import {
+  matchBaseTokens,
+  matchFixed,
+  matchMeanings,
+  matchTensors,
+  matchTokens,
+  requireSameConstants,
+  templatesDiffer,
+  withAdapterNames,
+} from './match-tensors.ts'
 import { MemoryNeed } from './memory-need.ts'
 import {
   adapterModelOf,
@@ -38,6 +50,9 @@ interface Place {
 
 /** A built-in peer prints its invitation before it has opened its base and data, and only then knows its tensors. */
 const LIST_WAIT = { everyMs: 1000, attempts: 600 }
+
+export const OTHER_TEMPLATE =
+  "This site's chat template differs from the one with which the run began, so the model may learn two formats of a conversation: use the same template at every site"
 
 /** @throws MurmurError `USAGE` if only the built-in trainer can take part in the run */
 function requireExternalRun(specification: RunSpecification): void {
@@ -65,9 +80,12 @@ export async function openExternal(
     throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key: 'averaging.algorithm' } })
   }
   const list = await keepList(trainer, place, telemetry, signal)
-  const own = specification.model.kind === 'adapter' ? withAdapterNames(trainer) : trainer
+  const isAdapter = specification.model.kind === 'adapter'
+  const own = isAdapter ? withAdapterNames(trainer) : trainer
   const layout = layoutOfList(list, specification)
-  for (const message of matchMeanings(list, own)) warn(telemetry, 'meanings-unchecked', message)
+  const tokens = (isAdapter ? matchBaseTokens : matchTokens)(list, trainer)
+  for (const message of [...matchMeanings(list, own), ...tokens]) warn(telemetry, 'meanings-unchecked', message)
+  if (!isAdapter && templatesDiffer(list, own)) warn(telemetry, 'template-differs', OTHER_TEMPLATE)
   const spans = matchTensors(layout, own)
   requireSameConstants(list, own)
   const copies = matchFixed(list, own)
@@ -105,9 +123,15 @@ export async function serveAdapterList(
   { specification, transport }: Place,
   { layout, stage }: PeerTrainer,
 ): Promise<void> {
-  const { model } = specification
+  const { model, base } = specification
   if (model.kind !== 'adapter' || stage) return
-  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(adapterModelOf(layout, model)))
+  const describe = async (): Promise<Uint8Array> => {
+    const tokens = base && (await keptModel(base).then(baseTokens).catch(discard("reading the base's tokens")))
+    return encodeTensorList({ ...adapterModelOf(layout, model), ...(tokens && { tokens }) })
+  }
+  // Most runs have no such joiner, so the tokens are read only for the first.
+  let list: Promise<Uint8Array> | undefined
+  await serveFile({ transport, clock: systemClock }, 'tensors', () => (list ??= describe()))
 }
 
 /** The run's list: the trainer's own if that is the run's, else a peer's. It is kept for a restart. */

@@ -35,6 +35,8 @@ export const tensorListSchema = z.object({
   fixed: z.record(name, z.object({ shape, sample, data: z.string().optional() })).optional(),
   labels: meanings,
   features: meanings,
+  tokens: meanings,
+  chatTemplate: z.string().max(64).optional(),
 })
 
 /** A run's tensors in the order of its parameter vector. Joiners fetch it, because it is too long for the specification. */
@@ -42,17 +44,19 @@ export type TensorList = z.output<typeof tensorListSchema>
 
 /** @throws MurmurError `MODEL_INVALID` */
 export function encodeTensorList(model: ExternalModel): Uint8Array {
-  const { constants, fixed, labels, features } = model
+  const { constants, fixed, labels, features, tokens, chatTemplate } = model
   const { data, error } = tensorListSchema.safeParse({
     tensors: averagedTensors(model),
     constants,
     fixed,
     labels,
     features,
+    tokens,
+    chatTemplate,
   })
   // Without what version 2 added, the list and so the run's id stay those of earlier releases.
-  if (data)
-    return Buffer.from(JSON.stringify(hasRoles(data) || fixed || labels || features ? { version: 2, ...data } : data))
+  const isFirstVersion = !(data && hasRoles(data)) && !(fixed || labels || features || tokens)
+  if (data) return Buffer.from(JSON.stringify(isFirstVersion ? data : { version: 2, ...data }))
   throw new MurmurError({ code: 'MODEL_INVALID', message: `Cannot average these tensors: ${z.prettifyError(error)}` })
 }
 

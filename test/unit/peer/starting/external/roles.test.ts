@@ -7,11 +7,19 @@ import { rootMeanSquare } from '../../../../../src/core/vector.ts'
 import { requirePlausible } from '../../../../../src/exchange/aggregation/plausible.ts'
 import { externalSpecification } from '../../../../../src/peer/starting/external/external-specification.ts'
 import { asFounded } from '../../../../../src/peer/starting/external/founded-model.ts'
-import { matchFixed, matchMeanings, matchTensors } from '../../../../../src/peer/starting/external/match-tensors.ts'
+import {
+  matchBaseTokens,
+  matchFixed,
+  matchMeanings,
+  matchTensors,
+  matchTokens,
+  templatesDiffer,
+} from '../../../../../src/peer/starting/external/match-tensors.ts'
 import { SpanMap } from '../../../../../src/peer/starting/external/span-map.ts'
 import {
   encodeTensorList,
   layoutOfList,
+  listPath,
   type TensorList,
 } from '../../../../../src/peer/starting/external/tensor-list.ts'
 import { canonicalSpecification } from '../../../../../src/run/specification/run-id.ts'
@@ -75,8 +83,48 @@ test('a founder from before roles keeps the list of its run', async t => {
     constants: {},
     fixed: { mask: { shape: [3, 3], sample: [1] } },
     labels: ['a', 'b'],
+    tokens: ['c'],
+    chatTemplate: 'd',
   }
   t.is(String(encodeTensorList(await asFounded(now, directory))), released)
+})
+
+test('a founder keeps its run with a first tokenizer, fewer constants or another template, but not with other tokens', async t => {
+  const directory = await mkdtemp(join(tmpdir(), 'murmur-founded-'))
+  t.teardown(() => rm(directory, { recursive: true }))
+  const resumes = async (first: TensorList, now: TensorList): Promise<boolean> => {
+    const specification = externalSpecification(first)
+    await writeFile(join(directory, 'run.yaml'), canonicalSpecification(specification))
+    await writeFile(listPath(directory, specification), encodeTensorList(first))
+    return String(encodeTensorList(await asFounded(now, directory))) === String(encodeTensorList(first))
+  }
+  const released = { ...list, fixed: {}, constants: { 'head.original_module.weight': [1], base: [2] } }
+  const now = { ...released, constants: { base: [2] }, tokens: ['a', 'b'], chatTemplate: 'first' }
+  t.true(await resumes(released, now))
+  t.false(await resumes(released, { ...now, constants: { base: [3] } }))
+  t.true(await resumes(now, { ...now, chatTemplate: 'second' }))
+  t.false(await resumes(now, { ...now, tokens: ['b', 'a'] }))
+})
+
+test('tokens and templates are compared where both sides declare a tokenizer', t => {
+  const run = { ...list, tokens: ['a', 'b'], chatTemplate: 'first' }
+  t.deepEqual(matchTokens(run, run), [])
+  t.regex(matchTokens(run, list).join(), /^Only the run declares its tokenizer/)
+  t.regex(matchTokens(list, run).join(), /^The run began without declaring its tokenizer/)
+  t.throws(() => matchTokens(run, { ...run, tokens: ['a'] }), { message: /token 1 is missing here and "b" in the run/ })
+  const others = [run, list, { ...run, chatTemplate: 'second' }, { ...run, chatTemplate: undefined }]
+  t.deepEqual(
+    others.map(own => templatesDiffer(run, own)),
+    [false, false, true, true],
+  )
+})
+
+test("a built-in run compares its base's tokens where both sides have one", t => {
+  const run = { ...list, tokens: ['a', '<reserved>'] }
+  t.deepEqual(matchBaseTokens(run, { ...list, tokens: ['a', '<reserved>', '<pad>'] }), [])
+  t.deepEqual(matchBaseTokens(list, run), [])
+  t.regex(matchBaseTokens(run, list).join(), /^Only the run declares its tokenizer/)
+  t.throws(() => matchBaseTokens(run, { ...list, tokens: ['a', '<label>'] }), { message: /token 1 is "<label>" here/ })
 })
 
 test('a constant that is not copied must agree', t => {
