@@ -69,6 +69,7 @@ export class MockHub {
       HF_ENDPOINT: this.#endpoint,
       HF_HUB_OFFLINE: '0',
       HF_TOKEN: '',
+      HF_PROFILE: '',
       no_proxy: '127.0.0.1',
     }
   }

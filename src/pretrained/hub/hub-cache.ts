@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { link, readdir, readFile, realpath, stat, symlink, writeFile } from 'node:fs/promises'
+import { link, readdir, readFile, readlink, realpath, stat, symlink, writeFile } from 'node:fs/promises'
 import { basename, dirname, join, relative, sep } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory } from '../../core/storage.ts'
@@ -56,7 +56,8 @@ export class HubCache {
   ): Promise<void> {
     for (const path of (await this.files(commit)).filter(isUsed)) {
       const file = join(this.snapshot(commit), path)
-      const hash = basename(await realpath(file))
+      // Only the first link names the checksum: the blob may be a link into Python's shared store, which uses Xet's hashes.
+      const hash = basename(await readlink(file).catch(() => file))
       if (/^([0-9a-f]{40}|[0-9a-f]{64})$/.test(hash) && !(await isIntact(file, hash, signal)))
         onWarning?.(
           `${file} is damaged or was edited, so results may be wrong: run once with access to the Hub to restore it`,

@@ -6,11 +6,12 @@ import type { HubSettings } from './hub-settings.ts'
 
 /** What an HTTP status other than success means for the user. */
 export function refusal(settings: HubSettings, name: HubName, { statusCode, headers }: IncomingMessage): MurmurError {
-  const { endpoint, token } = settings
+  const { endpoint, token, profile } = settings
   const { repository, revision } = name
   const error = (code: ErrorCode, message: string) =>
     new MurmurError({ code, message, details: { model: repository, status: statusCode } })
-  const access = token ? 'check that your token (HF_TOKEN or `hf auth login`) may read it' : 'set HF_TOKEN'
+  const source = profile ? 'HF_PROFILE' : 'HF_TOKEN or `hf auth login`'
+  const access = token || profile ? `check that your token (${source}) may read it` : 'set HF_TOKEN'
   const reason = headers['x-error-code']
   if (reason === 'GatedRepo') {
     const page = `https://huggingface.co/${repository}`

@@ -3,12 +3,15 @@ import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
+import { profileTokens, readLogins } from './stored-logins.ts'
 
 export interface HubSettings {
   endpoint: URL
   token: string | undefined
-  /** Where the token was read, unless a variable gave it. */
+  /** The file of the active login, beside which the others are stored. Undefined if a variable gave the token. */
   tokenFile?: string | undefined
+  /** The stored login that HF_PROFILE selects in place of any other token. */
+  profile?: string | undefined
   /** The folder that all of Hugging Face's libraries download to. */
   cache: string
   offline: boolean
@@ -44,9 +47,14 @@ function parseEndpoint(text: string): URL {
   throw new MurmurError({ code: 'USAGE', message: 'Expected HF_ENDPOINT to begin with https:// or http://' })
 }
 
-async function readToken(env: NodeJS.ProcessEnv, home: string): Promise<Pick<HubSettings, 'token' | 'tokenFile'>> {
+async function readToken(
+  env: NodeJS.ProcessEnv,
+  home: string,
+): Promise<Pick<HubSettings, 'token' | 'tokenFile' | 'profile'>> {
   const given = (env.HF_TOKEN || env.HUGGING_FACE_HUB_TOKEN)?.trim()
   const path = expand(env.HF_TOKEN_PATH || join(home, 'token'))
+  const profile = env.HF_PROFILE
+  if (profile) return { token: profileTokens(await readLogins(path)).get(profile), tokenFile: path, profile }
   const token = given || (await readEditedFile(path).catch(() => '')).trim()
   if (/^[!-~]*$/.test(token)) return { token: token || undefined, tokenFile: given ? undefined : path }
   const message = `Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`

@@ -1,6 +1,6 @@
 import { access, constants, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
 import * as z from 'zod'
+import { listSome } from '../../compute/data/files/invalid-data.ts'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { systemClock } from '../../core/clock.ts'
 import { messageOf } from '../../core/errors.ts'
@@ -8,6 +8,7 @@ import { madeOnce } from '../../core/made-once.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { readJsonBody, send } from './http-request.ts'
 import type { HubSettings } from './hub-settings.ts'
+import { field, fieldLine, loginsPath, profileTokens, readLogins } from './stored-logins.ts'
 
 /** The public OAuth client of `hf auth login`, to which its refresh tokens are bound. */
 const CLIENT_ID = '26be6b09-91c5-47da-9861-d2d2bb7a7e36'
@@ -18,30 +19,37 @@ const MARGIN_SECONDS = 3600
 const secret = z.string().regex(/^[!-~]+$/)
 const Renewed = z.object({ access_token: secret, refresh_token: secret.nullish(), expires_in: z.int().optional() })
 
-const fieldLine = (key: string): RegExp => new RegExp(`^${key}[ \\t]*=[ \\t]*(\\S*)`, 'm')
-const field = (section: string, key: string): string | undefined => fieldLine(key).exec(section)?.[1]
-
 /** The token to send. That of a browser login is renewed when it expires, and saved where huggingface_hub keeps it. */
 export async function currentToken(settings: HubSettings): Promise<string | undefined> {
-  const { token, tokenFile, timeout } = settings
-  if (!token || !tokenFile) return token
-  const store = join(dirname(tokenFile), 'stored_tokens')
-  const sections = (await readEditedFile(store).catch(() => '')).split(/^(?=\[)/m)
+  const { token, tokenFile, profile, timeout } = settings
+  if (!tokenFile) return token
+  const [store, sections] = [loginsPath(tokenFile), await readLogins(tokenFile)]
+  if (!token) {
+    if (profile) settings.onWarning?.(unknownProfile(profile, sections))
+    return undefined
+  }
   const login = sections.find(section => field(section, 'hf_token') === token) ?? ''
   const refreshToken = field(login, 'refresh_token')
   const isDue = Number.parseInt(field(login, 'expires_at') ?? '', 10) < Date.now() / 1000 + MARGIN_SECONDS
   if (!refreshToken || !isDue) return token
   // Not the caller's signal: the Hub may have revoked the old refresh token, so its successor must be saved.
   const signal = AbortSignal.timeout(timeout)
+  // A profile needs no active login.
+  const active = async (): Promise<string> => (await readEditedFile(tokenFile).catch(() => '')).trim()
   const find = async (): Promise<string | undefined> => {
-    const saved = (await readEditedFile(tokenFile)).trim()
+    const saved = profile ? profileTokens(await readLogins(tokenFile)).get(profile) : (await active()) || undefined
     return saved === token ? undefined : saved
   }
   const make = async (): Promise<string> => {
     await access(store, constants.W_OK)
     const renewed = await refresh(settings, refreshToken, signal)
-    await writeSecret(store, sections.map(each => (each === login ? updated(login, renewed) : each)).join(''))
-    await writeSecret(tokenFile, renewed.access_token)
+    // Another process may have renewed another profile meanwhile.
+    const logins = await readLogins(tokenFile)
+    await writeSecret(
+      store,
+      logins.map(each => (field(each, 'hf_token') === token ? updated(each, renewed) : each)).join(''),
+    )
+    if ((await active()) === token) await writeSecret(tokenFile, renewed.access_token)
     return renewed.access_token
   }
   try {
@@ -50,6 +58,12 @@ export async function currentToken(settings: HubSettings): Promise<string | unde
     settings.onWarning?.(`Could not renew your Hugging Face login (${messageOf(error)}): run \`hf auth login\``)
     return token
   }
+}
+
+function unknownProfile(profile: string, logins: readonly string[]): string {
+  const known = [...profileTokens(logins).keys()]
+  const remedy = known.length > 0 ? `choose one of ${listSome(known)}` : 'run `hf auth login`'
+  return `HF_PROFILE is ${listSome([profile])}, which is no stored login, so no token is sent: ${remedy}`
 }
 
 async function refresh(settings: HubSettings, token: string, signal: AbortSignal): Promise<z.infer<typeof Renewed>> {

@@ -1,8 +1,17 @@
-import { mkdirSync, readFileSync, realpathSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import fs from 'node:fs/promises'
 import { get, type ServerResponse } from 'node:http'
 import { homedir } from 'node:os'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { type Clock, systemClock } from '../../../../src/core/clock.ts'
 import { downloadModel } from '../../../../src/pretrained/hub/download-model.ts'
@@ -56,6 +65,25 @@ test('a damaged file of the right size is named without the Hub, and restored wi
   await download('', { env: { HF_HUB_OFFLINE: '1' }, onWarning })
   t.true(isWhole(await download('', { onWarning })))
   t.regex(warnings.join('\n'), /^.*model.safetensors is damaged or was edited.*\n.*downloading it again$/)
+})
+
+test("a file in huggingface_hub's shared store is checked against its own hash, and restored outside that store", async t => {
+  const { files, download, isWhole } = await setUp(t)
+  const warnings: string[] = []
+  const offline = { env: { HF_HUB_OFFLINE: '1' }, onWarning: (message: string) => void warnings.push(message) }
+  const blob = realpathSync(join(await download(), WEIGHTS))
+  const shared = join(blob, '../../../blobs/5c', '5c'.repeat(32))
+  mkdirSync(dirname(shared), { recursive: true })
+  renameSync(blob, shared)
+  symlinkSync(shared, blob)
+  t.true(isWhole(await download('', offline)))
+  t.deepEqual(warnings, [])
+  const damaged = Buffer.from(files[WEIGHTS]!).fill(0, 5000)
+  writeFileSync(shared, damaged)
+  await download('', offline)
+  t.regex(warnings.join(), /model.safetensors is damaged/)
+  t.true(isWhole(await download()))
+  t.true(damaged.equals(readFileSync(shared)))
 })
 
 test.serial('the cache needs no links', async t => {

@@ -76,6 +76,26 @@ test('an expired browser login is renewed once, and saved for Python', async t =
   t.regex(warnings.join(), /HTTP 400.*hf auth login/)
 })
 
+test('HF_PROFILE selects a stored login before any other token, and renews only that', async t => {
+  const HF_TOKEN_PATH = fileWith('token', 'private')
+  const store = join(dirname(HF_TOKEN_PATH), 'stored_tokens')
+  const expired = '[oauth-old]\nhf_token = old\nrefresh_token = first\nexpires_at = 1000\n'
+  writeFileSync(store, `[oauth-private]\nhf_token = private\n\n[oauth-work]\nhf_token = work\n\n${expired}`)
+  const HF_ENDPOINT = await listen(t, ({ url, headers }, response) =>
+    response.end(url === '/oauth/token' ? '{"access_token":"new"}' : headers.authorization),
+  )
+  const warnings: string[] = []
+  const onWarning = (message: string) => warnings.push(message)
+  const sent = (HF_PROFILE: string) => get({ HF_ENDPOINT, HF_TOKEN_PATH, HF_TOKEN: 'given', HF_PROFILE }, { onWarning })
+  t.deepEqual(
+    [await sent(''), await sent('work'), await sent('old'), await sent('wrok')],
+    ['Bearer given', 'Bearer work', 'Bearer new', ''],
+  )
+  t.regex(warnings.join('\n'), /^HF_PROFILE is wrok, .* choose one of private, work, old$/)
+  t.is(readFileSync(HF_TOKEN_PATH, 'utf8'), 'private')
+  t.regex(readFileSync(store, 'utf8'), /= work\n\n\[oauth-old\]\nhf_token = new\n/)
+})
+
 test('vision projectors are not models', t => {
   const paths = ['mmproj-F16.gguf', 'tiny.mmproj-f16.gguf', 'tiny-F16.gguf']
   for (const file of [undefined, 'F16']) t.is(chooseGguf({ ...MODEL, file }, paths), 'tiny-F16.gguf')
