@@ -1,7 +1,7 @@
 import type { DetailKind } from '../../../core/personal-details.ts'
 import { ESCAPE, type Finder, type Finding, IN_WORD, matchesOf } from './finding.ts'
 import { type DigitRun, isQuantity } from './quantities.ts'
-import { cardsIn, digitsOf, hasIssuer, isIban, isPhone } from './valid-numbers.ts'
+import { cardsIn, digitsOf, hasIssuer, isIban, isPhone, leadingIban } from './valid-numbers.ts'
 
 const whole = (pattern: string): RegExp =>
   new RegExp(String.raw`(?:(?<!${IN_WORD}|\\(?=[nrt]))|(?<=${ESCAPE}))(?:${pattern})(?!${IN_WORD})`, 'gv')
@@ -23,8 +23,11 @@ const NUMBER = String.raw`(?<number>[+\(]{0,2}\p{Nd}(?:[\p{Zs}\t\(\).\/\p{Pd}]{0
 
 const NUMBERS = whole(`${DATE}|${IBAN}|${NUMBER}`)
 
+/** In any letter case. Only one character is consumed, because a candidate that is no IBAN may run into one. */
+const TYPED_IBANS = new RegExp(`(?=${whole(IBAN.replaceAll('A-Z', 'A-Za-z')).source}).`, 'gv')
+
 /** Far quicker to rule out than those. */
-const SOME_DIGITS = /\p{Nd}\P{L}{6}|[A-Z]{2}\d\d/u
+const SOME_DIGITS = /\p{Nd}\P{L}{6}|[A-Za-z]{2}\d\d/u
 
 /** Characters on either side of a number that may say what it is. */
 const CUE_LENGTH = 32
@@ -35,6 +38,9 @@ const PHONE_CUE =
 
 /** With a country code, an area code or a trunk prefix. */
 const PHONE_SHAPE = /^(\(?\+(?!\d+\.\d+$)|\(\d{2,5}\) ?\d|0\d|(1[-. ])?\d{3}[-. ]\d{3}[-. ]\d{4}(x|$))/
+
+/** Bare digits that are too few for a trunk prefix and a number, or have more zeros than any prefix, such as an address in memory. */
+const PADDED = /^(\d{0,8}|000\d+)$/
 
 /** ITU-T E.164. */
 const MOST_PHONE_DIGITS = 15
@@ -50,12 +56,21 @@ export const findMail: Finder = text => {
 export const findNumbers: Finder = text => {
   const first = text.search(SOME_DIGITS)
   if (first < 0) return []
-  return matchesOf(NUMBERS, text, first - '(+'.length).flatMap(({ 0: run, index: start, groups }) => {
+  const ibans = smallIbans(text, first)
+  const numbers = matchesOf(NUMBERS, text, first - '(+'.length).flatMap(({ 0: run, index: start, groups }) => {
     const end = start + run.length
     if (groups!.iban) return { ...verdict('account', isIban(run)), start, end }
     const [before, after] = [text.slice(Math.max(0, start - CUE_LENGTH), start), text.slice(end, end + CUE_LENGTH)]
     const found = groups!.number && classify({ before, run, after })
     return found ? { ...found, start, end } : []
+  })
+  return [...ibans, ...numbers]
+}
+
+function smallIbans(text: string, from: number): Finding[] {
+  return matchesOf(TYPED_IBANS, text, from).flatMap(({ index: start, groups }) => {
+    const iban = /[a-z]/.test(groups!.iban!) && leadingIban(groups!.iban!)
+    return iban ? { kind: 'account', start, end: start + iban.length } : []
   })
 }
 
@@ -68,7 +83,7 @@ const verdict = (kind: DetailKind, isValid: boolean): Verdict =>
 function classify(digits: DigitRun): Verdict | undefined {
   const { before, run } = digits
   if (/^\d{3}-\d\d-\d{4}$/.test(run)) return { kind: 'account' }
-  const isShaped = PHONE_SHAPE.test(run)
+  const isShaped = PHONE_SHAPE.test(run) && !PADDED.test(run)
   // Bare digits with a leading zero are mostly order numbers, and a plus after a number is an addition.
   if (isShaped && /\D/.test(run) && !/\d ?\+$/.test(before + run[0]) && isPhone(run)) return { kind: 'phone' }
   const cards = cardsIn(run)

@@ -10,7 +10,7 @@ import { readRules } from './read-rules.ts'
 import type { Redaction } from './redaction.ts'
 
 /** Part of the key of cached tokens. Raise it when the same text would give other findings. */
-const VERSION = 2
+const VERSION = 3
 
 /** Characters of a file that are searched at a time, and how many of them again with the next: more than a private key has. */
 const [BLOCK, OVERLAP] = [128 * 1024, 12 * 1024]

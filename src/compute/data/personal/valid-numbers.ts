@@ -1,4 +1,4 @@
-import { isPossiblePhoneNumber, isValidPhoneNumber } from 'libphonenumber-js/max'
+import { isPossiblePhoneNumber, isSupportedCountry, isValidPhoneNumber } from 'libphonenumber-js/max'
 
 // Check digits and numbering plans, which tell a personal number from an order number of the same length.
 
@@ -36,9 +36,20 @@ export function cardsIn(run: string): string[] {
 }
 
 /** By its check digits (ISO 13616). The last group may be the next word, such as "BIC". */
-export const isIban = (text: string): boolean =>
-  [text, text.replace(/\s\S+$/, '')].some(each => {
-    const compact = each.replaceAll(/\s/g, '')
-    const digits = Array.from(compact.slice(4) + compact.slice(0, 4), symbol => Number.parseInt(symbol, 36))
-    return compact.length >= 15 && BigInt(digits.join('')) % 97n === 1n
-  })
+export const isIban = (text: string): boolean => [text, text.replace(/\s\S+$/, '')].some(hasIbanCheck)
+
+function hasIbanCheck(text: string): boolean {
+  const compact = text.replaceAll(/\s/g, '')
+  const digits = Array.from(compact.slice(4) + compact.slice(0, 4), symbol => Number.parseInt(symbol, 36))
+  return compact.length >= 15 && BigInt(digits.join('')) % 97n === 1n
+}
+
+/**
+ * The IBAN with which a run of groups in small letters begins. Words and MD5 hashes have the shape of such groups, and one in 97 passes the
+ * check, so an IBAN must also name a country and be mostly digits.
+ */
+export function leadingIban(run: string): string | undefined {
+  if (!isSupportedCountry(run.slice(0, 2).toUpperCase()) || /^[\da-f]{32}$/.test(run)) return undefined
+  const starts = Array.from(run.matchAll(/\S+/g), ({ 0: group, index }) => run.slice(0, index + group.length))
+  return starts.findLast(each => 2 * digitsOf(each).length > each.replaceAll(/\s/g, '').length && hasIbanCheck(each))
+}

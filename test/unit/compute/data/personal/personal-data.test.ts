@@ -146,3 +146,17 @@ test('a site that keeps numbers still hides cards beside other digits, and what 
   for (const [kind, all] of Object.entries(hidden))
     for (const text of all) t.deepEqual(own.in(text), [{ kind, start: 0, end: text.length }], text)
 })
+
+test('an IBAN in small letters is found without the words around it, also where numbers are kept', t => {
+  const own = new PersonalData([], { keepKinds: ['number'] })
+  const hidden = (text: string) => own.in(text).map(({ kind, start, end }) => `${kind} ${text.slice(start, end)}`)
+  const ibans = ['fr14 2004 1010 0505 0001 3m02 606', 'gb29nwbk60161331926819', 'Be68 5390 0754 7034']
+  for (const iban of ibans) {
+    t.deepEqual(hidden(`to ab12 then ${iban} from that day`), [`account ${iban}`])
+    t.deepEqual(found(iban), [`account ${iban}`])
+  }
+  t.deepEqual(hidden('register lr:00094000 and pc:08048000, or de00 3704 0044 0532 0130 00'), [])
+  // Each of these has valid check digits once in 97 times.
+  for (const rest of ['aa0b9c0d1e2f3a4b5c6d7e8f9a0b', ' with some more text'])
+    t.deepEqual(Array.from({ length: 100 }, (_, i) => found(`de${String(i).padStart(2, '0')}${rest}`)).flat(), [])
+})
