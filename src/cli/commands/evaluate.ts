@@ -67,7 +67,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     )
     .addOption(dataOption())
     .addOption(validationOption())
-    .addOption(setOption('How to read --data: data.fields or data.system; repeatable'))
+    .addOption(setOption('How to read --data: data.fields, data.columns or data.system; repeatable'))
     .addOption(modelOption())
     .addOption(fromOption())
   addComputeOptions(command)

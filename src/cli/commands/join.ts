@@ -52,7 +52,9 @@ export function addJoin(program: Command, run: Runner): void {
     'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
   )
   command.option('--secure', 'Refuse a run without secure aggregation')
-  command.addOption(setOption('How this site reads its own files: data.fields or data.format; repeatable'))
+  command.addOption(
+    setOption('How this site reads its own files: data.fields, data.columns or data.format; repeatable'),
+  )
   command.addOption(
     new Option('--no-train', 'Join without data or training, and hold the model for sites that are away').conflicts(
       'data validation model set privacy partition host ownText serve share hours mainsOnly cpuShare'.split(' '),
@@ -96,7 +98,7 @@ async function join(
   const { showPeer } = await import('../peer-session.ts')
   const { readingOf } = await import('../data/reading-option.ts')
   const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'joiner')
-  const reading = { ...readingOf(['fields', 'format'], options.set), redaction: chosen.redaction }
+  const reading = { ...readingOf(['fields', 'columns', 'format'], options.set), redaction: chosen.redaction }
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')

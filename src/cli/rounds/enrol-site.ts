@@ -34,7 +34,10 @@ export async function enrolSite(
   if (options.run) requireScriptFlags(context, paths)
   else await openLimits(options)
   const chosen = await chosenOptions(context, options, 'joiner')
-  const own = { reading: readingOf(['fields', 'format'], options.set), external: options.run ? {} : undefined }
+  const own = {
+    reading: readingOf(['fields', 'columns', 'format'], options.set),
+    external: options.run ? {} : undefined,
+  }
   await openPrivacy(paths, options.privacy)
   const { init, save } = await bindSite(
     paths,

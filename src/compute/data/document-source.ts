@@ -52,6 +52,7 @@ export function documentSource(
       settings.fields,
       settings.format,
       rulesOf(settings),
+      ...(settings.columns?.length ? [settings.columns] : []),
       // Tokens that were made without a base must not answer the question that is asked with one.
       ...(settings.trainLabels && !readsBefore(6, settings) ? ['labels'] : []),
     ]),

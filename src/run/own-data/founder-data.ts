@@ -37,9 +37,10 @@ export async function founderData(given: RunSpecification, init: FounderInit): P
   const written = bringsOwnData(given) ? undefined : dataFiles(given)
   const earlier = await earlierRuns(init.directory)
   const redaction = earlier.at(-1)?.record?.reading?.redaction ?? (await readRedaction(init.directory))
+  const columns = given.data.kind === 'text' && given.data.columns
   const asked = withRemembered(init, {
     data: written?.length ? written : undefined,
-    reading: redaction && { redaction },
+    reading: { ...(redaction && { redaction }), ...(columns && { columns }) },
   })
   const same = earlier.findLast(run => hasSameData(run, given, asked.data))
   const origin = same ?? (init.isStored ? { directory: init.directory, specification: given } : undefined)

@@ -70,7 +70,7 @@ async function sharedData(
   own: SiteData,
   { sameData }: RunHistory,
 ): Promise<RunSpecification['data']> {
-  const { data } = local
+  const data = withoutColumns(local.data)
   const paths = own.data ?? dataFiles(local)
   const isShipped = [...paths, ...dataFiles(local)].every(path => path === shippedText)
   if (sameData ? !bringsOwnData(sameData) : isShipped) return data
@@ -78,6 +78,13 @@ async function sharedData(
   if (data.kind === 'text') return { ...data, paths: [name] }
   const { labels: _, ...images } = data
   return { ...images, images: name }
+}
+
+/** Another site's tables may have a header, or their columns in another order. */
+function withoutColumns(data: RunSpecification['data']): RunSpecification['data'] {
+  if (data.kind !== 'text') return data
+  const { columns: _, ...shared } = data
+  return shared
 }
 
 async function contentOf(

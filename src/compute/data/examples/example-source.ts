@@ -53,6 +53,7 @@ export async function exampleSource(
       context,
       rulesOf(settings),
       RENDERING,
+      ...(settings.columns?.length ? [settings.columns] : []),
     ]),
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {

@@ -61,14 +61,15 @@ function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversatio
   } = record
   const [isEarlier, isCurrent] = [readsBefore(3, settings), !readsBefore(5, settings)]
   const found = { unread: [...record.unread], hasStructure: false }
-  const tools = offeredTools(record.values, columns, place, isEarlier)
+  const onUnread = (name: string): void => void found.unread.push(name)
+  const tools = offeredTools(record.values, columns, place, { isEarlier, onUnread })
   let { values } = record
   // OpenAI's preferences have a whole request as their prompt.
   const request = isCurrent && columns.prompt && values[columns.prompt]
   if (isMapping(request) && Array.isArray(request.messages) && request.messages.some(isMessage)) {
     const { messages, tools: offered, ...rest } = request
     values = { ...values, [columns.prompt!]: messages }
-    tools.push(...toolsOf(offered, place, false))
+    tools.push(...toolsOf(offered, place, { isEarlier, onUnread }))
     found.unread.push(
       ...Object.keys(rest)
         .filter(key => !isBookkeeping(key))
@@ -79,7 +80,7 @@ function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversatio
     isEarlier,
     isCurrent,
     hasOnlyMessages: readsBefore(4, settings),
-    onUnread: name => found.unread.push(name),
+    onUnread,
     onStructure() {
       found.hasStructure = isCurrent
     },

@@ -1,8 +1,14 @@
 import { pipeline } from 'node:stream'
 import { CsvError, type Info, parse } from 'csv-parse'
 import { parse as parseAll } from 'csv-parse/sync'
-import { invalidData, type Place, plural } from './invalid-data.ts'
-import { MAX_RECORD_CHARACTERS, type RawRecord, RECORD_TOO_LONG, type Recognises } from './raw-record.ts'
+import { ambiguousData, invalidData, type Place, plural } from './invalid-data.ts'
+import {
+  MAX_RECORD_CHARACTERS,
+  type NamedColumns,
+  type RawRecord,
+  RECORD_TOO_LONG,
+  type Recognises,
+} from './raw-record.ts'
 
 /** Spreadsheets may have a title and notes above the header. */
 export const MAX_HEADER_LINE = 30
@@ -12,6 +18,7 @@ export interface CsvInit {
   /** The start of the text, in which the header is looked for. */
   head: string
   recognises: Recognises
+  named?: NamedColumns | undefined
 }
 
 interface Parsed {
@@ -26,6 +33,8 @@ interface Header {
   isPadded: boolean
   /** Lines above it. */
   above: number
+  /** The names come from `data.columns`, and take no line. */
+  isNamed?: boolean
 }
 
 /**
@@ -34,8 +43,8 @@ interface Header {
  */
 export async function* csvRecords(text: AsyncIterable<string>, init: CsvInit): AsyncGenerator<RawRecord> {
   const { path } = init
-  const header = findHeader(init)
-  const first = header.above + 2
+  const header = namedHeader(init) ?? findHeader(init)
+  const first = header.above + (header.isNamed ? 1 : 2)
   // Kept by the parser's callback: after an error, the stream drops the rows that it had buffered.
   let line = first
   const parser = parse<{ cells: string[]; line: number }, Parsed>({
@@ -56,7 +65,7 @@ export async function* csvRecords(text: AsyncIterable<string>, init: CsvInit): A
     },
   })
   try {
-    for await (const row of pipeline(withoutLines(text, header.above + 1), parser, () => {})) {
+    for await (const row of pipeline(withoutLines(text, first - 1), parser, () => {})) {
       const record = recordOf(row.cells, header, { path, line: row.line })
       if (record) yield record
     }
@@ -69,13 +78,17 @@ export async function* csvRecords(text: AsyncIterable<string>, init: CsvInit): A
 }
 
 /** Undefined for an empty row, and for the header again, as in concatenated files. */
-function recordOf(given: readonly string[], { names, delimiter }: Header, place: Place): RawRecord | undefined {
+function recordOf(
+  given: readonly string[],
+  { names, delimiter, isNamed }: Header,
+  place: Place,
+): RawRecord | undefined {
   const cells = given.map(cell => cell.trim())
   if (cells.every(cell => cell === '') || names.every((name, i) => name === cells[i])) return undefined
   if (names.slice(cells.length).some(Boolean) || cells.slice(names.length).some(cell => cell !== '')) {
     throw invalidData(
       place,
-      `found ${plural(cells.length, 'cell')} where the header has ${names.length}: put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
+      `found ${plural(cells.length, 'cell')} where ${isNamed ? 'data.columns' : 'the header'} has ${names.length}: put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
     )
   }
   // pandas writes its row numbers first, without a name.
@@ -109,8 +122,45 @@ function holdsRows(cell: string, delimiter: string, columns: number): boolean {
   )
 }
 
+const delimitersOf = (path: string): string => (/\.tsv(\.|$)/i.test(path) ? '\t,;|' : ',;\t|')
+
+/**
+ * Undefined if the table has a header. Its delimiter is the one that gives most rows a cell for each name.
+ * @throws MurmurError `DATA_INVALID`
+ */
+function namedHeader({ path, head, named }: CsvInit): Header | undefined {
+  if (!named) return undefined
+  const names = [...named.names]
+  requireDistinct(names, { path })
+  // Excel takes the delimiter from such a line.
+  const stated = /^"?sep=(.)"?[\r\n]/.exec(head)?.[1]
+  const above = stated ? 1 : 0
+  const text = head
+    .split(/\r\n?|\n/)
+    .slice(above)
+    .join('\n')
+  const tables = Array.from(stated ?? delimitersOf(path), delimiter => {
+    const rows = firstRows(text, delimiter)
+    return { delimiter, first: rows[0] ?? [], fitting: rows.filter(row => row.length === names.length).length }
+  })
+  if (tables.some(({ first }) => named.isHeader(first.map(cell => cell.trim())))) return undefined
+  const ranked = tables.toSorted((a, b) => b.fitting - a.fitting || b.first.length - a.first.length)
+  const [best, second] = names.length > 1 ? ranked : tables.slice(0, 1)
+  const { delimiter, fitting } = best!
+  if (fitting > 0 && second?.fitting === fitting && delimiter !== '\t') {
+    const [one, other] = [delimiter, second.delimiter].map(each => JSON.stringify(each))
+    throw ambiguousData({ path }, `its cells may be divided by ${one} or by ${other}: add a header line, which tells`)
+  }
+  return { names, delimiter, above, isPadded: false, isNamed: true }
+}
+
+function firstRows(text: string, delimiter: string): string[][] {
+  const lenient = { relax_quotes: true, relax_column_count: true, skip_records_with_error: true }
+  return parseAll(text, { delimiter, ...lenient, skip_records_with_empty_values: true, to: MAX_HEADER_LINE })
+}
+
 function findHeader({ path, head, recognises }: CsvInit): Header {
-  const delimiters = /\.tsv(\.|$)/i.test(path) ? '\t,;|' : ',;\t|'
+  const delimiters = delimitersOf(path)
   const rows = head.split(/\r\n?|\n/, MAX_HEADER_LINE).map((line, above) =>
     widest(
       [...delimiters].map(delimiter => ({

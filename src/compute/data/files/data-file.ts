@@ -10,18 +10,21 @@ import { filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { AS_RECORDS, invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
 import { headsOf, NestedFields, nestedNames, withNestedNames } from './nested-fields.ts'
-import type { RawRecord } from './raw-record.ts'
+import type { NamedColumns, RawRecord } from './raw-record.ts'
 import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
-import { columnsRead, expectedFields, type Fields, type RecordSchema, schemaOf } from './record-schema.ts'
+import { columnsRead, expectedFields, type Fields, normalised, type RecordSchema, schemaOf } from './record-schema.ts'
 import { type RowMarks, requireKnownMarks, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
 import { areSplits, type Part } from './split-names.ts'
 import { isCompared, isHarmless } from './unread-columns.ts'
+import { isVertexRecord } from './vertex-records.ts'
 
 // The one way into a data file: decompress, decode, parse records.
 
 export interface ReadSettings {
   fields?: Fields | undefined
+  /** The names of the columns of tables without a header. @default tables have one */
+  columns?: string[] | undefined
   /** `text` takes JSON and CSV files for plain text, as in a corpus of source code. */
   format?: 'text' | undefined
   /** A record with `text` is an example if it also has an answer, such as `label`. */
@@ -73,16 +76,30 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
   if (text.startsWith('version https://git-lfs')) {
     throw invalidData({ path: document.path }, 'is a Git LFS pointer, not the data: run `git lfs pull`')
   }
-  const format = settings.format ?? formatOf(document.name, text, settings)
+  const format = settings.format ?? formatOf(document, text, settings)
   const isVerbatim = format === 'text' && !compression && encoding === 'utf-8' && !/^\ufeff|[\r\ufffd]/.test(text)
   return { ...document, format, compression, encoding, isVerbatim }
 }
 
 /** For the names of a header, which has none of the nested ones yet. */
-const schemaFor = (names: readonly string[], settings: ReadSettings): RecordSchema | undefined =>
-  schemaOf(withNestedNames(names, settings), settings)
+const schemaFor = (names: readonly string[], settings: ReadSettings, isVertex = false): RecordSchema | undefined =>
+  schemaOf(withNestedNames(names, settings), { ...settings, isVertex })
 
-function formatOf(name: string, head: string, settings: ReadSettings): DataFile['format'] {
+export const recordSchema = (record: RawRecord, settings: ReadSettings): RecordSchema | undefined =>
+  schemaOf(fieldNames(record), { ...settings, isVertex: isVertexRecord(record.value) })
+
+function namedColumns(settings: ReadSettings): NamedColumns | undefined {
+  const { columns: names = [] } = settings
+  const isHeader = (cells: readonly string[]): boolean => {
+    const schema = schemaFor(cells, settings)
+    const isSame = cells.filter(Boolean).map(normalised).join() === names.map(normalised).join()
+    // A single known name, such as "text", may be a cell of the data.
+    return isSame || (schema !== undefined && columnsRead(schema).length > 1)
+  }
+  return names.length > 0 ? { names, isHeader } : undefined
+}
+
+function formatOf({ name, isNamed }: CorpusDocument, head: string, settings: ReadSettings): DataFile['format'] {
   const plain = name.replace(/\.(gz|zstd?)$/i, '')
   if (/\.(jsonl?|ndjson|jsonlines)$/i.test(plain)) return 'json'
   if (/\.[ct]sv$/i.test(plain)) return 'csv'
@@ -93,8 +110,9 @@ function formatOf(name: string, head: string, settings: ReadSettings): DataFile[
       !readsBefore(6, settings) &&
       /^\s*\[\s*\{\s*"(role|from|content)"/.test(head) &&
       /"(role|from)"\s*:\s*"(user|human)"/.test(head)
-    return isChat || schemaFor(keys, settings) ? 'json' : 'text'
+    return isChat || schemaFor(keys, settings, keys.includes('parts')) ? 'json' : 'text'
   }
+  if (isNamed && (settings.columns?.length ?? 0) > 1) return 'csv'
   const cells = head
     .split(/[\r\n]/, 1)[0]!
     .replaceAll('"', '')
@@ -157,13 +175,14 @@ async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: O
       isCurrent: !readsBefore(6, settings),
     })
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
+  const named = namedColumns(settings)
   if (format === 'csv') {
     const head = new TextDecoder(encoding).decode(await headOf(file))
-    return yield* csvRecords(readText(file, onRead), { path, head, recognises })
+    return yield* csvRecords(readText(file, onRead), { path, head, recognises, named })
   }
   const source = new Corpus([file])
   const select = (names: readonly string[]): string[] => {
-    const schema = schemaFor(names, settings)
+    const schema = schemaFor(names, settings, true)
     if (!schema) return []
     const compared = readsBefore(6, settings) || schema.name === 'data.fields' ? [] : names.filter(isCompared)
     const wanted = columnsRead(schema).concat(schema.rating ?? [], splitColumns(names, schema), compared)
@@ -172,7 +191,7 @@ async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: O
   try {
     const records =
       format === 'xlsx'
-        ? xlsxRecords(source, { path, recognises, divides, isEarlier: readsBefore(4, settings) })
+        ? xlsxRecords(source, { path, recognises, named, divides, isEarlier: readsBefore(4, settings) })
         : parquetRecords(source, { path, onRead, select, isEarlier })
     for await (const record of records) {
       if (!readsBefore(4, settings)) requireWithinLimits(record.value, record.place)
@@ -194,8 +213,8 @@ export async function* readRecords(
   let last: { key: string; schema: RecordSchema } | undefined
   for await (const record of readRawRecords(file, settings, onRead)) {
     const key = fieldNames(record).join('\0')
-    const schema = key === last?.key ? last.schema : schemaOf(fieldNames(record), settings)
-    if (!schema) throw unknownFields(record, settings)
+    const schema = key === last?.key ? last.schema : recordSchema(record, settings)
+    if (!schema) throw unknownFields(record, file, settings)
     if (last && !last.schema.columns.text !== !schema.columns.text) {
       throw invalidData(record.place, `expected ${last.schema.name} as in the records before, found ${schema.name}`)
     }
@@ -215,7 +234,13 @@ export async function* readRecords(
 
 export const fieldNames = ({ value }: RawRecord): string[] => (isMapping(value) ? Object.keys(value) : [])
 
-export function unknownFields(record: RawRecord, settings: ReadSettings): MurmurError {
+/** For a table whose first row may have been mistaken for its header. */
+export const headerAdvice = ({ format }: DataFile, settings: ReadSettings): string =>
+  (format === 'csv' || format === 'xlsx') && !namedColumns(settings)
+    ? ". If the table has no header, name its columns in order, as in --set 'data.columns=[prompt, completion]'"
+    : ''
+
+export function unknownFields(record: RawRecord, file: DataFile, settings: ReadSettings): MurmurError {
   const { fields } = settings
   const nested = readsBefore(6, settings) ? [] : nestedNames(record.value)
   const names = fieldNames(record)
@@ -225,6 +250,6 @@ export function unknownFields(record: RawRecord, settings: ReadSettings): Murmur
   const more = nested.length > 0 ? `. Its nested fields are ${listSome(nested, 8)}` : ''
   return invalidData(
     record.place,
-    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}${more}`,
+    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}${more}${headerAdvice(file, settings)}`,
   )
 }

@@ -13,6 +13,7 @@ import {
 import { isMessage } from './record-content.ts'
 import { isHeldOut, splitOfName } from './split-names.ts'
 import { tooLongJson } from './too-long-json.ts'
+import { isVertexRecord } from './vertex-records.ts'
 
 interface JsonInit {
   path: string
@@ -61,7 +62,11 @@ function isById(record: RawRecord, { recognises, isCurrent }: JsonInit): boolean
   const isSplit = (id: string): boolean => !/\d/.test(id) && splitOfName(id, { isWhole: true }) !== undefined
   if (ids.some(isSplit) || columnsOf(record).length > 0) return false
   const names = Object.keys(records[0]!)
-  return recognises(names) || (records.length > 1 && names.some(name => records.every(each => name in each)))
+  return (
+    recognises(names) ||
+    isVertexRecord(records[0]) ||
+    (records.length > 1 && names.some(name => records.every(each => name in each)))
+  )
 }
 
 function* recordsById({ value, place: { path } }: RawRecord, { divides }: JsonInit): Generator<RawRecord> {
@@ -99,9 +104,9 @@ function* rowsOf(table: RawRecord): Generator<RawRecord> {
     }
 }
 
-function unwrapped(record: RawRecord, { recognises, divides }: JsonInit): RawRecord[] {
+function unwrapped(record: RawRecord, { recognises, divides, isCurrent }: JsonInit): RawRecord[] {
   const { value, place } = record
-  if (!isMapping(value) || recognises(Object.keys(value))) return [record]
+  if (!isMapping(value) || recognises(Object.keys(value)) || (isCurrent && isVertexRecord(value))) return [record]
   const isList = (key: string): boolean => Array.isArray(value[key]) && isMapping(value[key][0])
   const lists = Object.keys(value).filter(isList)
   const isSplit = divides && lists.length > 0 && lists.every(key => splitOfName(key))

@@ -16,6 +16,13 @@ export interface RawRecord {
 /** Whether a record with these field names can be trained on. */
 export type Recognises = (names: readonly string[]) => boolean
 
+/** What `data.columns` says about a table. */
+export interface NamedColumns {
+  names: readonly string[]
+  /** Whether its first row is a header all the same, since a site may have tables of both kinds. */
+  isHeader: Recognises
+}
+
 /** A record is held in memory whole. The longest novels have a few million characters. */
 export const MAX_RECORD_CHARACTERS = 64_000_000
 

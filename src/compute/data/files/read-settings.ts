@@ -8,6 +8,10 @@ export const readSettings = {
     description:
       'Columns of records whose names are not recognised, such as `{prompt: text, completion: category}`. `info.answer` names a nested field.',
   }),
+  columns: z.array(z.string().trim().min(1).max(200)).max(1000).optional().register(keyDocumentation, {
+    description:
+      'Names the columns of tables that have no header, in order, such as `[prompt, completion]`. It holds only for the site that sets it.',
+  }),
   format: z.enum(['text']).optional().register(keyDocumentation, {
     description: '`text` reads JSON and CSV files as plain text, not as records.',
   }),

@@ -8,6 +8,7 @@ import { fieldFlag, invalidData, type Place } from './invalid-data.ts'
 import type { Columns } from './record-schema.ts'
 import { callsOf, toolsOf } from './record-tools.ts'
 import { isId } from './unread-columns.ts'
+import { hasParts, instructionParts, plainMessages } from './vertex-records.ts'
 
 /** A message of an example. */
 export interface Turn extends TemplateMessage {
@@ -20,7 +21,9 @@ type Values = Readonly<Record<string, unknown>>
 const ROLES = new Map<string, Turn['role']>([
   ...['system', 'developer'].map(name => [name, 'system'] as const),
   ...['user', 'human'].map(name => [name, 'user'] as const),
-  ...['assistant', 'gpt', 'chatgpt', 'model', 'bot', 'function_call'].map(name => [name, 'assistant'] as const),
+  ...['assistant', 'gpt', 'chatgpt', 'model', 'bot', 'chatbot', 'function_call'].map(
+    name => [name, 'assistant'] as const,
+  ),
   ...['tool', 'function', 'observation', 'ipython'].map(name => [name, 'tool'] as const),
 ])
 
@@ -82,8 +85,9 @@ export function conversationOf(
     const completion = isList('completion') ? list('completion') : [turn('assistant', text('completion'))]
     return reading.isEarlier ? [...asked, ...completion] : joined(asked, completion)
   }
-  const hasParts = reading.isCurrent && Array.isArray(at('system')) && [at('system')].flat().every(isTextPart)
-  const system = hasParts ? contentOf(at('system'), place) : text('system')
+  const instruction = reading.isCurrent ? instructionParts(at('system'), place) : at('system')
+  const isParts = reading.isCurrent && Array.isArray(instruction) && instruction.every(isTextPart)
+  const system = isParts ? contentOf(instruction, place) : cellText(instruction)
   const turns = withSystem(columns.messages ? list('messages') : pair(), system)
   if (system && turns[0]?.content !== system) reading.onUnread?.(`${columns.system} beside a system message`)
   const last = turns.findLast(({ role }) => role === 'assistant')
@@ -118,8 +122,8 @@ function joined(prompt: readonly Turn[], completion: readonly Turn[]): Turn[] {
 }
 
 /** The tools that a record offers. @throws MurmurError `DATA_INVALID` */
-export function offeredTools(record: Values, { tools, functions }: Columns, place: Place, isEarlier: boolean): Tool[] {
-  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place, isEarlier)))
+export function offeredTools(record: Values, { tools, functions }: Columns, place: Place, reading: Reading): Tool[] {
+  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place, reading)))
 }
 
 /** Tables hold booleans as text. Undefined for any other value. */
@@ -148,8 +152,11 @@ export function textOf(value: unknown, field: string, place: Place): string {
 const turn = (role: ChatMessage['role'], content: string): Turn => ({ role, content, isTrained: role === 'assistant' })
 
 function turnsOf(given: unknown, field: string, place: Place, reading: Reading): Turn[] {
-  const list = isMessage(given) ? [given] : parsedCell(given, reading.isEarlier)
-  if (!Array.isArray(list) || !list.every(isMapping)) throw noMessages(given, field, place)
+  const written = isMessage(given) ? [given] : parsedCell(given, reading.isEarlier)
+  if (!Array.isArray(written) || !written.every(isMapping)) throw noMessages(given, field, place)
+  const list = written.flatMap((message): Values[] =>
+    hasParts(message) && !isCalling(message) ? plainMessages(message, place) : [message],
+  )
   const turns = list.map(withUsualRole).map((message, i): Turn => {
     const name = textOf(message.role ?? message.from, 'role', place)
     const role = ROLES.get(name.trim().toLowerCase())
@@ -172,6 +179,8 @@ function turnsOf(given: unknown, field: string, place: Place, reading: Reading):
   })
   return withJoinedCalls(turns, list)
 }
+
+const isCalling = (message: Values): boolean => Boolean(message.tool_calls ?? message.function_call)
 
 function noMessages(given: unknown, field: string, place: Place): MurmurError {
   const isTranscript = typeof given === 'string' && /^\s*Human:/.test(given) && given.includes('Assistant:')

@@ -91,6 +91,8 @@ interface SchemaSettings {
   fields?: Fields | undefined
   trainLabels?: boolean | undefined
   reader?: number | undefined
+  /** Whether `contents` holds Vertex AI's messages, which its name alone does not tell. @default false */
+  isVertex?: boolean
 }
 
 /** In order of precedence: Alpaca files often have a rendered `text` too, and chat files a `prompt`. */
@@ -141,7 +143,7 @@ function labelledSchemas(names: readonly string[]): KnownSchema[] {
   }))
 }
 
-function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaSettings): KnownSchema[] {
+function knownSchemas(names: readonly string[], { reader, trainLabels, isVertex }: SchemaSettings): KnownSchema[] {
   if (readsBefore(4, { reader })) return [...KNOWN, TEXT]
   const known = [
     PREFERENCES,
@@ -151,7 +153,13 @@ function knownSchemas(names: readonly string[], { reader, trainLabels }: SchemaS
   // Any further column may hold the prompt.
   const isImplicit = names.every(name => /^id$|chosen|rejected/.test(normalised(name)))
   if (readsBefore(5, { reader })) return known
-  return [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES, ...(isImplicit ? [IMPLICIT_PROMPT] : [])]
+  const vertex = isVertex && !readsBefore(6, { reader }) ? [vertexSchema(names)] : []
+  return [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES, ...(isImplicit ? [IMPLICIT_PROMPT] : []), ...vertex]
+}
+
+function vertexSchema(names: readonly string[]): KnownSchema {
+  const system = ['systemInstruction', 'system_instruction'].find(name => findColumn(names, name)) ?? 'system'
+  return { name: 'Vertex AI', columns: { messages: 'contents' }, optional: { system } }
 }
 
 /**

@@ -2,12 +2,30 @@ import { isMapping } from '../../../core/settings/merge.ts'
 import type { TemplateMessage, Tool, ToolCall } from '../chat-template.ts'
 import { parseAsWritten } from '../written-numbers.ts'
 import { invalidData, type Place } from './invalid-data.ts'
+import { vertexTool } from './vertex-records.ts'
 
 /** Tool definitions, with or without OpenAI's wrapper around each function. @throws MurmurError `DATA_INVALID` */
-export function toolsOf(given: unknown, place: Place, isEarlier: boolean): Tool[] {
-  return functionsOf(given, 'the tools', place, isEarlier).map(each =>
-    isEarlier ? { type: 'function', function: each.function } : toolOf(each.function),
-  )
+export function toolsOf(
+  given: unknown,
+  place: Place,
+  { isEarlier, onUnread }: { isEarlier: boolean; onUnread?(name: string): void },
+): Tool[] {
+  const where = 'the tools'
+  return itemsOf(given, where, place, isEarlier).flatMap(item => {
+    const { functions, others } = splitTool(item)
+    for (const name of others) onUnread?.(`${name} in tools`)
+    return functions.map((each): Tool => {
+      const definition = functionOf(each, where, place).function
+      return isEarlier ? { type: 'function', function: definition } : toolOf(definition)
+    })
+  })
+}
+
+/** A provider's own tool, such as `code_interpreter`, has no definition that a chat template could show. */
+function splitTool(item: unknown): { functions: unknown[]; others: string[] } {
+  if (!isMapping(item) || item.function || typeof item.name === 'string') return { functions: [item], others: [] }
+  if (typeof item.type === 'string' && item.type !== 'function') return { functions: [], others: [item.type] }
+  return vertexTool(item) ?? { functions: [item], others: [] }
 }
 
 /** Files that have been through Arrow give each tool the keys of all others, as null. Typed clients send null for what is unset. */
@@ -35,7 +53,8 @@ export function withoutForeignArguments<Message extends TemplateMessage>(
 /** OpenAI's files hold arguments as JSON text, and Hugging Face's as objects. @throws MurmurError `DATA_INVALID` */
 export function callsOf(given: unknown, message: number, place: Place, isEarlier: boolean): ToolCall[] {
   const where = `the tool calls of message ${message}`
-  return functionsOf(given, where, place, isEarlier).map(({ id, function: called }) => {
+  return itemsOf(given, where, place, isEarlier).map(item => {
+    const { id, function: called } = functionOf(item, where, place)
     const values = parsed((called.arguments ?? called.parameters) || {}, where, place, isEarlier)
     if (!isMapping(values)) throw invalidData(place, `expected a JSON object as "arguments" in ${where}`)
     return {
@@ -46,19 +65,14 @@ export function callsOf(given: unknown, message: number, place: Place, isEarlier
   })
 }
 
-function functionsOf(
-  given: unknown,
-  where: string,
-  place: Place,
-  isEarlier: boolean,
-): { id: unknown; function: Tool['function'] }[] {
-  return [parsed(given || [], where, place, isEarlier) ?? []].flat().map(item => {
-    const outer = parsed(item, where, place, isEarlier)
-    const inner = isMapping(outer) && (outer.function ?? outer)
-    if (!isMapping(outer) || !isMapping(inner) || typeof inner.name !== 'string')
-      throw invalidData(place, `expected functions with a "name" in ${where}`)
-    return { id: outer.id, function: { ...inner, name: inner.name } }
-  })
+const itemsOf = (given: unknown, where: string, place: Place, isEarlier: boolean): unknown[] =>
+  [parsed(given || [], where, place, isEarlier) ?? []].flat().map(item => parsed(item, where, place, isEarlier))
+
+function functionOf(outer: unknown, where: string, place: Place): { id: unknown; function: Tool['function'] } {
+  const inner = isMapping(outer) && (outer.function ?? outer)
+  if (!isMapping(outer) || !isMapping(inner) || typeof inner.name !== 'string')
+    throw invalidData(place, `expected functions with a "name" in ${where}`)
+  return { id: outer.id, function: { ...inner, name: inner.name } }
 }
 
 /** Tables hold JSON as text, some files encode it twice, and Parquet gives integers as BigInt. */

@@ -1,6 +1,15 @@
 import { MurmurError } from '../../../core/errors.ts'
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
-import { type DataFile, fieldNames, type ReadSettings, readRawRecords, sniffFile, unknownFields } from './data-file.ts'
+import {
+  type DataFile,
+  fieldNames,
+  headerAdvice,
+  type ReadSettings,
+  readRawRecords,
+  recordSchema,
+  sniffFile,
+  unknownFields,
+} from './data-file.ts'
 import { invalidData, listSome, plural } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
 import { readsBefore } from './reader-version.ts'
@@ -11,7 +20,6 @@ import {
   type Fields,
   findColumn,
   type RecordSchema,
-  schemaOf,
 } from './record-schema.ts'
 import { findRowMarks, namesSplit, type RowMarks } from './row-marks.ts'
 import { surveyRows } from './survey-rows.ts'
@@ -100,8 +108,8 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   if (file.format === 'binary') return binaryFile(path)
   try {
     for await (const record of readRawRecords(file, settings)) {
-      const schema = schemaOf(fieldNames(record), settings)
-      if (!schema) return { reason: 'unknown fields', error: unknownFields(record, settings) }
+      const schema = recordSchema(record, settings)
+      if (!schema) return { reason: 'unknown fields', error: unknownFields(record, file, settings) }
       return {
         ...file,
         ...(await rowMarks(file, record, schema, settings)),
@@ -115,7 +123,7 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
       return { reason: isLargeObject(error) ? 'one large object' : 'not JSON records', error }
     throw error
   }
-  return { reason: 'no records', error: invalidData({ path }, 'has no records') }
+  return { reason: 'no records', error: invalidData({ path }, `has no records${headerAdvice(file, settings)}`) }
 }
 
 /** A start surveys its files several times. */
@@ -132,7 +140,15 @@ async function rowMarks(
   if (readsBefore(4, settings) || !(schema.rating || namesSplit(first, schema))) return {}
   // Not imported, because browser peers bundle this too.
   const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
-  const key = JSON.stringify([file.path, file.bytes, changed, schema, settings.reader, settings.fields])
+  const key = JSON.stringify([
+    file.path,
+    file.bytes,
+    changed,
+    schema,
+    settings.reader,
+    settings.fields,
+    settings.columns,
+  ])
   const records = readRawRecords(file, settings)
   const isGuessed = readsBefore(5, settings) && !schema.split
   const marks =

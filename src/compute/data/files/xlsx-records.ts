@@ -1,12 +1,14 @@
 import type { Corpus } from '../corpus.ts'
 import { MAX_HEADER_LINE, requireDistinct } from './csv-records.ts'
-import type { RawRecord, Recognises } from './raw-record.ts'
+import { invalidData, plural } from './invalid-data.ts'
+import type { NamedColumns, RawRecord, Recognises } from './raw-record.ts'
 import { isTrainingSplit, splitOfName } from './split-names.ts'
 import type { Sheet } from './xlsx-sheets.ts'
 
 interface XlsxInit {
   path: string
   recognises: Recognises
+  named?: NamedColumns | undefined
   /** Whether sheets of these names are splits. */
   divides(names: readonly string[]): boolean
   isEarlier: boolean
@@ -14,8 +16,10 @@ interface XlsxInit {
 
 interface Table {
   sheet: Sheet
-  /** The number of the header's row. */
+  /** The number of the header's row; 0 if it has none. */
   header: number
+  /** By the letters of their columns. */
+  names: Record<string, string>
 }
 
 /**
@@ -25,11 +29,11 @@ interface Table {
  */
 export async function* xlsxRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, recognises, divides, isEarlier }: XlsxInit,
+  { path, recognises, named, divides, isEarlier }: XlsxInit,
 ): AsyncGenerator<RawRecord> {
   const { xlsxSheets } = await import('./xlsx-sheets.ts')
   const sheets = (await xlsxSheets(source, path, isEarlier)).filter(({ rows }) => rows.size > 0)
-  const known = tablesIn(sheets, recognises)
+  const known = named ? namedTables(sheets, named, path) : tablesIn(sheets, recognises)
   const training = known.filter(
     ({ sheet }) => !isEarlier || (splitOfName(sheet.name, { isEarlier }) ?? 'train') === 'train',
   )
@@ -50,13 +54,34 @@ export async function* xlsxRecords(
 function tablesIn(sheets: readonly Sheet[], isHeader: Recognises): Table[] {
   return sheets.flatMap(sheet => {
     const first = sheet.rows.entries().take(MAX_HEADER_LINE)
-    const [header] = first.find(([, cells]) => isHeader(Object.values(cells))) ?? []
-    return header === undefined || sheet.isHidden ? [] : { sheet, header }
+    const found = first.find(([, cells]) => isHeader(Object.values(cells)))
+    return !found || sheet.isHidden ? [] : { sheet, header: found[0], names: found[1] }
   })
 }
 
-function* recordsOf({ sheet, header }: Table, path: string, unread: readonly string[]): Generator<RawRecord> {
-  const names = sheet.rows.get(header)!
+const numberOf = (letters: string): number => [...letters].reduce((sum, each) => 26 * sum + parseInt(each, 36) - 9, 0)
+
+const lettersOf = (number: number): string =>
+  number > 0 ? lettersOf(Math.floor((number - 1) / 26)) + (((number - 1) % 26) + 10).toString(36).toUpperCase() : ''
+
+/** The names begin at column A, or further right if they then fit exactly. @throws MurmurError `DATA_INVALID` */
+function namedTables(sheets: readonly Sheet[], { names, isHeader }: NamedColumns, path: string): Table[] {
+  return sheets.flatMap(sheet => {
+    const [[row, cells] = [0, {}]] = sheet.rows
+    if (sheet.isHidden) return []
+    if (isHeader(Object.values(cells))) return { sheet, header: row, names: cells }
+    const used = Array.from(new Set(sheet.rows.values().flatMap(Object.keys)), numberOf)
+    const [first, last] = [Math.min(...used), Math.max(...used)]
+    const start = last > names.length ? first : 1
+    if (last > names.length && last - first + 1 !== names.length) {
+      const problem = `found cells in the columns ${lettersOf(first)} to ${lettersOf(last)} where data.columns has ${plural(names.length, 'name')}`
+      throw invalidData({ path, sheet: sheet.name, row }, problem)
+    }
+    return { sheet, header: 0, names: Object.fromEntries(names.map((name, i) => [lettersOf(start + i), name])) }
+  })
+}
+
+function* recordsOf({ sheet, header, names }: Table, path: string, unread: readonly string[]): Generator<RawRecord> {
   const columns = Object.entries(names)
   requireDistinct(Object.values(names), { path, sheet: sheet.name, row: header })
   for (const [row, cells] of sheet.rows) {
