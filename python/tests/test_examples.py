@@ -1,5 +1,5 @@
-import os
 import json
+import os
 import re
 import sys
 from pathlib import Path

@@ -4,7 +4,7 @@ const CONTENTS: Record<CategoryName, string> = {
   protocol:
     "A site's name (the host's, unless `--name` is given), peer id, addresses, region and credential. Its steps, partners and model versions.",
   setup:
-    "From the founder, all of `run.yaml`: among it `data.system`, the column names in `data.fields`, image class names and a soft prompt's initial text. The base, teacher and tokenizer, with metadata and chat template. A model's Hub name or the last part of its path; a custom model's file name and hash. A loop's tensor names and shapes, labels, feature names and learning rate. Each site's epsilon.",
+    "From the founder, all of `run.yaml`: among it `data.system`, the column names in `data.fields`, image class names and a soft prompt's initial text. The base, teacher and tokenizer, with metadata and chat template. A model's Hub name or the last part of its path; a custom model's file name and hash. A loop's tensor names and shapes, labels, feature names, vocabulary and learning rate. Each site's epsilon.",
   model:
     'Parameters or gradients, optimizer state and copies of shards, with their hashes, samples and distances. Under `sparse`, sketches, singular vectors and the indices of the largest changes, which show the embedding rows that a site has used. All can [leak training data](../guides/privacy.md).',
   buffers:
