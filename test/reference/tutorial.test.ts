@@ -9,9 +9,7 @@ import { folderWith } from '../support/data-files.ts'
 import { withPython } from '../support/references.ts'
 
 const LOOPBACK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
-/** The default of 100 steps takes minutes more, and the task is learned long before. */
-const SHORTER = ['--steps', '60']
-const ADDED: Record<string, string[]> = { start: [...LOOPBACK, ...SHORTER], join: LOOPBACK, serve: ['--port', '0'] }
+const ADDED: Record<string, string[]> = { start: LOOPBACK, join: LOOPBACK, serve: ['--port', '0'] }
 
 /** Any number or hash may differ, a small loss has an exponent, and `...` stands for anything. */
 function patternOf(line: string): RegExp {
