@@ -2,11 +2,14 @@ import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { openModel } from '../../src/serve/open-model.ts'
+import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { overfitting } from '../support/overfitting.ts'
 import { runFolder } from '../support/run-folder.ts'
+import { tinyModelFolder } from '../support/tiny-model-folder.ts'
 
 const CPU = ['--backend', 'cpu', '--threads', '1']
+const LOCAL = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
 const USING = /Using the model of step \d+ in \S+best, .*for the final model, pass \S+checkpoints/
 
 const murmur = (...args: string[]) => murmurInProcess(...args).ended
@@ -75,8 +78,39 @@ test.serial('a best model that an earlier release kept is not delivered, also wh
 })
 
 test.serial('an announced round delivers the final model, which its organizer signs', async t => {
-  const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
-  const { evaluate, trained } = await overfitted(t, ['start', '--round', 'next', ...local])
+  const { evaluate, trained } = await overfitted(t, ['start', '--round', 'next', ...LOCAL])
   t.regex(trained.stdout, /use the final model unless you pass that folder/)
   t.is((await evaluate()).step, 120)
+})
+
+for (const [target, expected] of [
+  ['best', /so serve, export, generate and evaluate use it/],
+  ['checkpoints', /use the final model unless you pass that folder/],
+] as const) {
+  test.serial(`after a rollback, an earlier best model is delivered only if it was the target: ${target}`, async t => {
+    const { folder, yaml } = await runFolder(t, { ...overfitting(), steps: 1_000_000_000 })
+    const run = join(folder, 'run')
+    const start = () => murmurInProcess('start', yaml, '-d', run, ...CPU, ...LOCAL)
+    const first = start()
+    await first.printed(/the model overfits/)
+    await first.stop()
+    await murmur('rollback', run, '--to', join(run, target))
+    const second = start()
+    await second.printed(/(\d {2}validation.*){20}/s)
+    await murmur('stop', run)
+    t.regex((await second.ended).stdout, expected)
+  })
+}
+
+test.serial("the card of a private run's best model has its guarantee, and not its losses", async t => {
+  const examples = (completion: string) =>
+    fileWith('data.jsonl', jsonl(Array.from({ length: 40 }, (_, i) => ({ prompt: `${i} cat`, completion }))))
+  const [run, folder] = [folderWith({}), join(folderWith({}), 'model')]
+  // The validation data contradicts the training data, so its loss rises.
+  const data = ['--data', examples('xxxx'), '--validation', examples('qrst'), '--set', 'evaluation.every=5']
+  const training = ['--steps', '40', '--learning-rate', '0.05', '--privacy', 'epsilon=1000']
+  await murmur('train', '--base', await tinyModelFolder(t), ...data, ...training, '-d', run, ...CPU)
+  t.regex((await murmur('export', run, '--huggingface', folder)).stderr, USING)
+  const card = await readFile(join(folder, 'README.md'), 'utf8')
+  t.regex(card, /lowest validation loss\. .*Reported by 1 of 1 sites.*epsilon \d+.*No site shared results/s)
 })
