@@ -78,7 +78,7 @@ def unused_parameters(model: nn.Module) -> set[Tensor]:
     replaced = tuple(
         f"{path}.original_module."
         for path, module in model.named_modules()
-        if isinstance(copies := module._modules.get("modules_to_save"), nn.ModuleDict)
+        if isinstance(copies := dict(module.named_children()).get("modules_to_save"), nn.ModuleDict)
         and any(value.requires_grad for value in copies.parameters())
     )
     named = list(model.named_parameters(remove_duplicate=False)) if replaced else []
