@@ -10,6 +10,7 @@ import { identifyFiles } from '../peer/starting/setup/identify-files.ts'
 import type { OwnData } from '../peer/training/progress/settle-run.ts'
 import { describePeft, peftBase } from '../pretrained/huggingface/read-peft.ts'
 import { currentRound, readRound } from '../run/checkpoint/kept-rounds.ts'
+import { openCheckpoint } from '../run/checkpoint/open-checkpoint.ts'
 import { storedRuns } from '../run/checkpoint/place-run.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
 import type { RunOrigin } from '../run/model-files/own-models.ts'
@@ -143,8 +144,16 @@ export async function prepareStart(
   }
   if (path && path !== given) loaded.specification = await withNamedBase(loaded.specification, path)
   const directory = placed(loaded.directory)
-  const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)
+  const continued = loaded.specification.base && (await baseOfWeights(options.weights))
+  const origin = { path, overrides, directory, continued }
+  const { identified, files } = await prepareRun(context, loaded.specification, origin, options)
   return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey, nextRound } }
+}
+
+/** Undefined for anything but a checkpoint. What is wrong with the weights is reported when they are opened. */
+async function baseOfWeights(weights: string | undefined): Promise<RunSpecification['base']> {
+  const opened = weights === undefined ? undefined : await openCheckpoint(weights, () => {}).catch(() => undefined)
+  return opened?.specification.base
 }
 
 /** Inherited settings pin their base and its tokenizer by hash. Where `--base` names another, those are found anew. */

@@ -25,6 +25,8 @@ export async function writeText(context: CommandContext, path: string, options: 
   await using resources = new AsyncDisposableStack()
   const room = { tokens: Buffer.byteLength(prompt) + count }
   const { opened, generator } = await openWriter(context, path, options, room, resources)
+  if (chat && opened.chat === plainChat)
+    output.warn('The model has no chat template, so it continues the prompt as plain text')
   let text = ''
   if (!output.json && !chat) await output.stream(prompt, signal)
   const texts = new TextGenerator(generator, opened.tokenizer)

@@ -8,8 +8,7 @@ const ABANDONED_MS = 600_000
 
 /** Replaces a file atomically: writes to a temporary file and renames it. Of several writers, the last to finish wins. */
 export async function replaceFile(path: string, write: (temporary: string) => Promise<void>): Promise<void> {
-  await removeAbandoned(path).catch(() => {}) // they only take up room
-  const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
+  const temporary = await temporaryPath(path)
   try {
     await write(temporary)
     await renameFile(temporary, path)
@@ -17,6 +16,12 @@ export async function replaceFile(path: string, write: (temporary: string) => Pr
     await rm(temporary, { force: true }).catch(() => {}) // the first error is reported
     throw error
   }
+}
+
+/** A new name beside a path. Removes what killed processes have left under such names. */
+export async function temporaryPath(path: string): Promise<string> {
+  await removeAbandoned(path).catch(() => {}) // they only take up room
+  return `${path}.${randomBytes(6).toString('hex')}.tmp`
 }
 
 async function removeAbandoned(path: string): Promise<void> {

@@ -2,6 +2,7 @@ import { readdir, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { storageError } from '../core/storage.ts'
 import { splitPaths } from './gguf/split-gguf.ts'
+import { NAMED_TEMPLATES } from './huggingface/folder-template.ts'
 
 /**
  * JSON that changes with the files of a model's folder or GGUF file. With ctime, because `cp -p` and `rsync -a` can replace weights by
@@ -12,8 +13,12 @@ export async function fingerprint(path: string): Promise<unknown> {
   try {
     const isFolder = (await stat(path)).isDirectory()
     const folder = isFolder ? path : dirname(path)
+    // Few folders have further templates.
+    const templates = await readdir(join(path, NAMED_TEMPLATES)).catch((): string[] => [])
     const names = isFolder
-      ? (await readdir(path)).filter(name => /\.(json|jinja|safetensors)$/.test(name))
+      ? [...(await readdir(path)), ...templates.map(name => `${NAMED_TEMPLATES}/${name}`)].filter(name =>
+          /\.(json|jinja|safetensors)$/.test(name),
+        )
       : splitPaths(basename(path))
     const files = names.toSorted().map(async name => {
       const stats = await stat(join(folder, name)).catch(() => undefined)

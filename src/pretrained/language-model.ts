@@ -4,6 +4,7 @@ import type { SequenceModel } from '../compute/models/model.ts'
 import type { ModelConfig } from '../compute/models/registry.ts'
 import type { SoftPrompt } from '../compute/models/soft-prompt.ts'
 import type { ParameterLayout } from '../core/layout.ts'
+import type { GenerationSettings } from './generation-settings.ts'
 
 /** A model that continues text, with all that an answer needs, wherever it came from. */
 export interface LanguageModel {
@@ -22,10 +23,12 @@ export interface LanguageModel {
   readonly ends: readonly number[]
   /** Exports hand these on. Absent for a model trained from scratch. */
   readonly special?: SpecialTokenIds
+  /** How its files ask to be sampled. Exports hand these on too. */
+  readonly generation?: GenerationSettings | undefined
 }
 
 /** The tokens that a model's files name as `bos_token`, `eos_token` and so on. */
 export type SpecialTokenIds = Readonly<Partial<Record<'bos' | 'eos' | 'pad' | 'unk', number | undefined>>>
 
 /** How a model encodes texts and conversations. */
-export type ModelTokens = Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends' | 'special'>
+export type ModelTokens = Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends' | 'special' | 'generation'>

@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from peft import AutoPeftModelForCausalLM
-from transformers import AutoConfig, AutoModelForCausalLM, AutoTokenizer
+import transformers
+from peft import AutoPeftModelForCausalLM, PeftModel
+from transformers import AutoConfig, AutoModelForCausalLM, AutoModelForImageTextToText, AutoTokenizer
 
 
 def save(folder: str, config: dict[str, Any], floats: dict[str, int] | None = None) -> None:
@@ -16,7 +17,8 @@ def save(folder: str, config: dict[str, Any], floats: dict[str, int] | None = No
     kept = generation.read_bytes()
     config |= {key: float(value) for key, value in (floats or {}).items()}
     torch.manual_seed(0)
-    AutoModelForCausalLM.from_config(AutoConfig.for_model(**config)).save_pretrained(folder)
+    kind = AutoModelForImageTextToText if "vision_config" in config else AutoModelForCausalLM
+    kind.from_config(AutoConfig.for_model(**config)).save_pretrained(folder)
     generation.write_bytes(kept)
 
 
@@ -38,7 +40,12 @@ def load(folder: str, prompt: str, count: int) -> dict[str, Any]:
     # transformers returns the end token, which is no part of the text, even if the tokenizer does not call it special.
     if torch.isin(generated[-1], torch.tensor(adapted.generation_config.eos_token_id)):
         generated = generated[:-1]
+    origin = adapted.active_peft_config.base_model_name_or_path
+    declared = getattr(transformers, json.loads(Path(origin, "config.json").read_text())["architectures"][0])
     return {
+        "declared": PeftModel.from_pretrained(declared.from_pretrained(origin), f"{folder}/adapter")(tokens)
+        .logits.flatten()
+        .tolist(),
         "base": base.flatten().tolist(),
         "adapted": adapted(tokens).logits.flatten().tolist(),
         "merged": AutoModelForCausalLM.from_pretrained(folder)(tokens).logits.flatten().tolist(),

@@ -29,6 +29,8 @@ const cases = [
     model: { ...llama, model_type: 'gemma3_text', head_dim: 16 },
     peft: { peft_type: 'PROMPT_TUNING', num_virtual_tokens: 3 },
   },
+  { model: llama, peft: { init_lora_weights: 'mica' } },
+  { model: llama, peft: { init_lora_weights: 'nora' } },
   { model: llama, peft: { use_dora: true }, refusal: /DoRA/ },
   { model: llama, peft: { modules_to_save: ['lm_head'] }, refusal: /modules_to_save/ },
   { model: llama, peft: { target_modules: ['embed_tokens'] }, refusal: /embed_tokens/ },

@@ -7,8 +7,11 @@ import { folderToGguf } from '../../src/pretrained/gguf/folder-to-gguf.ts'
 import { storedBase } from '../../src/pretrained/gguf/locate-tensors.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
 import { configText } from '../../src/pretrained/huggingface/config-floats.ts'
+import { describeModelFolder } from '../../src/pretrained/huggingface/model-folder.ts'
 import { readTaggedConfig } from '../../src/pretrained/huggingface/read-json.ts'
+import { describePeft, readPeft } from '../../src/pretrained/huggingface/read-peft.ts'
 import { generatorOf } from '../../src/pretrained/open-model.ts'
+import { streamModel } from '../../src/pretrained/streamed-model.ts'
 import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { chat } from '../support/adapter-step.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
@@ -225,7 +228,7 @@ withPython('every causal configuration keeps its types, for the worker and in an
 })
 
 withPython(
-  'architectures with whole floats are trained and exported by the command, and transformers loads them',
+  'architectures with whole floats or a wrapper class are trained and exported by the command, and transformers loads them',
   async t => {
     const { hidden_size, num_hidden_layers, vocab_size } = text
     const mamba = {
@@ -239,14 +242,20 @@ withPython(
       chunk_size: 4,
     }
     const gemma4 = { layer_types: ['sliding_attention', 'full_attention'], vocab_size_per_layer_input: vocab_size }
+    const attention = {
+      layer_types: ['full_attention', 'full_attention'],
+      rope_parameters: { rope_type: 'default', rope_theta: 1e4, partial_rotary_factor: 0.5, mrope_section: [2, 1, 1] },
+    }
+    const tower = { depth: 1, hidden_size: 16, intermediate_size: 16, num_heads: 2, out_hidden_size: 32, patch_size: 2 }
     const kinds = [
       { config: { model_type: 'gemma2', ...text } },
       { config: { model_type: 'gemma4_text', ...text, ...gemma4 }, floats: { final_logit_softcapping: 30 } },
       { config: { model_type: 'mamba2', ...mamba } },
+      { config: { model_type: 'qwen3_5', text_config: { ...text, ...attention }, vision_config: tower } },
     ]
     const bases = await Promise.all(kinds.map(async kind => ({ ...kind, folder: await tinyModelFolder(t) })))
     await runPython('other_architectures.py', { task: 'save', cases: bases })
-    const cases: object[] = []
+    const cases: { folder: string; prompt: string; count: number }[] = []
     for (const base of bases) {
       const run = folderWith({})
       const folder = join(run, 'exported')
@@ -268,15 +277,22 @@ withPython(
       await result('export', run, '--huggingface', folder)
       cases.push({ folder, prompt: 'the cat', count: 1 })
     }
-    const loaded = await runPython<Record<'base' | 'adapted' | 'merged', number[]>[]>('other_architectures.py', {
-      task: 'load',
-      cases,
-    })
-    for (const [i, { base, adapted, merged }] of loaded.entries()) {
-      const [before, after] = [base, merged].map(logits =>
+    const loaded = await runPython<Record<'base' | 'adapted' | 'merged' | 'declared', number[]>[]>(
+      'other_architectures.py',
+      {
+        task: 'load',
+        cases,
+      },
+    )
+    for (const [i, { base, adapted, merged, declared }] of loaded.entries()) {
+      const [before, ...after] = [base, merged, declared].map(logits =>
         relativeError(Float32Array.from(logits), Float32Array.from(adapted)),
       )
-      t.true(before! > 0.01 && after! < 1e-4, `${kinds[i]!.config.model_type}: ${before}, ${after}`)
+      t.true(before! > 0.01 && Math.max(...after) < 1e-4, `${kinds[i]!.config.model_type}: ${before}, ${after}`)
     }
+    const wrapped = await describePeft(join(cases.at(-1)!.folder, 'adapter'))
+    const base = await streamModel(await describeModelFolder(bases.at(-1)!.folder))
+    const theirs = new Map([...wrapped!.tensors].filter(([name]) => name.startsWith('model.language_model.')))
+    t.deepEqual(await readPeft({ ...wrapped!, tensors: theirs }, base), await readPeft(wrapped!, base))
   },
 )

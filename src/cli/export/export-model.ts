@@ -5,6 +5,7 @@ import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import { softPromptRefusal } from '../../pretrained/refuse-soft-prompt.ts'
+import { StagedFiles } from '../../pretrained/staged-files.ts'
 import { type AnyModel, isStreamed, streamModel } from '../../pretrained/streamed-model.ts'
 import { streamAdapted } from '../../run/adapters/adapted-model.ts'
 import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
@@ -46,8 +47,14 @@ export interface Exported {
   gguf?: WrittenGguf
 }
 
-/** Writes a checkpoint or a pretrained model in each of the formats asked for. */
+type ExportContext = CommandContext & { staged: StagedFiles }
+
+/** Writes a checkpoint or a pretrained model in each of the formats asked for. If one fails, no file has changed. */
 export async function exportModel(context: CommandContext, path: string, options: ExportOptions): Promise<Exported> {
+  return await StagedFiles.during(staged => stageExport({ ...context, staged }, path, options))
+}
+
+async function stageExport(context: ExportContext, path: string, options: ExportOptions): Promise<Exported> {
   const pretrained = await describeForeignModel(path)
   if (pretrained) {
     const flag = (['onnx', 'peft', 'expert', 'prompt', 'from'] as const).find(name => options[name] !== undefined)
@@ -59,7 +66,7 @@ export async function exportModel(context: CommandContext, path: string, options
   const merged = (['onnx', 'huggingface', 'gguf'] as const).find(name => options[name] !== undefined)
   if (merged && model.kind === 'adapter' && model.virtualTokens) throw softPromptRefusal(`--${merged}`)
   const peft = options.peft === undefined ? undefined : await writeAdapter(context, opened, options.peft)
-  const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options)
+  const onnx = options.onnx === undefined ? undefined : await writeOnnx(opened, options.onnx, options, context.staged)
   const exported = { checkpoint: opened.path, step: opened.state.step, onnx, peft }
   if (options.huggingface === undefined && options.gguf === undefined) return exported
   return { ...exported, ...(await writeLanguageModel(context, await languageModelOf(opened), options, opened)) }
@@ -79,7 +86,7 @@ async function wholeCheckpoint(
 }
 
 async function writeAdapter(
-  { output, signal }: CommandContext,
+  { output, signal, staged }: ExportContext,
   opened: OpenedCheckpoint,
   folder: string,
 ): Promise<string[]> {
@@ -92,9 +99,9 @@ async function writeAdapter(
     ...(await createDescribed(base)),
     chat: trainedChat(base, specification, await storedSitePrompt(opened)),
   }
-  const files = await writeAdapterFolder(folder, model, opened, signal)
+  const files = await writeAdapterFolder(folder, model, opened, signal, staged)
   sayDefaults(output, model.chat)
-  await checkFolder(output, folder, model.chat)
+  staged.afterwards(() => checkFolder(output, folder, model.chat))
   return files
 }
 
@@ -108,7 +115,7 @@ async function languageModelOf(opened: OpenedCheckpoint): Promise<AnyModel> {
 }
 
 async function writeLanguageModel(
-  context: CommandContext,
+  context: ExportContext,
   model: AnyModel,
   { huggingface, siteNames = false, gguf, weights = 'float16', dtype = 'float32' }: ExportOptions,
   checkpoint?: OpenedCheckpoint,
@@ -128,19 +135,15 @@ async function writeLanguageModel(
       checkpoint,
       context.signal,
       dtype === 'base' ? ownDtype : dtype,
+      context.staged,
     )
   if (huggingface !== undefined && checkpoint) {
-    await checkFolder(context.output, huggingface, model.chat)
+    context.staged.afterwards(() => checkFolder(context.output, huggingface, model.chat))
     const warn = (message: string): void => context.output.warn(message)
-    written.huggingface?.push(await writeModelCard(huggingface, checkpoint, { siteNames, warn }))
+    written.huggingface?.push(await writeModelCard(huggingface, checkpoint, { siteNames, warn }, context.staged))
   }
   if (gguf === undefined) return written
-  // With --force, the folder that was just written may be the one that is read.
-  const source =
-    isStreamed(model) && !checkpoint && huggingface !== undefined
-      ? await streamModel((await describeForeignModel(model.path))!)
-      : model
-  written.gguf = await writeGgufModel(context, gguf, source, weights === 'base' ? own : weights)
+  written.gguf = await writeGgufModel(context, gguf, model, weights === 'base' ? own : weights, context.staged)
   return written
 }
 

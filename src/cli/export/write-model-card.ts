@@ -6,6 +6,7 @@ import { storageError } from '../../core/storage.ts'
 import { shareableReport } from '../../peer/training/disclosure/disclosure.ts'
 import { hashOfModel } from '../../peer/training/report/scorecard.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
+import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
 import { openReportStore, readReport } from '../../run/records/report-files.ts'
@@ -29,6 +30,7 @@ export async function writeModelCard(
   folder: string,
   { path, specification, state }: OpenedCheckpoint,
   { siteNames, warn }: { siteNames: boolean; warn(message: string): void },
+  staged: StagedFiles,
 ): Promise<string> {
   const directory = join(dirname(path), '..')
   const found = await readReport(directory).catch(({ message }: Error) => warn(message))
@@ -65,9 +67,12 @@ export async function writeModelCard(
     ...(report ? evaluation(report, siteNames) : ['There is no report for this checkpoint.']),
   ]
   const file = join(folder, 'README.md')
-  await writeFile(file, `${paragraphs.join('\n\n')}\n`).catch((error: unknown) => {
-    throw storageError('write', file, error)
-  })
+  const text = `${paragraphs.join('\n\n')}\n`
+  await staged
+    .write(file, temporary => writeFile(temporary, text, { flush: true }))
+    .catch((error: unknown) => {
+      throw storageError('write', file, error)
+    })
   return file
 }
 

@@ -9,7 +9,9 @@ import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
 import { writeHuggingFace } from '../../pretrained/huggingface/write-folder.ts'
 import { type PeftBase, writePeft } from '../../pretrained/huggingface/write-peft.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
+import type { DescribedModel } from '../../pretrained/load-model.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
+import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { type AnyModel, isStreamed, tensorReader } from '../../pretrained/streamed-model.ts'
 import { writeMerged } from '../../pretrained/transformers/write-merged.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
@@ -26,6 +28,7 @@ export async function writeModelFolder(
   checkpoint: OpenedCheckpoint | undefined,
   signal: AbortSignal,
   dtype: FloatDtype = 'float32',
+  staged?: StagedFiles,
 ): Promise<string[]> {
   const { settings, memory } = model
   // The very bytes of a run's own file, so that it keeps its hash.
@@ -36,18 +39,19 @@ export async function writeModelFolder(
   const state = { tensors: memory.layout.tensors, read: tensorReader(model) }
   const files =
     isStreamed(model) && model.base.outlined
-      ? await writeMerged(folder, model, dtype, signal)
-      : await writeHuggingFace(folder, { model: settings, state, tokenizer, dtype, roles: model }, signal)
+      ? await writeMerged(folder, model, dtype, signal, staged)
+      : await writeHuggingFace(folder, { model: settings, state, tokenizer, dtype, roles: model }, signal, staged)
   if (checkpoint?.specification.model.kind !== 'adapter') return files
-  return [...files, ...(await writeAdapterFolder(join(folder, 'adapter'), model, checkpoint, signal))]
+  return [...files, ...(await writeAdapterFolder(join(folder, 'adapter'), model, checkpoint, signal, staged))]
 }
 
 /** Writes a run's adapter for PEFT. @returns the paths written @throws MurmurError `USAGE` for another run */
 export async function writeAdapterFolder(
   folder: string,
-  model: Omit<LanguageModel, 'memory'>,
+  model: Omit<LanguageModel, 'memory'> & Pick<DescribedModel, 'outlined'>,
   checkpoint: OpenedCheckpoint,
   signal: AbortSignal,
+  staged?: StagedFiles,
 ): Promise<string[]> {
   const { model: settings } = checkpoint.specification
   if (settings.kind !== 'adapter') {
@@ -60,9 +64,10 @@ export async function writeAdapterFolder(
     kind: transformerOf(model.settings)?.kind,
     embeddingScale: embeddingScale(model),
     base: await baseOf(checkpoint),
+    declared: model.outlined?.outline.declared,
     tokenizer: tokenizerFiles(tokenizer, model, model.model.context - (settings.virtualTokens ?? 0)),
   } as const
-  return await writePeft(folder, adapter, signal)
+  return await writePeft(folder, adapter, signal, staged)
 }
 
 /** Undefined for a GGUF file, which PEFT cannot load by name. A joiner knows only the name in the specification, not the commit. */

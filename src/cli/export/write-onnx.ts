@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { exportOnnx } from '../../compute/engine/export-onnx.ts'
-import { replaceFile } from '../../core/replace-file.ts'
 import { storageError } from '../../core/storage.ts'
+import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { inferenceOf, type ModelPlaces } from '../../run/checkpoint/checkpoint-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { describeTokenizer } from '../format.ts'
@@ -19,7 +19,12 @@ export interface WrittenOnnx {
   shape: (string | number)[]
 }
 
-export async function writeOnnx(opened: OpenedCheckpoint, path: string, options: OnnxOptions): Promise<WrittenOnnx> {
+export async function writeOnnx(
+  opened: OpenedCheckpoint,
+  path: string,
+  options: OnnxOptions,
+  staged: StagedFiles,
+): Promise<WrittenOnnx> {
   const inference = await inferenceOf(opened, options.context, options)
   const { name, model, data } = opened.specification
   const bytes = await exportOnnx(inference, {
@@ -33,9 +38,11 @@ export async function writeOnnx(opened: OpenedCheckpoint, path: string, options:
       ...(data.kind === 'text' && { 'murmuration.tokenizer': describeTokenizer(data.tokenizer) }),
     },
   })
-  await replaceFile(path, temporary => writeFile(temporary, bytes, { flush: true })).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await staged
+    .write(path, temporary => writeFile(temporary, bytes, { flush: true }))
+    .catch((error: unknown) => {
+      throw storageError('write', path, error)
+    })
   const { input } = inference
   return { path, bytes: bytes.length, input: input.name, shape: [options.batch ?? 'batch', ...input.shape.slice(1)] }
 }

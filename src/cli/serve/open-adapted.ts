@@ -34,8 +34,8 @@ export async function openAdapted(
   const generator = await showFetching({ output, signal, clock }, shown => generatorOf(opened, { ...init, ...shown }))
   resources.defer(() => generator.close())
   const model = servedModel(opened, generator)
-  const adapted = Array.from(runs, ([name, { chat, ends }]) => {
-    return { ...model, name, chat, ends, generator: new AdaptedGenerator(generator, name) }
+  const adapted = Array.from(runs, ([name, { tokenizer, chat, begins, ends }]) => {
+    return { ...model, name, tokenizer, chat, begins, ends, generator: new AdaptedGenerator(generator, name) }
   })
   return { file: opened.path, model, adapted }
 }

@@ -50,6 +50,11 @@ export async function openText(
   const found = await findTextFiles({ ...init, paths: init.paths ?? config.paths }, config)
   const tokenizer = await textTokenizer(config.tokenizer, init)
   const settings = { ...config, redaction: init.redaction }
+  // Only a pretrained model brings a format. One that is trained from scratch has no template to miss.
+  if (init.format && !init.format.template && found.files.some(({ schema }) => schema?.columns.messages))
+    found.warnings.push(
+      'The model has no chat template, so conversations become plain text without roles: choose its chat version, or save a template as chat_template.jinja in its folder',
+    )
   return {
     found,
     input: {

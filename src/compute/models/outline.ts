@@ -18,6 +18,8 @@ export const outlineSchema = z.object({
     )
     .min(1)
     .max(20_000),
+  /** In the class that config.json names, such as one with a vision tower, the layers' names begin otherwise. */
+  declared: z.object({ prefix: moduleName, replaces: moduleName }).optional(),
   /** transformers refuses its config.json if 30.0 becomes 30. */
   needsFloats: z.literal(true).optional(),
 })

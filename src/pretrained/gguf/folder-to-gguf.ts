@@ -10,17 +10,23 @@ import { writeGguf } from './write-gguf.ts'
 
 /**
  * Writes a Hugging Face model folder as one file that peers can hand on, without loss. Runs pin the file's hash, so the same model must give
- * the same bytes on every machine and in every later version.
+ * the same bytes on every machine, and every later version must be able to give them again.
+ * @param isEarlier see `describeModelFolder`
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`; the signal's reason
  */
-export async function folderToGguf(folder: string, path: string, signal: AbortSignal): Promise<void> {
-  await convert(folder, path, signal)
+export async function folderToGguf(
+  folder: string,
+  path: string,
+  signal: AbortSignal,
+  isEarlier = false,
+): Promise<void> {
+  await convert(folder, path, signal, isEarlier)
   collectGarbage() // else the buffer would count against the training that follows
 }
 
 /** Holds one tensor at a time. */
-async function convert(folder: string, path: string, signal: AbortSignal): Promise<void> {
-  const described = await describeModelFolder(folder, signal)
+async function convert(folder: string, path: string, signal: AbortSignal, isEarlier: boolean): Promise<void> {
+  const described = await describeModelFolder(folder, signal, isEarlier)
   const model = await streamModel(described)
   if (described.outlined)
     await writeFiles(

@@ -8,6 +8,7 @@ import { byteLevel } from './byte-level.ts'
 import type { Encoding } from './encoding.ts'
 import type { GgufHeader } from './gguf-header.ts'
 import { sentencePieces } from './sentence-pieces.ts'
+import { ggufGeneration } from './stored-sampling.ts'
 import { stripsSpaces } from './stripped-spaces.ts'
 
 /** Of what a header says of tokens and template. */
@@ -54,6 +55,7 @@ export async function ggufTokens(metadata: GgufHeader['metadata'], path: string)
     begins,
     ends,
     special: { bos, eos, pad: fields['ggml.padding_token_id'], unk: fields['ggml.unknown_token_id'] },
+    ...ggufGeneration(metadata, path),
   }
 }
 

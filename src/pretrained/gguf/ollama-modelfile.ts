@@ -1,5 +1,6 @@
 import type { ChatMessage, ChatTemplate } from '../../compute/data/chat-template.ts'
 import type { ModelTokens } from '../language-model.ts'
+import { sharedSampling } from './stored-sampling.ts'
 
 const MARK = 'MURMURMESSAGE'
 const SYSTEM = 'MURMURSYSTEM'
@@ -25,7 +26,10 @@ export interface Modelfile {
  * texts that the template puts around messages become a Go template.
  * @returns undefined if the template does more than that, or the name does not fit on a line
  */
-export function ollamaModelfile(name: string, { chat, begins, tokenizer }: ModelTokens): Modelfile | undefined {
+export function ollamaModelfile(
+  name: string,
+  { chat, begins, tokenizer, generation }: ModelTokens,
+): Modelfile | undefined {
   const plain = frameOf(chat, [])
   if (!plain || /\p{Cc}/u.test(name)) return undefined
   const found = frameOf(chat, [{ role: 'system', content: SYSTEM }])
@@ -47,8 +51,9 @@ export function ollamaModelfile(name: string, { chat, begins, tokenizer }: Model
     `{{- else if eq .Role "assistant" }}${literal(plain.beforeAnswer)}{{ .Content }}${literal(plain.afterAnswer)}{{ end }}`,
     `{{- end }}${literal(plain.end)}`,
   ]
+  const parameters = sharedSampling(generation).map(({ ollama, value }) => `PARAMETER ${ollama} ${value}\n`)
   return {
-    content: `FROM ./${name}\nTEMPLATE """${template.join('\n')}"""\n`,
+    content: `FROM ./${name}\nTEMPLATE """${template.join('\n')}"""\n${parameters.join('')}`,
     chat: framed(plain, { ...plain, start, beforeLast }),
   }
 }

@@ -9,6 +9,7 @@ import { type AnyModel, type StreamedModel, tensorReader } from '../streamed-mod
 import { type StoredArchitecture, storeArchitecture } from './architectures.ts'
 import { type DescribedTensor, encodeGgufHeader, type StoredValues } from './header-bytes.ts'
 import type { StoredModel, Vectors } from './stored-model.ts'
+import { samplingMetadata } from './stored-sampling.ts'
 import { nameForLlamaCpp } from './stripped-spaces.ts'
 import { exactTokenMetadata, type TokenMetadata, tokenMetadata } from './token-metadata.ts'
 
@@ -50,6 +51,7 @@ export async function planGguf(
     ...general,
     'general.file_type': { type: 'uint32', value: fileTypes[weights] },
     'general.quantization_version': { type: 'uint32', value: 2 },
+    ...samplingMetadata(model),
     ...tokens.metadata,
   }
   return {

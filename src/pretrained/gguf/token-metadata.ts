@@ -8,6 +8,7 @@ import { ggufTokens, PREFIX, tokenKinds } from './gguf-tokens.ts'
 import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
 import { storedSentencePieces } from './sentence-pieces.ts'
 import { storedByteLevels } from './stored-byte-levels.ts'
+import { exactGeneration } from './stored-sampling.ts'
 
 type DescribedTokens = ModelTokens & { name: string }
 
@@ -64,7 +65,7 @@ export async function tokenMetadata(
 /** The same for murmur alone: it holds any tokenizer, and does not change when llama.cpp's names for them do. */
 export function exactTokenMetadata(model: ModelTokens, size: number): StoredValues {
   const common = commonMetadata(model, tokensOf(model.tokenizer.json(), size))
-  return prefixed(PREFIX, { ...common, ...embedded(model) })
+  return { ...prefixed(PREFIX, { ...common, ...embedded(model) }), ...exactGeneration(model) }
 }
 
 const embedded = ({ tokenizer, begins }: ModelTokens): StoredValues => ({

@@ -3,6 +3,7 @@ import type { BlockFormat } from '../../compute/weights/block-formats.ts'
 import type { StoredRows } from '../../compute/weights/row-order.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { storageError } from '../../core/storage.ts'
+import type { StagedFiles } from '../staged-files.ts'
 import { padding } from './header-bytes.ts'
 import type { PlannedGguf } from './plan-gguf.ts'
 
@@ -10,7 +11,12 @@ import type { PlannedGguf } from './plan-gguf.ts'
 const CHUNK = 1 << 20
 
 /** Writes a GGUF file whole, or not at all. @throws MurmurError `STORAGE_FAILED`; the signal's reason */
-export async function writeGguf(path: string, { header, tensors }: PlannedGguf, signal: AbortSignal): Promise<void> {
+export async function writeGguf(
+  path: string,
+  { header, tensors }: PlannedGguf,
+  signal: AbortSignal,
+  staged?: StagedFiles,
+): Promise<void> {
   const write = async (temporary: string) => {
     const file = await open(temporary, 'w')
     try {
@@ -24,7 +30,7 @@ export async function writeGguf(path: string, { header, tensors }: PlannedGguf, 
       await file.close()
     }
   }
-  await replaceFile(path, write).catch((error: unknown) => {
+  await (staged ? staged.write(path, write) : replaceFile(path, write)).catch((error: unknown) => {
     throw storageError('write', path, error)
   })
 }

@@ -1,6 +1,7 @@
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { splitPaths, unsplitPath } from '../gguf/split-gguf.ts'
+import { NAMED_TEMPLATES } from '../huggingface/folder-template.ts'
 import { holdsPeft, PEFT_WEIGHTS, requirePeftWeights } from '../huggingface/peft-config.ts'
 import { filesOf, INDEX } from '../huggingface/weight-files.ts'
 import { invalidModel } from '../invalid-model.ts'
@@ -9,15 +10,21 @@ import { formatHubName, type HubName } from './hub-name.ts'
 const WEIGHTS = 'model.safetensors'
 
 /** All that is read of a transformers model besides its weights. Repositories often hold gigabytes in other formats too. */
-export const SMALL_FILES = [
+const SMALL_FILES = [
   'config.json',
   'generation_config.json',
   'tokenizer_config.json',
   'special_tokens_map.json',
+  'added_tokens.json',
   'chat_template.jinja',
+  'chat_template.json',
+  'processor_config.json',
   'tokenizer.json',
   INDEX,
 ]
+
+export const smallFiles = (paths: readonly string[]): string[] =>
+  paths.filter(path => SMALL_FILES.includes(path) || (dirname(path) === NAMED_TEMPLATES && path.endsWith('.jinja')))
 
 /** File names in a message. */
 const MOST_SHOWN = 12

@@ -10,7 +10,7 @@ import { PEFT_CONFIG, peftFolderOf, readPeftConfig } from '../huggingface/peft-c
 import { readJson, readTaggedConfig } from '../huggingface/read-json.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
-import { chooseGguf, chooseWeights, isPeft, requireFolderFiles, SMALL_FILES } from './choose-files.ts'
+import { chooseGguf, chooseWeights, isPeft, requireFolderFiles, smallFiles } from './choose-files.ts'
 import { type Download, downloadFile } from './download-file.ts'
 import { HubCache } from './hub-cache.ts'
 import { formatHubName, type HubName } from './hub-name.ts'
@@ -133,7 +133,7 @@ async function downloadFolder(download: Download, { commit, files }: Listing): P
   const config = await readJson(folder, 'config.json')
   if (configFile) await outlineConfig(model, await readTaggedConfig(folder), download.signal)
   requireFolderFiles(model, paths)
-  for (const file of named(isPeft(paths) ? [PEFT_CONFIG, ...SMALL_FILES] : SMALL_FILES))
+  for (const file of named([...(isPeft(paths) ? [PEFT_CONFIG] : []), ...smallFiles(paths)]))
     await downloadFile(download, file)
   const weights = named(await chooseWeights(model, folder, paths))
   if ((await Promise.all(weights.map(file => cache.has(file, download.signal)))).every(Boolean)) return

@@ -1,38 +1,25 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { endTokens } from '../../compute/data/end-tokens.ts'
 import { parseImportedTokenizer, parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
-import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
+import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
 import { chatOf } from '../chat-of.ts'
+import { generationOf } from '../generation-settings.ts'
 import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
 import { readFields } from '../read-fields.ts'
-import { readJson, readText } from './read-json.ts'
+import { tagWholeFloat } from './config-floats.ts'
+import { withDeclaredTokens } from './declared-tokens.ts'
+import { folderTemplate, readTemplate, templatesIn } from './folder-template.ts'
+import { readJson, readTaggedConfig } from './read-json.ts'
+import { fieldsIn, readTokenSettings, rolesIn, type TokenSettings } from './token-settings.ts'
+import { withClassSettings } from './tokenizer-class.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
-/** A token's text, or an object that has it. */
-const tokenText = z
-  .union([z.string(), z.object({ content: z.string() }).transform(({ content }) => content)], "expected a token's text")
-  .nullish()
-
-/** One template, or several by name, of which models use the first for plain conversations. */
-const templates = z
-  .union(
-    [
-      z.string(),
-      z
-        .array(z.object({ name: z.string(), template: z.string() }))
-        .transform(list => list.find(({ name }) => name === 'default')?.template),
-    ],
-    'expected a template or several with names',
-  )
-  .nullish()
-  .transform(template => template ?? undefined)
-
-const namedSchema = z.object({ bos_token: tokenText, eos_token: tokenText, pad_token: tokenText, unk_token: tokenText })
-const settingsSchema = namedSchema.extend({ chat_template: templates })
+const GENERATION = 'generation_config.json'
 
 const oneOrMore = z
   .union([z.int(), z.array(z.int())], 'expected one token or several')
@@ -42,46 +29,106 @@ const oneOrMore = z
 const endSchema = z.object({ eos_token_id: oneOrMore })
 
 /**
- * How the model of a folder reads and writes text.
- * @param config the folder's config.json
+ * How the model or adapter of a folder reads and writes text. docs/reference/model-folders.md lists the files and keys.
+ * @param config the folder's config.json, whose `vocab_size` says which tokens have an embedding
+ * @param base of an adapter, which fills in what its folder lacks
  * @throws MurmurError `TOKENIZER_INVALID`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
-export async function folderTokens(path: string, config: Json): Promise<ModelTokens> {
+export async function folderTokens(path: string, config: Json, base?: ModelTokens): Promise<ModelTokens> {
+  const { tokenizer, settings } = await folderTokenizer(path, config, base?.tokenizer)
+  const { padding } = readFields(tokenizerSchema, { path, values: { ...tokenizer.json() } })
+  const named = {
+    ...(base && namedTokens(base, tokenizer)),
+    ...(padding && { pad_token: { content: padding.pad_token } }),
+    ...settings.named,
+  }
+  const template = (await folderTemplate(path, named)) ?? base?.chat.source?.jinja
+  // A token without a text can be neither trained nor generated.
+  const isToken = (id: number): boolean => id >= 0 && id < tokenizer.vocabulary
+  const tokens = await withRoles(path, config, { tokenizer, named, template }, isToken)
+  if (!base) return { ...tokens, ...(await folderGeneration(path)) }
+  // PEFT samples with the settings of the base. A tokenizer from a GGUF file does not itself say how a text begins.
+  const begins = tokenizer.json().post_processor ? tokens.begins : base.begins
+  return { ...tokens, begins, ends: [...new Set([...base.ends, ...tokens.ends])], generation: base.generation }
+}
+
+/** The roles of a base's tokens, with the texts that an adapter's tokenizer has for them. */
+function namedTokens({ special = {} }: ModelTokens, tokenizer: Tokenizer): TokenSettings['named'] {
+  const texts = tokenTexts(tokenizer.json())
+  const roles = Object.entries(special).filter(([, id = -1]) => id in texts)
+  return Object.fromEntries(roles.map(([role, id]) => [`${role}_token`, { content: texts[id!]! }]))
+}
+
+/** transformers looks into config.json only if there is no generation_config.json. */
+async function folderGeneration(path: string): Promise<Pick<ModelTokens, 'generation'>> {
+  if (existsSync(join(path, GENERATION))) return generationOf(await readJson(path, GENERATION, tagWholeFloat))
+  const config = await readTaggedConfig(path)
+  return generationOf({ ...(config.text_config as Json), ...generationOf(config).generation })
+}
+
+/** The tokenizer alone. `content` is the very file, unless the files beside it change something. @throws MurmurError as `folderTokens` */
+export async function folderTokenizer(
+  path: string,
+  config: Json,
+  base?: Tokenizer,
+): Promise<{ tokenizer: Tokenizer; content: Uint8Array; settings: TokenSettings }> {
   const file = join(path, 'tokenizer.json')
-  const content = await readTokenizer(file)
-  const tokenizer = await withinEmbedding(await parseImportedTokenizer(content, file), config, file)
+  const inherited = existsSync(file) ? undefined : base
+  const stored = inherited ? encoded(inherited.json()) : await readTokenizer(file)
+  const parsed = inherited ?? (await parseImportedTokenizer(stored, file))
+  readFields(tokenizerSchema, { path: file, values: { ...parsed.json() } })
+  const settings = await readTokenSettings(path)
+  const rows = typeof config.vocab_size === 'number' ? config.vocab_size : undefined
+  const own = inherited
+    ? parsed.json()
+    : withClassSettings(parsed.json(), settings, await readJson(path, 'config.json'))
+  const json = withinEmbedding(withDeclaredTokens(path, own, settings, rows), rows)
+  if (json === parsed.json()) return { tokenizer: parsed, content: stored, settings }
+  const content = encoded(json)
+  return { tokenizer: await parseTokenizer(content, file), content, settings }
+}
+
+/** What releases up to 0.7.0 made of a folder. Their runs pin the hash of a base with exactly these tokens. */
+export async function earlierTokens(path: string, config: Json): Promise<ModelTokens> {
+  const file = join(path, 'tokenizer.json')
+  const parsed = await parseImportedTokenizer(await readTokenizer(file), file)
+  const tokenizer = await parseTokenizer(encoded(withinEmbedding(parsed.json(), config.vocab_size)), file)
+  const named = {
+    ...rolesIn(await fieldsIn(path, 'special_tokens_map.json')),
+    ...rolesIn(await fieldsIn(path, 'tokenizer_config.json')),
+  }
+  const template =
+    (await readTemplate(path, 'chat_template.jinja')) ?? (await templatesIn(path, 'tokenizer_config.json'))?.default
+  return await withRoles(path, config, { tokenizer, named, template }, () => true)
+}
+
+const encoded = (json: TokenizerJson): Uint8Array => new TextEncoder().encode(JSON.stringify(json))
+
+/** Finds the tokens that begin, end and pad a text. @param isEnd whether a declared end token counts */
+async function withRoles(
+  path: string,
+  config: Json,
+  { tokenizer, named, template }: Pick<TokenSettings, 'named'> & { tokenizer: Tokenizer; template: string | undefined },
+  isEnd: (token: number) => boolean,
+): Promise<ModelTokens> {
   const { added_tokens: added, post_processor: processor } = readFields(tokenizerSchema, {
-    path: file,
+    path,
     values: { ...tokenizer.json() },
   })
-  const settings = readFields(settingsSchema, {
-    path,
-    prefix: 'tokenizer_config.json: ',
-    values: await readJson(path, 'tokenizer_config.json'),
-  })
-  const older = readFields(namedSchema, {
-    path,
-    prefix: 'special_tokens_map.json: ',
-    values: await readJson(path, 'special_tokens_map.json'),
-  })
-  const { chat_template: template, ...named } = { ...older, ...settings }
   const texts = tokenTexts(tokenizer.json())
   const special = specialIds(named, config, texts)
-  const bos_token = named.bos_token ?? texts[special.bos ?? -1]
-  const eos_token = named.eos_token ?? texts[special.eos ?? -1]
-  const generation = { prefix: 'generation_config.json: ', values: await readJson(path, 'generation_config.json') }
+  const bos_token = named.bos_token?.content ?? texts[special.bos ?? -1]
+  const eos_token = named.eos_token?.content ?? texts[special.eos ?? -1]
   // transformers heeds the first file that names any.
   const declared = [
-    ...[generation, { prefix: 'config.json: ', values: config }].map(
-      fields => readFields(endSchema, { path, ...fields }).eos_token_id,
+    ...[await fieldsIn(path, GENERATION), { path, prefix: 'config.json: ', values: config }].map(fields =>
+      readFields(endSchema, fields).eos_token_id.filter(isEnd),
     ),
     added.filter(({ content }) => content === eos_token).map(({ id }) => id),
   ]
-  // Git on Windows may check it out with CRLF, which Python reads as LF.
-  const ownFile = (await readText(path, 'chat_template.jinja'))?.replaceAll('\r\n', '\n')
   return {
     tokenizer,
-    chat: chatOf(path, ownFile ?? template, { bos_token, eos_token }),
+    chat: chatOf(path, template, { bos_token, eos_token }),
     special,
     begins: beginTokens(processor),
     ends: endTokens(
@@ -92,19 +139,18 @@ export async function folderTokens(path: string, config: Json): Promise<ModelTok
 }
 
 /** Text-only Gemma 3 ships the multimodal tokenizer, whose image token has no embedding. Such special tokens become plain text. */
-async function withinEmbedding(tokenizer: Tokenizer, { vocab_size: size }: Json, file: string): Promise<Tokenizer> {
-  if (typeof size !== 'number' || tokenizer.vocabulary <= size) return tokenizer
-  const json = tokenizer.json()
-  const added_tokens = json.added_tokens?.filter(({ id, special }) => id < size || !special)
-  return await parseTokenizer(new TextEncoder().encode(JSON.stringify({ ...json, added_tokens })), file)
+function withinEmbedding(json: TokenizerJson, rows: unknown): TokenizerJson {
+  if (typeof rows !== 'number') return json
+  const added_tokens = json.added_tokens?.filter(({ id, special }) => id < rows || !special)
+  return added_tokens?.length === json.added_tokens?.length ? json : { ...json, added_tokens }
 }
 
 /** GPT-2's tokenizer_config.json names no tokens: config.json fills in, except where `null` says that there is none. */
-function specialIds(named: z.output<typeof namedSchema>, config: Json, texts: readonly string[]): SpecialTokenIds {
+function specialIds(named: TokenSettings['named'], config: Json, texts: readonly string[]): SpecialTokenIds {
   const idOf = (role: keyof SpecialTokenIds): number | undefined => {
-    const text = named[`${role}_token`]
-    if (text === null) return undefined
-    const id = text === undefined ? [config[`${role}_token_id`]].flat()[0] : texts.indexOf(text)
+    const token = named[`${role}_token`]
+    if (token === null) return undefined
+    const id = token === undefined ? [config[`${role}_token_id`]].flat()[0] : texts.indexOf(token.content)
     return typeof id === 'number' && id in texts ? id : undefined
   }
   return { bos: idOf('bos'), eos: idOf('eos'), pad: idOf('pad'), unk: idOf('unk') }
@@ -121,6 +167,7 @@ const tokenizerSchema = z.object({
     .array(z.object({ id: z.int(), content: z.string(), special: z.boolean().default(false) }))
     .default([]),
   post_processor: z.unknown(),
+  padding: z.object({ pad_token: z.string() }).nullish().catch(undefined),
 })
 
 /** What a tokenizer puts in front of every text. */

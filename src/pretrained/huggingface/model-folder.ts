@@ -6,7 +6,7 @@ import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
 import { outlinedWeights } from '../transformers/packed-folder.ts'
-import { folderTokens } from './folder-tokens.ts'
+import { earlierTokens, folderTokens } from './folder-tokens.ts'
 import { peftFolderOf } from './peft-config.ts'
 import { readJson, readTaggedConfig, readText } from './read-json.ts'
 import { findTensors } from './weight-files.ts'
@@ -30,17 +30,24 @@ export const folderName = (path: string): string => snapshotName(resolve(path)) 
 
 /**
  * What a folder says of its model that `save_pretrained` of Hugging Face's transformers writes.
+ * @param isEarlier as releases up to 0.7.0 read it, whose runs pin the hash of the result
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
-export async function describeModelFolder(path: string, signal?: AbortSignal): Promise<DescribedModel> {
+export async function describeModelFolder(
+  path: string,
+  signal?: AbortSignal,
+  isEarlier = false,
+): Promise<DescribedModel> {
   if (peftFolderOf(path)) {
     const uses = 'pass it to `murmur serve` or `murmur generate`, or train it further with --weights'
     throw invalidModel(path, `expected a whole model, found a PEFT adapter: ${uses}`)
   }
   const config = await readJson(path, CONFIG)
-  const outline = await outlineConfig(path, await readTaggedConfig(path), signal)
-  if (outline) {
-    const tokens = await folderTokens(path, {
+  const readTokens = isEarlier ? earlierTokens : folderTokens
+  const found = await outlineConfig(path, await readTaggedConfig(path), signal)
+  if (found) {
+    const outline = isEarlier ? { ...found, declared: undefined } : found
+    const tokens = await readTokens(path, {
       ...(config.text_config as object),
       ...config,
       vocab_size: outline.vocabulary,
@@ -53,7 +60,7 @@ export async function describeModelFolder(path: string, signal?: AbortSignal): P
   return {
     name: folderName(path),
     path,
-    ...(await folderTokens(path, config)),
+    ...(await readTokens(path, config)),
     settings,
     vocabulary,
     precision: weights.precision,

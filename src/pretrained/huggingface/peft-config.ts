@@ -41,7 +41,7 @@ const HARMLESS =
   /^(auto_mapping|inference_mode|fan_in_fan_out|(target|exclude)_modules|layers_(to_transform|pattern)|(eva|runtime)_config|ensure_weight_tying|tokenizer_kwargs|unsloth_\w+)$/
 
 /** The others, such as PiSSA, also change the base's weights. */
-const PLAIN_INITIALIZATIONS = ['true', 'false', 'gaussian', 'eva', 'orthogonal']
+const PLAIN_INITIALIZATIONS = ['true', 'false', 'gaussian', 'eva', 'orthogonal', 'mica', 'nora']
 
 export const unsupportedPeft = (path: string, what: string): MurmurError =>
   invalidModel(

@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { tokenTexts } from '../../compute/data/tokenizer-json.ts'
 import { type AdapterSettings, adaptedLayers } from '../../compute/models/adapter.ts'
 import type { Adapter } from '../../compute/models/adapter-kinds.ts'
 import { describeLlama } from '../../compute/models/describe-llama.ts'
+import type { ModelOutline } from '../../compute/models/outline.ts'
 import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/layout.ts'
@@ -11,8 +13,9 @@ import { snapshotName } from '../hub/hub-cache.ts'
 import { parseHubName } from '../hub/hub-name.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { LanguageModel, ModelTokens } from '../language-model.ts'
+import type { DescribedModel } from '../load-model.ts'
 import { hubNameOf } from '../locate-model.ts'
-import { folderTokens } from './folder-tokens.ts'
+import { folderTokenizer, folderTokens } from './folder-tokens.ts'
 import { folderName } from './model-folder.ts'
 import {
   PEFT_CONFIG,
@@ -100,15 +103,31 @@ export function otherBaseWarning({ name, config }: PeftFolder, base: string): st
   return `The adapter ${name} was trained on ${JSON.stringify(expected.slice(0, 200))}: check that ${base} is the same model`
 }
 
-/** Trainers save the tokenizer beside the adapter, with the chat template and end token that they trained with. */
-export async function peftChat({ path }: PeftFolder, base: ModelTokens): Promise<Pick<ModelTokens, 'chat' | 'ends'>> {
-  const own = existsSync(join(path, 'tokenizer.json')) ? await folderTokens(path, {}) : base
-  const ends = [...new Set([...base.ends, ...own.ends.filter(token => token < base.tokenizer.vocabulary)])]
-  return { chat: own.chat.source ? own.chat : base.chat, ends }
+/**
+ * Trainers save the tokenizer beside the adapter, with the tokens, chat template and end token that they trained with.
+ * @throws MurmurError `MODEL_MISMATCH` if it needs a token for which the base has no embedding; see `folderTokens`
+ */
+export async function peftTokens(peft: PeftFolder, base: Omit<LanguageModel, 'memory'>): Promise<ModelTokens> {
+  const rows = base.model.vocabulary
+  const own = await folderTokens(peft.path, { vocab_size: rows }, base)
+  const { tokenizer: whole } = await folderTokenizer(peft.path, {}, base.tokenizer)
+  const { jinja = '', ...named } = own.chat.source ?? {}
+  const isNeeded = (text: string): boolean =>
+    jinja.includes(text) || Object.entries(named).some(([name, each]) => each === text && jinja.includes(name))
+  // A padding token that was added for training is never read.
+  const lacking = tokenTexts(whole.json()).find(
+    (text, id) => id >= rows && text !== undefined && (id < own.tokenizer.vocabulary || isNeeded(text)),
+  )
+  if (lacking === undefined) return own
+  throw mismatch(peft, `its tokenizer has ${JSON.stringify(lacking.slice(0, 60))}, for which the base has no embedding`)
 }
 
 /** What an adapter adds to a base. @throws MurmurError `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
-export async function readPeft(peft: PeftFolder, base: Pick<LanguageModel, 'model' | 'settings'>): Promise<Adapter> {
+export async function readPeft(
+  folder: PeftFolder,
+  base: Pick<LanguageModel, 'model' | 'settings'> & Pick<DescribedModel, 'outlined'>,
+): Promise<Adapter> {
+  const peft = withOwnNames(folder, base.outlined?.outline.declared)
   const { settings, tensors } = peft
   if ('virtualTokens' in settings) {
     const { name, shape } = promptSpec(base.model, settings.virtualTokens)
@@ -131,6 +150,18 @@ export async function readPeft(peft: PeftFolder, base: Pick<LanguageModel, 'mode
     changes.push([weight, { rank, inputs, outputs, a, b, isInputsFirst }] as const)
   }
   return new Map(changes)
+}
+
+/** An adapter may have been trained in the class that config.json names, which has other names for the same layers. */
+function withOwnNames(peft: PeftFolder, declared: ModelOutline['declared']): PeftFolder {
+  if (!declared) return peft
+  const renamed = Array.from(peft.tensors, ([name, tensor]) => {
+    return [
+      name.startsWith(declared.prefix) ? declared.replaces + name.slice(declared.prefix.length) : name,
+      tensor,
+    ] as const
+  })
+  return { ...peft, tensors: new Map(renamed) }
 }
 
 /** PEFT inserts a soft prompt after the base has scaled its embeddings by this factor, and murmur before. */

@@ -2,6 +2,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { type TokenizerJson, tokenTexts } from '../../compute/data/tokenizer-json.ts'
 import { exportedTemplate } from '../chat-of.ts'
 import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
+import { configText } from './config-floats.ts'
+import { NAMED_TEMPLATES } from './folder-template.ts'
 import { type FolderFiles, jsonFile } from './write-files.ts'
 
 /** What a model knows about its tokens beyond its tokenizer.json. */
@@ -23,7 +25,13 @@ export function tokenizerFiles(content: Uint8Array, roles: TokenRoles, context: 
   const texts = tokenTexts(json)
   const complete = completed(json, roles.begins, texts)
   const template = exportedTemplate(roles)
-  const { bos = -1, eos = -1, pad = -1, unk = -1 } = specialOf(roles)
+  const special = specialOf(roles)
+  // transformers makes a special token of whatever is named, so an ordinary one, such as a default id of config.json, would cut words.
+  const nameOf = (role: keyof SpecialTokenIds): string | undefined => {
+    const text = texts[special[role] ?? -1]
+    const isSpecial = text === json.model?.unk_token || json.added_tokens?.some(({ content }) => content === text)
+    return isSpecial || template.includes(`${role}_token`) ? text : undefined
+  }
   return {
     'tokenizer.json': isDeepStrictEqual(complete, json) ? content : JSON.stringify(complete),
     'tokenizer_config.json': jsonFile({
@@ -32,16 +40,20 @@ export function tokenizerFiles(content: Uint8Array, roles: TokenRoles, context: 
       model_input_names: ['input_ids', 'attention_mask'],
       model_max_length: context,
       clean_up_tokenization_spaces: false,
-      bos_token: texts[bos],
-      eos_token: texts[eos],
-      pad_token: texts[pad],
-      unk_token: texts[unk],
+      bos_token: nameOf('bos'),
+      eos_token: nameOf('eos'),
+      pad_token: nameOf('pad'),
+      unk_token: nameOf('unk'),
       chat_template: template,
     }),
     // Left from another model, they would override tokenizer_config.json.
     'chat_template.jinja': null,
+    'chat_template.json': null,
+    [NAMED_TEMPLATES]: null,
     'special_tokens_map.json': null,
-    'generation_config.json': jsonFile({
+    'added_tokens.json': null,
+    'generation_config.json': configText({
+      ...roles.generation,
       ...tokenIdConfig(roles),
       ...(roles.ends.length > 0 && { eos_token_id: roles.ends }),
     }),

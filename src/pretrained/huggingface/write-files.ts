@@ -1,9 +1,9 @@
-import { rm, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { blockFormats, formatNumbers } from '../../compute/weights/block-formats.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { storageError } from '../../core/storage.ts'
 import { isGain } from '../architectures/architecture.ts'
+import { StagedFiles } from '../staged-files.ts'
 import type { TensorReader } from '../streamed-model.ts'
 import { elements, encodeHeader, type StoredTensor } from './safetensors.ts'
 
@@ -61,22 +61,28 @@ export function* encodeFloats(values: Float32Array, dtype: FloatDtype): Generato
 }
 
 /**
- * Writes files in order, each whole or not at all: where the last one is, all are.
+ * Writes all files or none.
+ * @param outer of a larger export that they belong to
  * @returns the paths written
  * @throws MurmurError `STORAGE_FAILED`; the signal's reason
  */
-export async function writeFiles(directory: string, files: FolderFiles, signal?: AbortSignal): Promise<string[]> {
-  try {
-    await makeDirectory(directory)
+export async function writeFiles(
+  directory: string,
+  files: FolderFiles,
+  signal?: AbortSignal,
+  outer?: StagedFiles,
+): Promise<string[]> {
+  const write = async (staged: StagedFiles): Promise<void> => {
+    await staged.makeFolder(directory)
     for (const [name, content] of Object.entries(files)) {
       const path = join(directory, name)
-      if (content === null) await rm(path, { force: true })
-      else await replaceFile(path, temporary => writeFile(temporary, content, { flush: true, signal }))
+      if (content === null) staged.remove(path)
+      else await staged.write(path, temporary => writeFile(temporary, content, { flush: true, signal }))
     }
-    await syncDirectory(directory)
-  } catch (error) {
+  }
+  await StagedFiles.during(write, outer).catch((error: unknown) => {
     signal?.throwIfAborted()
     throw storageError('write the model to', directory, error)
-  }
+  })
   return Object.keys(files).flatMap(name => (files[name] === null ? [] : join(directory, name)))
 }

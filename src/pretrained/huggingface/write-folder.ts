@@ -2,6 +2,7 @@ import { plainChat } from '../../compute/data/chat-template.ts'
 import { type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { requireArchitecture } from '../architectures/architectures.ts'
+import type { StagedFiles } from '../staged-files.ts'
 import { type TokenRoles, tokenIdConfig, tokenizerFiles } from './tokenizer-files.ts'
 import {
   type FlatWeights,
@@ -32,6 +33,7 @@ export async function writeHuggingFace(
   directory: string,
   content: HuggingFaceModel,
   signal?: AbortSignal,
+  staged?: StagedFiles,
 ): Promise<string[]> {
   const { model, state, tokenizer, dtype = 'float32' } = content
   const roles = { chat: plainChat, begins: [], ends: [], ...content.roles }
@@ -61,5 +63,5 @@ export async function writeHuggingFace(
     'config.json': jsonFile(config),
     'model.safetensors': weightsFile(state, architecture.gainOffset, dtype),
   }
-  return await writeFiles(directory, files, signal)
+  return await writeFiles(directory, files, signal, staged)
 }

@@ -1,5 +1,7 @@
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
+import type { ModelOutline } from '../../compute/models/outline.ts'
 import { architectures } from '../architectures/architectures.ts'
+import type { StagedFiles } from '../staged-files.ts'
 import { type FlatWeights, type FolderFiles, jsonFile, weightsFile, writeFiles } from './write-files.ts'
 
 /** What `from_pretrained` of transformers loads the base from. */
@@ -17,6 +19,8 @@ export interface PeftAdapter {
   /** By which the base multiplies its token embeddings. @default 1 */
   embeddingScale?: number | undefined
   base?: PeftBase | undefined
+  /** Of a base whose config.json names a class with other names for the layers. */
+  declared?: ModelOutline['declared']
   /** Its chat template may differ from the base's. */
   tokenizer?: FolderFiles
 }
@@ -26,7 +30,12 @@ export interface PeftAdapter {
  * @returns the paths written
  * @throws MurmurError `STORAGE_FAILED`
  */
-export async function writePeft(directory: string, adapter: PeftAdapter, signal?: AbortSignal): Promise<string[]> {
+export async function writePeft(
+  directory: string,
+  adapter: PeftAdapter,
+  signal?: AbortSignal,
+  staged?: StagedFiles,
+): Promise<string[]> {
   const { settings, base, tokenizer } = adapter
   const { config, weights } = settings.virtualTokens ? promptTuning(adapter) : lora(adapter)
   const files = {
@@ -39,7 +48,7 @@ export async function writePeft(directory: string, adapter: PeftAdapter, signal?
       ...config,
     }),
   }
-  return await writeFiles(directory, files, signal)
+  return await writeFiles(directory, files, signal, staged)
 }
 
 interface PeftMethod {
@@ -56,7 +65,20 @@ function promptTuning({ state: { tensors, parameters }, embeddingScale = 1 }: Pe
   }
 }
 
-function lora({ settings, state, kind }: PeftAdapter): PeftMethod {
+/** PEFT takes the tensors that fit the class in which the base was loaded, and passes over the others. */
+function underBothNames(
+  { tensors, parameters }: FlatWeights,
+  { prefix, replaces }: NonNullable<PeftAdapter['declared']>,
+): FlatWeights {
+  const twice = new Float32Array(2 * parameters.length)
+  twice.set(parameters)
+  twice.set(parameters, parameters.length)
+  const renamed = tensors.map(({ name, shape }) => ({ name: prefix + name.slice(replaces.length), shape }))
+  return { tensors: [...renamed, ...tensors], parameters: twice }
+}
+
+function lora({ settings, state: own, kind, declared }: PeftAdapter): PeftMethod {
+  const state = declared ? underBothNames(own, declared) : own
   // Architectures of one kind name their tensors alike.
   const { peft } = architectures.find(architecture => architecture.kind === (kind ?? 'llama'))!
   // A last name alone might also match a vision tower or experts.

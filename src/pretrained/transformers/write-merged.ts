@@ -7,6 +7,7 @@ import { configText } from '../huggingface/config-floats.ts'
 import { elements, encodeHeader, type TensorDtype } from '../huggingface/safetensors.ts'
 import { tokenizerFiles } from '../huggingface/tokenizer-files.ts'
 import { encodeFloats, FLOAT_DTYPES, type FloatDtype, writeFiles } from '../huggingface/write-files.ts'
+import type { StagedFiles } from '../staged-files.ts'
 import type { StreamedModel } from '../streamed-model.ts'
 import { storedChunks } from './packed-folder.ts'
 
@@ -26,6 +27,7 @@ export async function writeMerged(
   model: StreamedModel,
   dtype: FloatDtype,
   signal: AbortSignal,
+  staged?: StagedFiles,
 ): Promise<string[]> {
   const { config, tensors } = model.base.outlined!.model
   const changes = new Map(
@@ -43,7 +45,7 @@ export async function writeMerged(
     'config.json': configText(JSON.parse(written)),
     'model.safetensors': mergedFile(tensors, changes, dtype),
   }
-  return await writeFiles(folder, files, signal)
+  return await writeFiles(folder, files, signal, staged)
 }
 
 const OTHER_TOWERS = /vis(ion|ual)|audio|image|^mtp\./

@@ -3,7 +3,7 @@ import { type Adapter, isSoftPrompt } from '../../compute/models/adapter-kinds.t
 import type { SoftPrompt } from '../../compute/models/soft-prompt.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
-import { type PeftFolder, peftBase, peftChat, readPeft } from '../../pretrained/huggingface/read-peft.ts'
+import { type PeftFolder, peftBase, peftTokens, readPeft } from '../../pretrained/huggingface/read-peft.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
@@ -37,7 +37,7 @@ export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<Str
   if (!described) throw invalidModel(peft.path, `its base ${path} is neither a GGUF file nor a folder with config.json`)
   const base = await streamModel(described)
   const adapter = await readPeft(peft, base)
-  return withAdapter({ ...base, ...(await peftChat(peft, base)), name: peft.name, path: peft.path }, adapter)
+  return withAdapter({ ...base, ...(await peftTokens(peft, base)), name: peft.name, path: peft.path }, adapter)
 }
 
 /** A run's base, with the name and the chat template of the run. */

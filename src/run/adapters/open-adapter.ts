@@ -12,6 +12,8 @@ export interface AdapterBase {
   /** Its file. */
   path: string
   sha256: string
+  /** Its hash for a run that pins another, which an earlier release may have given it. @default `sha256` */
+  hashOf?(pinned: string): Promise<string>
   model: Pick<Model, 'parameters'>
 }
 
@@ -38,7 +40,8 @@ export async function openAdapter(
 ): Promise<OpenedAdapter> {
   const opened = await openCheckpoint(path, onProblem)
   const { specification, state } = opened
-  requireBase(opened, base)
+  const sha256 = (specification.base && (await base.hashOf?.(specification.base.sha256))) ?? base.sha256
+  requireBase(opened, { ...base, sha256 })
   const changes = changesIn(opened, base.model)
   return { name: specification.name, path: opened.path, step: state.step, specification, changes }
 }

@@ -3,18 +3,20 @@ import {
   describePeft,
   otherBaseWarning,
   type PeftFolder,
-  peftChat,
+  peftTokens,
   readPeft,
 } from '../../pretrained/huggingface/read-peft.ts'
 import type { ModelTokens } from '../../pretrained/language-model.ts'
 import type { OpenedLanguageModel } from '../model/open-language-model.ts'
 import { modelHash } from '../model-files/converted-folder.ts'
+import { describeBase } from '../model-files/kept-model.ts'
 import { type OpenedAdapter, openAdapter } from './open-adapter.ts'
 import { storedSitePrompt } from './stored-system-message.ts'
 import { promptWarning, trainedChat } from './trained-chat.ts'
 
 type Base = Omit<OpenedLanguageModel, 'memory'>
-type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & Pick<ModelTokens, 'chat' | 'ends'> & { round?: number }
+type ServedTokens = Pick<ModelTokens, 'tokenizer' | 'chat' | 'begins' | 'ends'>
+type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & ServedTokens & { round?: number }
 type OnProblem = (problem: { message: string }) => void
 
 /**
@@ -30,15 +32,19 @@ export async function openAdapters(
   onProblem: OnProblem,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, ServedAdapter>> {
-  const sha256 = await modelHash(base.path, signal)
+  const current = await modelHash(base.path, signal)
   const openRun = async (place: string): Promise<ServedAdapter> => {
-    const { name, changes, ...run } = await openAdapter(place, { ...base, sha256 }, onProblem)
+    const hashOf = (pinned: string): Promise<string> => modelHash(base.path, signal, pinned)
+    const { name, changes, ...run } = await openAdapter(place, { ...base, sha256: current, hashOf }, onProblem)
+    // An earlier release may have read other tokens from the same folder.
+    const pinned = run.specification.base
+    const own = pinned && pinned.sha256 !== current ? await describeBase(pinned) : base
     return {
       name,
       round: run.specification.round ?? 1,
       changes,
-      chat: trainedChat(base, run.specification, await storedSitePrompt(run)),
-      ends: base.ends,
+      ...servedTokens(own),
+      chat: trainedChat(own, run.specification, await storedSitePrompt(run)),
     }
   }
   const adapters = new Map<string, ServedAdapter>()
@@ -60,8 +66,20 @@ async function openPeft(peft: PeftFolder, base: Base, onProblem: OnProblem): Pro
   const changes = await readPeft(peft, base)
   const message = otherBaseWarning(peft, base.name)
   if (message) onProblem({ message })
-  return { name: peft.name, changes, ...(await peftChat(peft, base)) }
+  const own = await peftTokens(peft, base)
+  if (own.tokenizer.vocabulary > base.tokenizer.vocabulary)
+    throw usage(
+      `The tokenizer of the adapter ${peft.name} has ${own.tokenizer.vocabulary} tokens, and that of the base only ${base.tokenizer.vocabulary}: serve it alone, with \`murmur serve ${peft.path}\``,
+    )
+  return { name: peft.name, changes, ...servedTokens(own) }
 }
+
+const servedTokens = ({ tokenizer, chat, begins, ends }: ModelTokens): ServedTokens => ({
+  tokenizer,
+  chat,
+  begins,
+  ends,
+})
 
 function usage(message: string): MurmurError {
   return new MurmurError({ code: 'USAGE', message })

@@ -1,6 +1,6 @@
 import { readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { systemClock } from '../../core/clock.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { storageError } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
@@ -14,14 +14,37 @@ import { type FileContent, ModelCache } from './model-cache.ts'
 /**
  * Keeps a transformers folder as a lossless GGUF file, so that hashing, transfer and adapters know one kind of file.
  * It is converted again only if one of its files has changed.
+ * @param pinned hashes of stored runs. Releases up to 0.7.0 read fewer of a folder's files: where that gives one of these, it is the result.
  * @throws MurmurError see `folderToGguf` and `madeOnce`
  */
 export async function convertedFolder(
   folder: string,
   cache: ModelCache,
-  { signal, onProgress }: FetchInit,
+  init: FetchInit,
+  pinned: readonly string[] = [],
 ): Promise<FileContent> {
-  const note = cache.notePath('conversions', await fingerprint(folder))
+  const files = await fingerprint(folder)
+  const [current, earlier] = [false, true].map(isEarlier => conversion(folder, files, isEarlier, cache, init))
+  if (pinned.length === 0) return await current!.make()
+  const failure = (error: unknown): undefined => {
+    if (!isErrorCode(error, 'CHECKPOINT_INVALID') && !isErrorCode(error, 'TOKENIZER_INVALID')) throw error
+  }
+  for (const attempt of [earlier!.find, current!.make, earlier!.make]) {
+    const content = await attempt().catch(failure)
+    if (content && pinned.includes(content.sha256)) return content
+  }
+  return await current!.make()
+}
+
+/** @param files the folder's fingerprint */
+function conversion(
+  folder: string,
+  files: unknown,
+  isEarlier: boolean,
+  cache: ModelCache,
+  { signal, onProgress }: FetchInit,
+): { find(): Promise<FileContent | undefined>; make(): Promise<FileContent> } {
+  const note = cache.notePath('conversions', isEarlier ? files : { reader: 2, files })
   const report = () => onProgress?.({ task: `converting ${folderName(folder)} to GGUF, once` })
   const find = async () => {
     const text = checkTag('conversion', note, await readFile(note, 'utf8').catch(() => ''))
@@ -33,7 +56,7 @@ export async function convertedFolder(
     report()
     const file = `${note}.gguf`
     try {
-      await folderToGguf(folder, file, signal)
+      await folderToGguf(folder, file, signal, isEarlier)
       const content = await cache.adopt(file, signal)
       await writeFile(note, `${content.sha256} ${content.bytes}\n`)
       return content
@@ -42,12 +65,13 @@ export async function convertedFolder(
       throw storageError('write the model', file, error)
     }
   }
-  return await madeOnce(systemClock, { path: note, find, make, onWaiting: report }, signal)
+  return { find, make: () => madeOnce(systemClock, { path: note, find, make, onWaiting: report }, signal) }
 }
 
-/** The SHA-256 by which runs and peers know a model: of its file, or of what its folder is converted to. */
-export async function modelHash(path: string, signal: AbortSignal): Promise<string> {
+/** The SHA-256 by which runs and peers know a model: of its file, or of what its folder is converted to. @param pinned see `convertedFolder` */
+export async function modelHash(path: string, signal: AbortSignal, pinned?: string): Promise<string> {
   if ((await stat(path)).isFile()) return (await hashGguf(path, signal)).sha256
-  if (await isModelFolder(path)) return (await convertedFolder(path, new ModelCache(), { signal })).sha256
+  if (await isModelFolder(path))
+    return (await convertedFolder(path, new ModelCache(), { signal }, pinned ? [pinned] : [])).sha256
   throw new MurmurError({ code: 'USAGE', message: `Expected a GGUF file or a folder with config.json, got ${path}` })
 }

@@ -37,19 +37,22 @@ export async function identifyModels(
 
 /**
  * Brings a model into the cache, from its `source` or else from what its `file` names.
+ * `pinned` are the hashes of runs that are continued: see `convertedFolder`.
  * @throws MurmurError see `identifyModels`
  */
 export async function keepModel(
   named: ModelFile & { source?: string },
   cache: ModelCache,
-  { directory = '.', ...init }: FetchInit & { directory?: string },
+  { directory = '.', pinned = [], ...init }: FetchInit & { directory?: string; pinned?: readonly string[] },
 ): Promise<FileContent> {
   const { file, sha256: expected } = named
   const kept = expected === '' ? undefined : await cache.find(named, init.signal)
   if (kept) return { sha256: expected, bytes: (await stat(kept)).size }
   const { path, source } = await locateModel(named.source ?? file, init, directory)
   const folder = await modelFolderOf(path)
-  const content = folder ? await convertedFolder(folder, cache, init) : await ggufContent(path, file, init.signal)
+  const content = folder
+    ? await convertedFolder(folder, cache, init, expected ? [expected] : pinned)
+    : await ggufContent(path, file, init.signal)
   if (expected !== '' && expected !== content.sha256) {
     throw new MurmurError({
       code: 'MODEL_MISMATCH',

@@ -3,7 +3,8 @@ import { MurmurError } from '../../core/errors.ts'
 import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
-import { isInRunDirectory } from '../checkpoint/run-directory.ts'
+import { isInRunDirectory, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { withEarlierTokenizer } from '../model/run-tokenizer.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { Override } from '../specification/overrides.ts'
@@ -21,6 +22,8 @@ export interface RunOrigin {
   overrides?: readonly Override[]
   /** The run directory, which an earlier start may have used. */
   directory?: string
+  /** The base of the checkpoint that the run begins with. */
+  continued?: ModelFile | undefined
   /** The result of `locateFiles`. @default paths lead where they say */
   located?: RunSpecification
 }
@@ -31,7 +34,7 @@ export interface RunOrigin {
  */
 export async function fetchOwnModels(
   given: RunSpecification,
-  { path, overrides = [], directory, located = given }: RunOrigin,
+  { path, overrides = [], directory, continued, located = given }: RunOrigin,
   init: FetchInit,
   cache = new ModelCache(),
 ): Promise<RunSpecification> {
@@ -39,16 +42,20 @@ export async function fetchOwnModels(
   const models = frozenModels(given)
   const stored = path !== undefined && isInRunDirectory(path) ? await readSources(dirname(path)) : undefined
   const earlier: ModelSources = directory === undefined ? {} : await readSources(directory)
+  // A damaged run.yaml is reported when the directory is opened.
+  const before =
+    directory === undefined ? undefined : await readRunSpecification(runPaths(directory)).catch(() => undefined)
   for (const { key, file } of models) {
     const isOwn = !stored || overrides.some(override => sets(override, key, file))
     const named = { ...file, source: located[key]?.file }
     const model = isOwn ? resumed(named, earlier[key]) : await vouchedFor(file, stored[key], cache, path!)
-    Object.assign(specification, { [key]: { ...file, ...(await keepModel(model, cache, init)) } })
+    const pinned = [before?.[key], key === 'base' ? continued : undefined].flatMap(each => each?.sha256 || [])
+    Object.assign(specification, { [key]: { ...file, ...(await keepModel(model, cache, { ...init, pinned })) } })
   }
   const { data } = located
   const tokenizer = data.kind === 'text' && data.tokenizer.kind === 'file' ? data.tokenizer.file : undefined
   if (tokenizer && !stored && frozenModels(located).every(({ file }) => file.file !== tokenizer))
-    await locateModel(tokenizer, init)
+    return await withEarlierTokenizer(specification, before, (await locateModel(tokenizer, init)).path)
   return specification
 }
 

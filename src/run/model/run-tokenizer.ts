@@ -17,7 +17,9 @@ import { sha256Of } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
 import { ggufTokenizerJson } from '../../pretrained/gguf/gguf-tokenizer.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
+import { folderTokenizer } from '../../pretrained/huggingface/folder-tokens.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
+import { readJson } from '../../pretrained/huggingface/read-json.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 import { ModelCache } from '../model-files/model-cache.ts'
@@ -34,7 +36,7 @@ export async function identifyTokenizer(specification: RunSpecification, directo
   const { data } = specification
   if (data.kind !== 'text' || data.tokenizer.kind !== 'file' || data.tokenizer.sha256 !== '') return specification
   const { file } = data.tokenizer
-  const ofModel = await tokensOfModel(file, directory, specification)
+  const ofModel = await tokensOfModel(data.tokenizer, directory, specification)
   const sha256 = ofModel ? sha256Of(ofModel) : await identifyTokenizerFile(file, directory)
   return { ...specification, data: { ...data, tokenizer: { ...data.tokenizer, sha256 } } }
 }
@@ -50,7 +52,7 @@ export async function openNamedTokenizer(
   models: RunModels = {},
 ): Promise<Tokenizer> {
   if (config.kind !== 'file') return await openTokenizer(config, directory)
-  const ofModel = await tokensOfModel(config.file, directory, models)
+  const ofModel = await tokensOfModel(config, directory, models)
   return ofModel ? await parseTokenizer(ofModel, config.file) : await openTokenizer(config, directory)
 }
 
@@ -93,7 +95,7 @@ export async function findTokenizer(
   models: RunModels,
 ): Promise<Uint8Array> {
   if ('fetch' in source) return requireTokenizerHash(named, await source.fetch(), 'a peer sent it')
-  const ofModel = await tokensOfModel(named.file, source.directory, models)
+  const ofModel = await tokensOfModel(named, source.directory, models)
   return ofModel
     ? requireTokenizerHash(named, ofModel, 'the model has one')
     : await readTokenizerFile(named, source.directory)
@@ -102,13 +104,45 @@ export async function findTokenizer(
 type RunModels = Pick<RunSpecification, 'base' | 'teacher'>
 
 /** The tokenizer of a model as a tokenizer.json; undefined for another file. A Hub model must have been downloaded. */
-async function tokensOfModel(file: string, directory: string, models: RunModels): Promise<Uint8Array | undefined> {
+async function tokensOfModel(
+  { file, sha256 }: TokenizerFile,
+  directory: string,
+  models: RunModels,
+): Promise<Uint8Array | undefined> {
   const model = frozenModels(models).find(model => model.file.file === file)?.file
   const offline = { env: { ...process.env, HF_HUB_OFFLINE: '1' }, signal: new AbortController().signal }
   const path = (model && (await new ModelCache().find(model))) ?? (await locateModel(file, offline, directory)).path
   if (await isGguf(path)) return await ggufTokenizerJson(path)
   const folder = await modelFolderOf(path)
-  return folder === undefined ? undefined : await readTokenizer(join(folder, 'tokenizer.json'))
+  if (folder === undefined) return undefined
+  return (
+    (await pinnedFile(folder, sha256)) ?? (await folderTokenizer(folder, await readJson(folder, 'config.json'))).content
+  )
+}
+
+/** Releases up to 0.7.0 took a folder's tokenizer.json without the files beside it. Undefined unless it has the hash. */
+async function pinnedFile(folder: string, sha256: string): Promise<Uint8Array | undefined> {
+  const content = await readTokenizer(join(folder, 'tokenizer.json'))
+  return sha256Of(content) === sha256 ? content : undefined
+}
+
+/**
+ * Lets a run of such a release go on with its tokenizer.
+ * @param before the run that its directory holds
+ * @param path of the tokenizer that it names
+ */
+export async function withEarlierTokenizer(
+  run: RunSpecification,
+  before: RunSpecification | undefined,
+  path: string,
+): Promise<RunSpecification> {
+  const { data } = run
+  const kept = before?.data.kind === 'text' ? before.data.tokenizer : undefined
+  if (kept?.kind !== 'file' || data.kind !== 'text' || data.tokenizer.kind !== 'file' || data.tokenizer.sha256)
+    return run
+  const folder = await modelFolderOf(path)
+  if (folder === undefined || !(await pinnedFile(folder, kept.sha256))) return run
+  return { ...run, data: { ...data, tokenizer: { ...data.tokenizer, sha256: kept.sha256 } } }
 }
 
 /** That of a run on text. */

@@ -66,11 +66,30 @@ def linear_layers(model: Any) -> list[Json]:
     return layers
 
 
+def declared_names(config: Json, layers: list[Json]) -> Json:
+    """How the class that config.json names begins the layers' names, if that class wraps the text model in others."""
+    parsed = transformers.CONFIG_MAPPING[config["model_type"]].from_dict(trusted(config))
+    wrapper = transformers.MODEL_FOR_IMAGE_TEXT_TO_TEXT_MAPPING.get(type(parsed), None)
+    if wrapper is None or wrapper.__name__ not in (parsed.architectures or []):
+        return {}
+    try:
+        with torch.device("meta"):
+            model = transformers.AutoModelForImageTextToText.from_config(parsed, trust_remote_code=False)
+    except ImportError:  # its towers need a package that training on text does not
+        return {}
+    own, theirs = ([layer["name"] for layer in each] for each in (layers, linear_layers(model)))
+    replaces, prefix = (re.split(r"(?<=\.)\d+\.", "".join(names[:1]))[0] for names in (own, theirs))
+    renamed = {prefix + name.removeprefix(replaces) for name in own}
+    fits = prefix != replaces and renamed <= set(theirs) and all(name.startswith(replaces) for name in own)
+    return {"declared": {"prefix": prefix, "replaces": replaces}} if fits else {}
+
+
 def outline(config: Json) -> Json:
     model = skeleton(config)
     declared = getattr(model.config.get_text_config(), "max_position_embeddings", None)
+    layers = linear_layers(model)
     return {
         "context": min(declared or 65_536, 65_536),
         "vocabulary": model.get_input_embeddings().weight.shape[0],
-        "layers": linear_layers(model),
-    }
+        "layers": layers,
+    } | declared_names(config, layers)

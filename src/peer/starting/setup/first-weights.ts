@@ -31,8 +31,9 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
   const { model, base } = run
   const peft = await describePeft(path)
   if (peft) {
-    const { values, warnings } = await peftStart(peft, run)
+    const { values, warnings, requireTokens } = await peftStart(peft, run)
     const read: FirstWeights['read'] = async ({ tensors }, into) => {
+      requireTokens()
       for (const { name, offset, length } of tensors) into.set(values.get(name) ?? new Float32Array(length), offset)
     }
     return { path, warnings, read }

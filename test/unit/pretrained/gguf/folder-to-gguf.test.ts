@@ -17,22 +17,29 @@ import { tinyTokenizerJson } from '../../../support/tiny-tokenizer.ts'
 const { signal } = new AbortController()
 const openFolder = async (path: string) => await loadModel(await describeModelFolder(path))
 
-// Runs pin these hashes: if one changes, stored runs no longer recognise their base.
+// Runs pin these hashes: if one changes, stored runs no longer recognise their base. Releases up to 0.7.0 did not add the named <unk>.
 const precisions = {
   bfloat16: {
     bytes: 2,
     round: (value: number) => Math.round(value * 64) / 64,
-    sha256: '28ce237fec89dd56bfb126345429e9086932794fbf080de6f0dab1501f541889',
+    sha256: '0b47edabfd3b7090f82ac4287eae8a6facba86ca285efe75e788545fd23978bb',
+    earlier: '28ce237fec89dd56bfb126345429e9086932794fbf080de6f0dab1501f541889',
   },
   float16: {
     bytes: 2,
     round: Math.f16round,
-    sha256: 'a24ce59c6791e0fec45b477ad54e2ba08195416781948abb8217c7f64487ef8a',
+    sha256: '90dd2d2c2ea1363b55f49beb1df406891d87e742eeae45948c8d3862a34052fe',
+    earlier: 'a24ce59c6791e0fec45b477ad54e2ba08195416781948abb8217c7f64487ef8a',
   },
-  float32: { bytes: 4, round: Math.fround, sha256: 'cf82302035a2109eafe2e13e3618906f7972bf26ce0ab0f3409a74f864f3006c' },
+  float32: {
+    bytes: 4,
+    round: Math.fround,
+    sha256: 'aa72248c844d0dcac0f9a9b1863fc17df46cf18a96293e612770496d5ac5601c',
+    earlier: 'cf82302035a2109eafe2e13e3618906f7972bf26ce0ab0f3409a74f864f3006c',
+  },
 }
 
-for (const [name, { bytes, round, sha256 }] of Object.entries(precisions)) {
+for (const [name, { bytes, round, sha256, earlier }] of Object.entries(precisions)) {
   test.serial(`${name} weights keep their values and size, in the same bytes every time`, async t => {
     const folder = await tinyModelFolder(t, { round })
     const path = join(folder, 'base.gguf')
@@ -42,6 +49,8 @@ for (const [name, { bytes, round, sha256 }] of Object.entries(precisions)) {
     t.true(before.memory.parameters.every((value, i) => Object.is(value, after.memory.parameters[i])))
     t.is(Math.round((await stat(path)).size / before.memory.layout.length), bytes)
     t.is(await hashFile(path, signal), sha256)
+    await folderToGguf(folder, path, signal, true)
+    t.is(await hashFile(path, signal), earlier)
   })
 }
 
@@ -50,7 +59,8 @@ test('a tokenizer that GGUF cannot name is kept, with template and special token
   const folder = await tinyModelFolder(t, { tokenizer })
   await folderToGguf(folder, join(folder, 'base.gguf'), signal)
   const model = await openGguf(join(folder, 'base.gguf'))
-  t.deepEqual(model.tokenizer.json(), tokenizer)
+  const { added_tokens: [unknown, ...added] = [], ...json } = model.tokenizer.json()
+  t.deepEqual([unknown?.content, { ...json, added_tokens: added }], ['<unk>', tokenizer])
   t.deepEqual(model.chat.source, { jinja: TEMPLATE, bos_token: '<s>', eos_token: '</s>' })
   t.deepEqual([model.special, model.begins, model.ends], [specialIds, [specialIds.bos], [specialIds.eos, STOP]])
 })
@@ -65,7 +75,7 @@ test('a quantized file keeps all end tokens and exact tokens, and warns where ll
   const model = await openFolder(await tinyModelFolder(t))
   const path = join(model.path, 'int8.gguf')
   const planned = await planGguf(model, 'int8')
-  t.regex(planned.warnings.join(), /llama\.cpp .* "a<s>the"/)
+  t.regex(planned.warnings.join(), /llama\.cpp .* "a<unk>the"/)
   await writeGguf(path, planned, signal)
   const { ends, tokenizer } = await openGguf(path)
   t.deepEqual(ends, [specialIds.eos, STOP])

@@ -43,6 +43,19 @@ async function setUp(t: ExecutionContext) {
   return { files, hub, env, download, isWhole }
 }
 
+test('every file that changes tokens or template is downloaded', async t => {
+  const { files, hub, download } = await setUp(t)
+  const further = {
+    'added_tokens.json': json({}),
+    'chat_template.json': json({}),
+    'processor_config.json': json({}),
+    'additional_chat_templates/default.jinja': Buffer.from('chat'),
+  }
+  hub.publish({ ...files, ...further })
+  const folder = await download()
+  for (const [name, content] of Object.entries(further)) t.deepEqual(readFileSync(join(folder, name)), content)
+})
+
 test('only the needed files are downloaded, and only once', async t => {
   const { files, hub, env, download, isWhole } = await setUp(t)
   const commit = hub.publish({ 'pytorch_model.bin': json(0), 'onnx/config.json': json(0), 'a.gguf': json(0), ...files })

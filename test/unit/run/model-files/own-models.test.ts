@@ -1,7 +1,9 @@
 import { mkdtempSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
+import { hashFile } from '../../../../src/core/hash-file.ts'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
+import { openNamedTokenizer } from '../../../../src/run/model/run-tokenizer.ts'
 import { convertedFolder } from '../../../../src/run/model-files/converted-folder.ts'
 import { ModelCache } from '../../../../src/run/model-files/model-cache.ts'
 import { fetchOwnModels } from '../../../../src/run/model-files/own-models.ts'
@@ -9,6 +11,7 @@ import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { filesIn, MockHub, REPOSITORY } from '../../../support/mock-hub.ts'
 import { tinyModelFolder } from '../../../support/tiny-model-folder.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
+import { FIRST_FREE, tokenFolder } from '../../../support/token-folders.ts'
 
 const root = processFolder()
 const newFolder = (): string => mkdtempSync(join(root, 'f-'))
@@ -24,6 +27,18 @@ test('a folder is converted again only if it has changed, or its copy is damaged
   t.deepEqual([await convert(), conversions], [first, 2])
   writeFileSync(join(folder, 'chat_template.jinja'), 'another')
   t.not((await convert()).sha256, first.sha256)
+})
+
+test("a run of an earlier release goes on with a folder's bare tokenizer.json", async t => {
+  const [folder, directory] = [await tokenFolder({ 'added_tokens.json': { '<case>': FIRST_FREE } }), newFolder()]
+  const naming = (sha256?: string): string => JSON.stringify({ data: { tokenizer: { file: folder, sha256 } } })
+  const vocabulary = async (): Promise<number | undefined> => {
+    const { data } = await fetchOwnModels(parseSpecification(naming()), { directory }, { signal })
+    return data.kind === 'text' ? (await openNamedTokenizer(data.tokenizer, '.')).vocabulary : undefined
+  }
+  t.is(await vocabulary(), FIRST_FREE + 1)
+  writeFileSync(runPaths(directory).specification, naming(await hashFile(join(folder, 'tokenizer.json'), signal)))
+  t.is(await vocabulary(), FIRST_FREE)
 })
 
 test("names in a peer's run.yaml are neither downloaded nor opened", async t => {
