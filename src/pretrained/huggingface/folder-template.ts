@@ -54,7 +54,7 @@ export async function folderTemplate(path: string, named: TokenSettings['named']
     const found = JSON.stringify(names).slice(0, 100)
     throw invalidModel(path, `expected a chat template named default, found ${found}: save one as chat_template.jinja`)
   }
-  if (usual.trim() === '') throw invalidModel(path, 'its chat template is empty: restore it, or remove it')
+  if (usual.trim() === '') return undefined // it would drop every message
   const jinja = tools === undefined ? usual : `{% if tools %}\n${branch(tools)}{% else %}\n${branch(usual)}{% endif %}`
   return tokenVariables(jinja, named) + (own || takesText(path, jinja) ? '' : AS_PARTS) + jinja
 }

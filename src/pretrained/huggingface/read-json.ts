@@ -30,7 +30,13 @@ export async function readJson(
       ? {}
       : objectSchema.parse(JSON.parse(name === 'config.json' ? tagInfinity(text) : text, reviver))
   } catch (cause) {
-    throw invalidModel(folder, `expected an object in JSON in ${name}`, cause)
+    // The parser's message may also quote the file.
+    const line = /\(line (\d+) column \d+\)$/.exec((cause as Error).message)?.[1]
+    throw invalidModel(
+      folder,
+      `expected an object in JSON in ${name}${line ? `, but line ${line} is not valid` : ''}`,
+      cause,
+    )
   }
 }
 

@@ -50,6 +50,10 @@ test("the processor's template serves where the tokenizer has none", async t => 
   t.is(chat(question), '<|im_start|>user\nHi<|im_end|><|im_start|>assistant\n')
 })
 
+test('an empty template counts as none', async t => {
+  t.is((await read({ 'chat_template.jinja': '\n' })).chat(question), 'Hi')
+})
+
 test('what murmur would read otherwise than transformers is refused by name, in one line', async t => {
   const refusals: [Edits, RegExp][] = [
     [configured({ split_special_tokens: true }), /sets split_special_tokens/],
@@ -61,7 +65,7 @@ test('what murmur would read otherwise than transformers is refused by name, in 
     [{ 'added_tokens.json': { '<c>': 'next' } }, /added_tokens\.json: <c>, found "next"/],
     [configured({ added_tokens_decoder: { first: '<c>' } }), /tokenizer_config\.json: added_tokens_decoder/],
     [{ 'additional_chat_templates/rag.jinja': CHATML }, /template named default, found \["rag"\]/],
-    [{ 'chat_template.jinja': '' }, /chat template is empty/],
+    [{ 'generation_config.json': '{\n"top_k": 3,\n}' }, /generation_config\.json, but line 3 is not valid/],
     [{ ...configured({ chat_template: null }), 'chat_template.json': '{' }, /JSON in chat_template\.json/],
   ]
   for (const [edits, message] of refusals) {
