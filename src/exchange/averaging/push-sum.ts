@@ -150,8 +150,8 @@ export class PushSum implements ExchangeProtocol {
     if (this.weight(shard.name) < LEAST_WEIGHT) return { outcome: 'busy' }
     const partner = this.#choice.pick(shard.name)
     if (partner === undefined) return { outcome: 'no-partner' }
-    const { outcome } = await this.#give(shard, partner, 1 / 2, signal)
-    return { outcome, staleness: 0 }
+    const { outcome, staleness } = await this.#give(shard, partner, 1 / 2, signal)
+    return { outcome, staleness }
   }
 
   /** Leaves what it has to a neighbour. */

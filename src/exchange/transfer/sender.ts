@@ -46,12 +46,16 @@ export interface TransferResult {
   status: TransferStatus
   /** Where values come in return, 'ok' means that they came. */
   outcome: ExchangeOutcome
+  /** Local steps that this peer finished between reading the values and the end of the transfer. */
+  staleness: number
 }
 
 interface Attempt {
   exchange: OutgoingExchange
   transfer: Transfer
   /** Whether the receiver may have the values. */
+  /** Local steps finished when the values were read. */
+  readAt?: number
   sent: boolean
   taken: boolean
 }
@@ -78,15 +82,17 @@ export class Sender {
     const { partner, shard, values } = transfer
     const bytes = this.#init.codec.encoding.encodedLength(values.length)
     const exchange = new OutgoingExchange(this.#components, this.#init, { id: this.#nextId(), partner, shard, bytes })
-    const attempt = { exchange, transfer, sent: false, taken: false }
+    const attempt: Attempt = { exchange, transfer, sent: false, taken: false }
     const result = await exchange
       .onStream(signal, (channel, inner) => this.#converse(channel, attempt, inner))
       .then(
         () => ({ status: 'taken', outcome: 'ok' }) as const,
         error => settle(attempt, error, signal),
       )
+    const staleness = Math.max(0, this.#init.step() - (attempt.readAt ?? Infinity))
+    exchange.report.staleness = staleness
     exchange.record(result.outcome)
-    return result
+    return { ...result, staleness }
   }
 
   async #converse(channel: Channel, attempt: Attempt, signal: AbortSignal): Promise<void> {
@@ -99,6 +105,7 @@ export class Sender {
     await exchange.untilReady(inner => receiveMessage(channel, ['waiting', 'ready', 'refused'], inner), signal)
     signal.throwIfAborted()
     const { weight, encoded = format } = await transfer.fill(format)
+    attempt.readAt = step()
     attempt.sent = true
     await sendMessage(channel, { type: 'values', weight }, signal)
     await sendValues(channel, encoded.encoding, values, this.#components.clock, signal)
@@ -108,7 +115,11 @@ export class Sender {
 }
 
 /** Finds out what became of a transfer that did not end well. */
-async function settle(attempt: Attempt, error: unknown, signal: AbortSignal): Promise<TransferResult> {
+async function settle(
+  attempt: Attempt,
+  error: unknown,
+  signal: AbortSignal,
+): Promise<Omit<TransferResult, 'staleness'>> {
   const { exchange, transfer, sent, taken } = attempt
   const outcome = failureOf(error)
   if (taken) return { status: 'taken', outcome }
