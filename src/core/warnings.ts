@@ -184,6 +184,10 @@ export const WARNINGS = {
       "A partner's parameters failed the checks against Byzantine peers.",
       "Compare that site's setup, or remove it with `murmur remove`.",
     ],
+    'updates-refused': [
+      "A setting refused more than half of a site's updates, so the model holds less of that site's data.",
+      "Relax or remove `averaging.staleness` if the message names it. Otherwise compare that site's setup.",
+    ],
     'exchange-in-doubt': [
       'A partner did not say whether it applied an exchange.',
       'Nothing, unless it recurs. Then check that link.',

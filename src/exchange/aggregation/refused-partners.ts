@@ -9,16 +9,26 @@ const REASONS: Partial<Record<ExchangeOutcome, string>> = {
   invalid: 'one of the two sent implausible values',
 }
 
+/** The outcomes in which a setting of the run has refused an update that arrived. */
+export type Refusal = 'too-stale' | 'too-far'
+
+/** Fewer exchanges with a partner do not show how it usually fares. */
+const ENOUGH = 8
+
 const MAX_PARTNERS = 256
 
 /** Identities are free, so their number must not fill the log. */
 const MAX_WARNINGS = 32
 
-/** The partners with which the latest exchange of some shard was refused, by either side. */
+/** The partners with which the latest exchange of some shard was refused, by either side, and those that were refused most of the time. */
 export class RefusedPartners {
   readonly #telemetry: Telemetry
   readonly #describe: (peer: PeerId) => string
   readonly #shards = new Map<PeerId, Set<string>>()
+  /** The exchanges that this peer initiated, as far as an update arrived in them. */
+  readonly #tallies = new Map<PeerId, { tried: number; refusals: number }>()
+  /** In either role. */
+  #refusals: Record<Refusal, number> = { 'too-stale': 0, 'too-far': 0 }
   #warnings = 0
 
   constructor(telemetry: Telemetry, describe: (peer: PeerId) => string) {
@@ -30,12 +40,33 @@ export class RefusedPartners {
     return (this.#shards.get(peer)?.size ?? 0) > 0
   }
 
+  /** The partners whose updates were refused more often than taken. */
+  mostly(): { peer: PeerId; tried: number; refusals: number }[] {
+    const tallies = [...this.#tallies].map(([peer, tally]) => ({ peer, ...tally }))
+    return tallies.filter(({ tried, refusals }) => tried >= ENOUGH && 2 * refusals > tried)
+  }
+
+  /** The more frequent kind of refusal, if there was any. */
+  get usual(): Refusal | undefined {
+    const { 'too-stale': stale, 'too-far': far } = this.#refusals
+    return stale + far === 0 ? undefined : stale > far ? 'too-stale' : 'too-far'
+  }
+
   /** When this peer's own values were to blame, and have been replaced. */
   forget(): void {
     for (const shards of this.#shards.values()) shards.clear()
+    if (this.usual !== 'too-far') return
+    this.#tallies.clear()
+    this.#refusals = { 'too-stale': 0, 'too-far': 0 }
   }
 
-  note({ partner, shard, outcome }: Pick<ExchangeEvent, 'partner' | 'shard' | 'outcome'>): void {
+  note({ role, partner, shard, outcome }: Pick<ExchangeEvent, 'role' | 'partner' | 'shard' | 'outcome'>): void {
+    const isRefusal = outcome === 'too-stale' || outcome === 'too-far'
+    if (isRefusal) this.#refusals[outcome] += 1
+    if (role === 'initiator' && (isRefusal || outcome === 'ok')) {
+      const { tried = 0, refusals = 0 } = this.#tallies.get(partner) ?? {}
+      remember(this.#tallies, partner, { tried: tried + 1, refusals: refusals + Number(isRefusal) }, MAX_PARTNERS)
+    }
     const shards = this.#shards.get(partner)
     if (outcome === 'ok') shards?.delete(shard)
     const reason = REASONS[outcome]

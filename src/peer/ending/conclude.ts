@@ -12,6 +12,7 @@ import type { RunProgress } from '../training/progress/run-progress.ts'
 import { MOST_LISTED } from '../training/progress/site-report.ts'
 import { assembledHash } from './assemble.ts'
 import type { Ending } from './ending.ts'
+import { concludeRefusals, type Refusals } from './refusals.ts'
 import { remedyFor } from './remedy.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
 
@@ -50,8 +51,10 @@ export async function conclude(
   const { roster } = progress
   const model = shards && member.parts ? assembledHash(shards) : await hashOf(progress.common, components.clock)
   const isDistinct = progress.pace.sites !== 'replaceable'
+  const nameOf = (peer: string): string => roster.named(peer).name
+  const refusals = concludeRefusals(member.averaging.refused, init.specification, { telemetry, nameOf })
   const own = isDistinct
-    ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init)].slice(0, MOST_LISTED)
+    ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init, refusals)].slice(0, MOST_LISTED)
     : []
   progress.outcome = {
     model,
@@ -117,7 +120,7 @@ export async function conclude(
   // What people have decided needs no warning.
   const lost = found.missing.filter(({ reason }) => reason !== 'left' && reason !== 'removed')
   const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
-  const advice = progress.comparison.remedy ?? remedyFor({ ...found, missing: lost }, { ...init, quorum })
+  const advice = progress.comparison.remedy ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
   const remedy = advice && partitionText(views, init) + advice
   progress.result = { ...found, remedy }
   if (ending.expectsMean && found.notSharedWith.length > 0) {
@@ -152,10 +155,15 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
   return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
 
-function missingOthers(member: SwarmMember, { progress: { roster, history } }: ConcludeInit): MissingSite[] {
+function missingOthers(
+  member: SwarmMember,
+  { progress: { roster, history } }: ConcludeInit,
+  refusals: Refusals,
+): MissingSite[] {
   return roster.withData.flatMap(site => {
     const lack = site.counts ? history.lackOf(site.peer) : undefined
-    const refused = member.averaging.refused.has(site.peer) ? 'not-averaged' : undefined
+    const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
+    const refused = isRefused ? 'not-averaged' : undefined
     const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : refused
     return reason ? { ...roster.named(site.peer), reason } : []
   })

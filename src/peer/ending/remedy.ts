@@ -1,6 +1,7 @@
 import type { MissingReason } from '../../core/run-report.ts'
 import type { RunResult } from '../../core/telemetry.ts'
 import type { SitePlan } from '../training/progress/site-plan.ts'
+import type { Refusals } from './refusals.ts'
 
 interface RemedyInit {
   progress: { plan: Pick<SitePlan, 'isOwnLoop' | 'pace'> }
@@ -8,12 +9,13 @@ interface RemedyInit {
   specification: { round?: number | undefined }
   /** The largest `--wait-for` of any site. */
   quorum?: number
+  refusals?: Refusals
 }
 
 /** What to do about a result. It follows the cause, and names no option that was given already. */
 export function remedyFor(
   { missing, notSharedWith, sharedWith, refusedMean, shards }: Omit<RunResult, 'remedy'>,
-  { progress: { plan }, ending, specification, quorum = 1 }: RemedyInit,
+  { progress: { plan }, ending, specification, quorum = 1, refusals }: RemedyInit,
 ): string | null {
   const sites = 1 + sharedWith.length + notSharedWith.length
   const option = (flag: string): string => (plan.isOwnLoop ? `${flag.replace('-', '_')}=` : `--${flag}`)
@@ -27,6 +29,7 @@ export function remedyFor(
     apart: 'keep the sites connected',
     slow: 'give the slow site smaller batches or a faster machine',
     'stopped-early': 'let every site train to the end',
+    'not-averaged': refusals?.cure,
   }
   const lacking = shards?.find(({ hash }) => hash === null)
   if (lacking)
