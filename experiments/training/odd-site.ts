@@ -1,66 +1,117 @@
-// Does the built-in trainer, with its default clipping, learn what only one site knows? Three sites hold MNIST's digits 0 to 7,
-// and a fourth 8 and 9. Prints the accuracy on held-out images of 8 and 9.
-//   node experiments/training/odd-site.ts <folder with MNIST's t10k files> <output folder> [pooled|pairwise|sparse|secure ...]
+// Does the built-in trainer learn what only one site knows? Three sites share most classes, and a fourth alone holds the others.
+// Prints each arm's scores on held-out examples of the fourth site's classes.
+//   node experiments/training/odd-site.ts digits <folder with MNIST's t10k files> <output folder> [pooled|pairwise|fragments|sparse|secure ...]
+//   node experiments/training/odd-site.ts lora <folder with Banking77's train.csv and test.csv> <output folder> [the same arms]
+// `digits` trains an MLP, and the fourth site has 8 and 9. `lora` fine-tunes DistilGPT2 with all defaults, and it has three of nine intents.
+// Banking77 was collected and labelled by PolyAI (Casanueva et al. 2020, arXiv:2003.04807).
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { gunzipSync } from 'node:zlib'
+import { parse } from 'csv-parse/sync'
 import { PNG } from 'pngjs'
 import { murmur, trainTogether } from '../fine-tuning/local-sites.ts'
 
-const [SIDE, EXAMPLES, TRAINING, BATCH] = [28, 1500, 8000, 32]
-const SETTINGS = [
-  'data.kind=images',
-  `data.classes=${JSON.stringify([...'0123456789'])}`,
-  'model.kind=mlp',
-  'model.hidden=[48]',
-  'optimizer.kind=adamw',
-  'optimizer.learningRate=0.001',
-  'steps=120',
-]
-
-const [source, out, ...arms] = process.argv.slice(2)
-if (!source || !out) throw new Error('Expected the folder of MNIST and an output folder')
-const read = (name: string): Buffer => gunzipSync(readFileSync(join(source, `mnist-t10k-${name}-ubyte.gz`)))
-const [images, labels] = [read('images-idx3'), read('labels-idx1')]
-
-/** Writes these rows as images, in a folder for each digit. @returns the flag that names them */
-function written(name: string, rows: readonly number[], flag = '--data'): string[] {
-  for (const row of rows) {
-    const [folder, image] = [resolve(out!, name, `${labels[8 + row]}`), new PNG({ width: SIDE, height: SIDE })]
-    image.data = images.subarray(16 + row * SIDE ** 2).subarray(0, SIDE ** 2)
-    mkdirSync(folder, { recursive: true })
-    writeFileSync(
-      join(folder, `${row}.png`),
-      PNG.sync.write(image, { colorType: 0, inputColorType: 0, inputHasAlpha: false }),
-    )
-  }
-  return [flag, resolve(out!, name)]
+interface Case {
+  run: string[]
+  /** A site's batch. Pooled training takes those of all sites. */
+  batch: number
+  /** The paths of each site's data, of all of it together, and of the fourth site's test data. */
+  sites: string[]
+  pooled: string
+  test: string
 }
 
-const { odd = [], usual = [] } = Object.groupBy(labels.subarray(8).keys(), row =>
-  labels[8 + row]! >= 8 ? 'odd' : 'usual',
-)
-const owned = [...[0, 1, 2].map(site => usual.slice(site * EXAMPLES)), odd].map(rows => rows.slice(0, EXAMPLES))
-const test = written(
-  'test',
-  odd.filter(row => row >= TRAINING),
-  '--validation',
-)
-const run = SETTINGS.flatMap(setting => ['--set', setting])
+const [kind, source, out, ...arms] = process.argv.slice(2)
+if ((kind !== 'digits' && kind !== 'lora') || !source || !out)
+  throw new Error('Expected `digits` or `lora`, the folder of the data, and an output folder')
 
-for (const arm of arms.length > 0 ? arms : ['pooled', 'pairwise', 'sparse', 'secure']) {
+function digits(source: string, out: string): Case {
+  const [SIDE, EXAMPLES, TRAINING] = [28, 1500, 8000]
+  const read = (name: string): Buffer => gunzipSync(readFileSync(join(source, `mnist-t10k-${name}-ubyte.gz`)))
+  const [images, labels] = [read('images-idx3'), read('labels-idx1')]
+  /** Writes these rows as images, in a folder for each digit. */
+  const written = (name: string, rows: readonly number[]): string => {
+    for (const row of rows) {
+      const [folder, image] = [resolve(out, name, `${labels[8 + row]}`), new PNG({ width: SIDE, height: SIDE })]
+      image.data = images.subarray(16 + row * SIDE ** 2).subarray(0, SIDE ** 2)
+      mkdirSync(folder, { recursive: true })
+      writeFileSync(
+        join(folder, `${row}.png`),
+        PNG.sync.write(image, { colorType: 0, inputColorType: 0, inputHasAlpha: false }),
+      )
+    }
+    return resolve(out, name)
+  }
+  const { odd = [], usual = [] } = Object.groupBy(labels.subarray(8).keys(), row =>
+    labels[8 + row]! >= 8 ? 'odd' : 'usual',
+  )
+  const owned = [...[0, 1, 2].map(site => usual.slice(site * EXAMPLES)), odd].map(rows => rows.slice(0, EXAMPLES))
+  const settings = [
+    'data.kind=images',
+    `data.classes=${JSON.stringify([...'0123456789'])}`,
+    'model.kind=mlp',
+    'model.hidden=[48]',
+    'optimizer.kind=adamw',
+    'optimizer.learningRate=0.001',
+    'steps=120',
+    'batch=32',
+  ]
+  return {
+    run: settings.flatMap(setting => ['--set', setting]),
+    batch: 32,
+    sites: owned.map((rows, site) => written(`site-${site}`, rows)),
+    pooled: written('all', owned.flat()),
+    test: written(
+      'test',
+      odd.filter(row => row >= TRAINING),
+    ),
+  }
+}
+
+function lora(source: string, out: string): Case {
+  type Row = { text: string; category: string }
+  const EXAMPLES = 120
+  const read = (name: string): Row[] => parse<Row>(readFileSync(join(source, name)), { columns: true })
+  const [train, test] = [read('train.csv'), read('test.csv')]
+  const intents = [...new Set(train.map(({ category }) => category))].sort().filter((_, i) => i % 8 === 1)
+  const [usual, odd] = [intents.slice(0, 6), intents.slice(6, 9)]
+  /** Takes equally many examples of each intent. The sites that share an intent take turns. */
+  const examplesOf = (own: readonly string[], site: number, sites: number): Row[] =>
+    own.flatMap(intent =>
+      train
+        .filter(({ category }) => category === intent)
+        .filter((_, i) => i % sites === site)
+        .slice(0, EXAMPLES / own.length),
+    )
+  const written = (name: string, rows: readonly Row[]): string => {
+    const lines = rows.map(({ text, category }) => `${JSON.stringify({ prompt: text, completion: category })}\n`)
+    writeFileSync(resolve(out, name), lines.join(''))
+    return resolve(out, name)
+  }
+  const owned = [...[0, 1, 2].map(site => examplesOf(usual, site, 3)), examplesOf(odd, 0, 1)]
+  return {
+    run: ['--base', 'distilbert/distilgpt2'],
+    batch: 4,
+    sites: owned.map((rows, site) => written(`site-${site}.jsonl`, rows)),
+    pooled: written('all.jsonl', owned.flat()),
+    test: written(
+      'test.jsonl',
+      test.filter(({ category }) => odd.includes(category)),
+    ),
+  }
+}
+
+mkdirSync(out, { recursive: true })
+const { run, batch, sites, pooled, test } = { digits, lora }[kind](source, out)
+
+for (const arm of arms.length > 0 ? arms : ['pooled', 'pairwise', 'fragments', 'sparse', 'secure']) {
   const directory = (site: number): string => resolve(out, `${arm}-${site}`)
   if (arm === 'pooled')
-    await murmur(['train', ...run, '--set', `batch=${4 * BATCH}`, ...written('all', owned.flat()), '-d', directory(0)])
+    await murmur(['train', ...run, '--set', `batch=${sites.length * batch}`, '--data', pooled, '-d', directory(0)])
   else
     await trainTogether(
-      [
-        ...run,
-        '--set',
-        `batch=${BATCH}`,
-        ...(arm === 'secure' ? ['--secure'] : ['--set', `averaging.algorithm=${arm}`]),
-      ],
-      owned.map((rows, site) => [...written(`site-${site}`, rows), '-d', directory(site)]),
+      [...run, ...(arm === 'secure' ? ['--secure'] : ['--set', `averaging.algorithm=${arm}`])],
+      sites.map((data, site) => ['--data', data, '-d', directory(site)]),
     )
-  console.log(arm, JSON.stringify(await murmur(['evaluate', directory(0), ...test])))
+  console.log(arm, JSON.stringify(await murmur(['evaluate', directory(0), '--validation', test])))
 }
