@@ -4,7 +4,7 @@ name: quick-comparison
 question: Does gossip learn more than all-reduce in equal time, with a straggler, and with different data at each peer?
 description: >-
   Four peers train a tiny GPT on links of 100 Mb/s and 10 ms. All-reduce averages every gradient, pairwise gossip averages with one
-  random partner, and the gossipsub arm publishes fragments of the model to all peers. With different data, they instead classify
+  random partner, and the gossipsub arm publishes the model to all peers and averages with all at once. With different data, they instead classify
   digits, of which each has its own. Only then does the pooled second moment apply; elsewhere that arm equals pairwise gossip.
 measure: loss at equal time
 baseline: all-reduce

@@ -18,9 +18,14 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'rollbacks position sites sites.steps sites.gap from to steps done work',
     decisions: 'reason sites.isLeftBehind',
   },
-  'exchange/averaging/fragment-message': { protocol: 'version step start length confirmer publisher shard' },
   'exchange/calls/protocol': { protocol: 'type reason' },
   'exchange/exactly-once/offer': { protocol: 'type version run id shard length codec', decisions: 'reason' },
+  'exchange/fragments/link': { protocol: 'type run id index shard start', timing: 'time echo', decisions: 'weight' },
+  'exchange/fragments/message': {
+    protocol: 'shard start length sequence degree id index bytes wantsReceipt header',
+    timing: 'readAt',
+    model: 'codec bounds',
+  },
   'exchange/lending/protocol': {
     protocol: 'type model first count reason',
     inference: 'sequences context lengths added',

@@ -41,7 +41,7 @@ for (const [algorithm, withModel] of [
     const refused: string[] = []
     for (const { name, idIn } of topics)
       await transport.publish(idIn('run'), new Uint8Array()).catch(() => refused.push(name))
-    t.deepEqual(refused, ['fragment', 'fragment-receipt'])
+    t.deepEqual(refused, ['fragment'])
   })
 
 test('a site that stands still with steps of its own shows only the last mean, on any stream', async t => {

@@ -123,6 +123,7 @@ export async function trainSites(
       accuracy,
       parameters: (id: string) => peers[ids.indexOf(id)]!.last!.parameters,
       seconds: time.now() / 1000,
+      traffic: (id: string) => network.traffic(id),
       all,
       result: (id: string) => all(id, 'result').at(-1)!,
       warnings: (id: string) => all(id, 'warning').map(({ reason }) => reason),

@@ -85,7 +85,7 @@ function beforeMean(end: SwarmMeasurement, summaries: readonly PeerSummary[]): S
 /** How parameters travel, for the two algorithms that the README contrasts. */
 const ROUTES: Partial<Record<RunSpecification['averaging']['algorithm'], string>> = {
   pairwise: 'asynchronously with one partner at a time, over direct streams',
-  fragments: 'each peer publishes its parameters to all others through gossipsub',
+  fragments: 'each peer publishes its parameters to its neighbours through gossipsub',
 }
 
 /** @param columns width of the terminal, if it is one */

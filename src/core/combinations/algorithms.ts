@@ -20,14 +20,26 @@ interface AlgorithmTraits {
   sums?: true
   /** A site that most others refuse starts again from their model. */
   rejoinsOutcasts?: true
+  /** An exchange mixes a shard and its moments at both sites. */
+  mixesShards?: true
 }
 
+const GOSSIP = {
+  ending: 'mean',
+  shardwise: true,
+  weights: true,
+  moments: true,
+  partialView: true,
+  rejoinsOutcasts: true,
+  mixesShards: true,
+} satisfies AlgorithmTraits
+
 const ALGORITHMS = {
-  pairwise: { ending: 'mean', shardwise: true, weights: true, moments: true, partialView: true, rejoinsOutcasts: true },
+  pairwise: GOSSIP,
   sparta: { ending: 'mean', shardwise: true, weights: true, partialView: true },
   sparse: { ending: 'shared', weights: true, moments: true },
   'push-sum': { ending: 'mean', shardwise: true },
-  fragments: { ending: 'mean', shardwise: true },
+  fragments: GOSSIP,
   easgd: { ending: 'mean', shardwise: true },
   'parameter-server': { ending: 'mean' },
   none: { ending: 'alone', shardwise: true },

@@ -210,7 +210,7 @@ export class CurveBuckets {
     const initiated = event.role === 'initiator'
     this.#addBytes(bucket, event)
     // Each exchange once: both sides report it, but for partners that publish to all.
-    if (!initiated && this.#reporters.reports(event.partner)) return
+    if (!initiated && (event.partner === ALL_PEERS || this.#reporters.reports(event.partner))) return
     const ok = event.outcome === 'ok'
     // What was published is tried once, however many receive it.
     if (initiated || !this.#reporters.publishes(event.partner)) {

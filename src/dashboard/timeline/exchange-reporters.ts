@@ -1,4 +1,4 @@
-import { ALL_PEERS } from '../../core/telemetry.ts'
+import { isFormerPublication } from '../../run/records/exchange-totals.ts'
 import type { Observation } from './observation.ts'
 
 /** Peers remembered, four times as many as are shown: a malicious peer could invent any number. */
@@ -17,7 +17,7 @@ export class ExchangeReporters {
     const { by } = observation
     remember(this.#seen, by)
     if (observation.type !== 'heartbeat') remember(this.#recording, by)
-    if (observation.type === 'exchange' && observation.partner === ALL_PEERS) remember(this.#publishing, by)
+    if (observation.type === 'exchange' && isFormerPublication(observation)) remember(this.#publishing, by)
   }
 
   /** Whether the dashboard has a peer's own records, not only its heartbeats. */

@@ -43,7 +43,7 @@ export function thresholdsFor(specification: ShownSpecification | undefined): Al
   return {
     ...defaults,
     staleness: bound ?? Math.max(typeof every === 'number' ? every : 0, LEAST_STALENESS),
-    // Fragments are published and have no round trip.
+    // `fragments` has no setting `timeout`.
     roundTripMs: timeout === undefined ? defaults.roundTripMs : (timeout * 1000) / 2,
   }
 }

@@ -148,6 +148,13 @@ export class PartnerTrust {
     record.note({ partner, step, harm, tolerance })
   }
 
+  /** Takes note of the sum of several partners' corrections, which was applied at once. What harm each one did is then unknown. */
+  followedAll(partners: readonly PeerId[], { shard }: Subject, { half, own, step }: Omit<Offered, 'distance'>): void {
+    const { radius, record } = this.#of(shard)
+    radius.begin(own.values, half, -1)
+    for (const partner of partners) record.note({ partner, step, harm: undefined, initiated: true })
+  }
+
   /** Takes note that the correction just followed came from an exchange that this peer initiated. */
   initiated(partner: PeerId, shard: string): void {
     this.#of(shard).record.initiated(partner)

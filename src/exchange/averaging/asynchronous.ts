@@ -43,7 +43,10 @@ export interface ExchangeProtocol {
   /** Before the first answer. */
   begin?(): Promise<void>
   /** One at a time; never rejects; ends soon once the signal fires. */
-  exchange(shard: Shard, signal: AbortSignal): Promise<ExchangeResult>
+  exchange(shard: Shard, signal: AbortSignal): Promise<ExchangeResult | OpenExchange>
+  /** The shards whose exchange partners have begun, and in which this peer has yet to do its part. `wake` has them looked at. */
+  requested?(): Iterable<string>
+  onStep?(): void
   /** From now on nothing new is accepted; what is under way may end. */
   refuse?(): void
   /** After everything has ended. */
@@ -59,6 +62,12 @@ export interface ExchangeResult {
   distance?: number
 }
 
+/** An exchange in which this peer has done its part. Other shards go on meanwhile, but the same shard waits for the result. */
+export interface OpenExchange {
+  /** Never rejects. */
+  result: Promise<ExchangeResult>
+}
+
 /** What the averager provides to its algorithm. */
 export interface ExchangeContext {
   counters: AveragingCounters
@@ -68,6 +77,8 @@ export interface ExchangeContext {
   longest: number
   /** Local steps finished, as last reported. */
   step(): number
+  /** Local steps finished after a time on this peer's clock. */
+  stepsSince(time: number): number
   /** Milliseconds that this peer's steps take. */
   stepMs(): number
   /** Whether exchanges follow each other as often as the peer can afford. */
@@ -78,6 +89,8 @@ export interface ExchangeContext {
   rest(): number
   /** Counts what a stream took. */
   onBytes(traffic: Traffic): void
+  /** Tells the averager that `requested` may have more. */
+  wake(): void
 }
 
 /**
@@ -103,6 +116,10 @@ class AsynchronousAverager implements Averager {
   readonly #protocol: ExchangeProtocol
   /** Shards that wait for their exchange, in order. */
   readonly #waiting = new Map<string, PromiseWithResolvers<ExchangeOutcome>>()
+  /** Shards with an `OpenExchange`. */
+  readonly #open = new Map<string, Promise<void>>()
+  /** Local steps finished when a partner last requested each shard. */
+  readonly #requestedAt = new Map<string, number>()
   readonly #answering = new Set<Promise<void>>()
   readonly #cut = new AbortController()
   #working: Promise<void> | undefined
@@ -129,6 +146,7 @@ class AsynchronousAverager implements Averager {
       timeout: timeout * 1000 + longest / SLOWEST_LINK,
       longest,
       step: () => this.#step ?? 0,
+      stepsSince: time => this.#stepTime.since(time),
       stepMs: () => this.#stepTime.slowest,
       isPaced: every === 'auto',
       isOverdrawn: () => every === 'auto' && this.#pace.isOverdrawn,
@@ -138,6 +156,7 @@ class AsynchronousAverager implements Averager {
         this.counters.bytesReceived += traffic.bytesReceived
         this.#pace.charge(traffic)
       },
+      wake: () => this.#followRequests(),
     })
     if (this.#protocol.barriers) this.barriers = this.#protocol.barriers
   }
@@ -170,6 +189,7 @@ class AsynchronousAverager implements Averager {
     for (const waiting of this.#waiting.values()) waiting.resolve('cancelled')
     this.#waiting.clear()
     await Promise.allSettled([this.#working, ...this.#answering])
+    await Promise.all(this.#open.values())
     await this.#protocol.end?.(this.#cut.signal)
     await Promise.allSettled(this.#answering) // a partner may have asked again, on a new stream, whether its exchange was applied
   }
@@ -177,8 +197,9 @@ class AsynchronousAverager implements Averager {
   onStep(step: number): void {
     const before = this.#step ?? step - 1
     this.#step = step
-    this.#stepTime.next()
+    this.#stepTime.next(Math.max(1, step - before))
     if (this.#stopped) return
+    this.#protocol.onStep?.()
     if (this.#every === 'auto') this.#followPace()
     else this.#followPeriod(before, step, this.#every)
   }
@@ -188,6 +209,7 @@ class AsynchronousAverager implements Averager {
     for (let s = Math.max(before + 1, step - every + 1); s <= step; s++) {
       for (const k of dueShards(s, every, this.hosts.length)) {
         const shard = this.hosts[k]!
+        if (s - (this.#requestedAt.get(shard) ?? -Infinity) < every) continue
         if (this.#waiting.has(shard)) this.counters.skipped += 1
         else void this.exchange(shard)
       }
@@ -201,30 +223,65 @@ class AsynchronousAverager implements Averager {
     if (shard !== undefined) void this.exchange(this.hosts[shard]!)
   }
 
+  /** Begins an exchange that partners have requested, unless one is under way. */
+  #followRequests(): void {
+    if (this.#working || this.#stopped) return
+    for (const shard of this.#protocol.requested?.() ?? []) {
+      if (this.#open.has(shard)) continue
+      this.#requestedAt.set(shard, this.#step ?? 0)
+      this.#pace.answered(this.hosts.indexOf(shard), this.#step ?? 0)
+      return void this.exchange(shard)
+    }
+  }
+
   exchange(name: string): Promise<ExchangeOutcome> {
     if (this.#stopped) return Promise.resolve('cancelled')
     const shard = this.#components.shards.find(candidate => candidate.name === name)
     if (!shard) return Promise.resolve('mismatch')
     const waiting = this.#waiting.get(name) ?? Promise.withResolvers<ExchangeOutcome>()
     this.#waiting.set(name, waiting)
-    this.#working ??= this.#work()
+    this.#proceed()
     return waiting.promise
+  }
+
+  #proceed(): void {
+    if (this.#nextWaiting() !== undefined) this.#working ??= this.#work()
+  }
+
+  #nextWaiting(): string | undefined {
+    return this.#waiting.keys().find(name => !this.#open.has(name))
   }
 
   /** Exchanges what waits, one shard after the other. */
   async #work(): Promise<void> {
     await null // so that what is due at one step is all queued before the first begins
-    for (const [name, waiting] of this.#waiting) {
+    for (let name = this.#nextWaiting(); name !== undefined; name = this.#nextWaiting()) {
+      const waiting = this.#waiting.get(name)!
       this.#waiting.delete(name)
       const shard = this.#components.shards.find(candidate => candidate.name === name)!
-      const { outcome, staleness, distance } = await this.#protocol.exchange(shard, this.#cut.signal)
-      countOutcome(this.counters, outcome)
-      if (outcome === 'ok' && staleness !== undefined) countStaleness(this.counters, staleness)
-      if (outcome === 'ok' && distance !== undefined) this.#pace.found(this.hosts.indexOf(name), distance)
-      waiting.resolve(outcome)
+      const ended = await this.#protocol.exchange(shard, this.#cut.signal)
+      if ('result' in ended) this.#open.set(name, this.#awaitResult(name, ended).then(waiting.resolve))
+      else waiting.resolve(this.#count(name, ended))
     }
     // In the same turn as the loop's last look at the queue: what is queued after this starts a new loop.
     this.#working = undefined
     this.#followPace()
+    this.#followRequests()
+  }
+
+  async #awaitResult(name: string, { result }: OpenExchange): Promise<ExchangeOutcome> {
+    const outcome = this.#count(name, await result)
+    this.#open.delete(name)
+    this.#proceed()
+    this.#followPace()
+    this.#followRequests()
+    return outcome
+  }
+
+  #count(name: string, { outcome, staleness, distance }: ExchangeResult): ExchangeOutcome {
+    countOutcome(this.counters, outcome)
+    if (outcome === 'ok' && staleness !== undefined) countStaleness(this.counters, staleness)
+    if (outcome === 'ok' && distance !== undefined) this.#pace.found(this.hosts.indexOf(name), distance)
+    return outcome
   }
 }

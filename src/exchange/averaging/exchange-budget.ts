@@ -101,6 +101,11 @@ export class ExchangeBudget {
     return shard
   }
 
+  /** Notes that a shard is exchanged at a partner's request, which counts as its turn. */
+  answered(shard: number, step: number): void {
+    this.#begun[shard] = step
+  }
+
   /** @param distance to the partner of a shard's exchange, root mean square */
   found(shard: number, distance: number): void {
     const usual = this.#distances.get(shard)?.usual ?? distance

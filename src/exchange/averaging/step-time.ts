@@ -2,23 +2,37 @@ import type { Clock } from '../../core/clock.ts'
 
 const REMEMBERED = 16
 
+/** The ends of so many steps are known. An older age is estimated from their pace. */
+const MOST_ENDS = 1024
+
 /** How long a peer's steps take: some values are read, and all are changed, between two of them, so that partners wait for their ends. */
 export class StepTime {
   readonly #clock: Pick<Clock, 'now'>
   readonly #latest: number[] = []
   /** When the step under way began; undefined before the first one ended, as nobody said when that began. */
   #begun: number | undefined
+  readonly #ends: number[] = []
 
   constructor(clock: Pick<Clock, 'now'>) {
     this.#clock = clock
   }
 
-  /** A step is over, and the next one begins. */
-  next(): void {
+  /** A step is over, and the next one begins. @param steps how many have ended, since they may be reported in bunches */
+  next(steps = 1): void {
     const now = this.#clock.now()
+    for (let i = 0; i < Math.min(steps, MOST_ENDS); i++) this.#ends.push(now)
+    this.#ends.splice(0, this.#ends.length - MOST_ENDS)
     if (this.#begun !== undefined) this.#latest.push(now - this.#begun)
     if (this.#latest.length > REMEMBERED) this.#latest.shift()
     this.#begun = now
+  }
+
+  /** The steps that have ended after a time on this peer's clock: the age of values that were read then. */
+  since(time: number): number {
+    const known = this.#ends.length - 1 - this.#ends.findLastIndex(end => end <= time)
+    if (known < MOST_ENDS) return known
+    const [first, last] = [this.#ends[0]!, this.#ends.at(-1)!]
+    return Math.round((known * (last - time)) / Math.max(1, last - first))
   }
 
   /** Milliseconds of the slowest of the latest steps, the one under way among them; 0 before the first one ended. */

@@ -72,7 +72,7 @@ export class AveragedModel implements CommonModel {
 
   async open(): Promise<void> {
     const { pace, history } = this.progress
-    if (rulesOf(this.init.specification).mixesInPairs && pace.sites === 'needed') history.unshared ??= 0
+    if (rulesOf(this.init.specification).mixesShards && pace.sites === 'needed') history.unshared ??= 0
   }
 
   /** Resumes an outer optimizer. After catching up, the other sites have a newer state of it, and hand that over. */

@@ -19,8 +19,8 @@ export interface AveragingRules {
   needsGradients: boolean
   /** Whether gradients are added up as integers, which needs one schedule and the same batch statistics at all sites. */
   needsEqualState: boolean
-  /** Whether two sites swap one shard at a time, so that an exchange mixes both. */
-  mixesInPairs: boolean
+  /** Whether sites swap one shard at a time, so that an exchange mixes both sides. */
+  mixesShards: boolean
   weighsSites: boolean
   /** Whether the others can go on when a site withdraws. Rounds need all their members. */
   allowsWithdrawal: boolean
@@ -38,6 +38,7 @@ export function rulesOf({ averaging }: { averaging: Averaging }): AveragingRules
     weights = false,
     synchronous,
     rejoinsOutcasts = false,
+    mixesShards = false,
   } = traitsOf(averaging)
   const every = 'every' in averaging ? averaging.every : 1
   return {
@@ -48,7 +49,7 @@ export function rulesOf({ averaging }: { averaging: Averaging }): AveragingRules
     isReplicated: ending === 'shared',
     needsGradients: gradients,
     needsEqualState: sums,
-    mixesInPairs: averaging.algorithm === 'pairwise',
+    mixesShards,
     weighsSites: weights,
     allowsWithdrawal: weights && !synchronous,
     rejoinsOutcasts,

@@ -29,7 +29,7 @@ export const emptyTotals: ExchangeTotals = {
 
 /** The totals after one more exchange. Pure. */
 export function addExchange(totals: ExchangeTotals, event: ExchangeEvent): ExchangeTotals {
-  const publishes = totals.publishes || event.partner === ALL_PEERS
+  const publishes = totals.publishes || isFormerPublication(event)
   const role = event.role === 'initiator' ? 'exchanges' : 'answered'
   const stale = event.outcome === 'ok' && knowsStaleness(event, publishes)
   return {
@@ -42,6 +42,10 @@ export function addExchange(totals: ExchangeTotals, event: ExchangeEvent): Excha
     bytesReceived: totals.bytesReceived + event.bytesReceived,
   }
 }
+
+/** Up to release 0.7, a peer recorded its publications as the exchanges that it initiated, and their receivers were responders. */
+export const isFormerPublication = ({ role, partner }: ExchangeEvent): boolean =>
+  role === 'initiator' && partner === ALL_PEERS
 
 /** Each exchange counts once: the initiator knows its staleness, or the receiver of what is published to all peers. */
 export function knowsStaleness({ role, partner }: ExchangeEvent, publishes: boolean): boolean {

@@ -55,6 +55,8 @@ const ADAPTER_TIMEOUT = 120
 const INNER_BY_WIDTH = 3
 /** The warm-up of a run with `time`, in steps. A slow site may make only a few dozen before the deadline. */
 const TIMED_WARMUP = 4
+/** Under `fragments`, two sites then meet in the middle with one exchange. */
+const FRAGMENT_WEIGHT = 0.5
 
 const when = <T>(condition: unknown, value: T): T | undefined => (condition ? value : undefined)
 const always = (): boolean => true
@@ -259,6 +261,16 @@ export const DEFAULTS: readonly DefaultRule[] = [
         averaging.algorithm === 'fragments' && (last?.algorithm !== 'fragments' || last.every === 'auto'),
         'auto',
       )
+    },
+  },
+  {
+    stage: 'start',
+    key: 'averaging.weight',
+    value: ({ averaging }, { stored = [], trained = [] }) => {
+      const hadOther = [...stored, ...trained].some(
+        each => each.averaging.algorithm === 'fragments' && each.averaging.weight !== FRAGMENT_WEIGHT,
+      )
+      return when(averaging.algorithm === 'fragments' && !hadOther, FRAGMENT_WEIGHT)
     },
   },
   {

@@ -25,6 +25,7 @@ export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
   if (isMapping(value.sites) && value.sites.leastSteps !== undefined) return { ...value, version: 7 }
   const { algorithm, every, secondMoment } = isMapping(value.averaging) ? value.averaging : {}
+  if (algorithm === 'fragments' && secondMoment !== undefined) return { ...value, version: 7 }
   if (secondMoment !== undefined || (algorithm === 'fragments' && every === 'auto')) return { ...value, version: 6 }
   if (value.origin !== undefined) return { ...value, version: 5 }
   const patience = isMapping(value.evaluation) ? value.evaluation.patience : undefined

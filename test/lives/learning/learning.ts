@@ -14,8 +14,8 @@ import { adamLoop, tensorsOf } from './adam-loop.ts'
 import { averagingOf, type Combination } from './combinations.ts'
 import { STEPS, settingsOf, type Task, taskOf } from './tasks.ts'
 
-/** The algorithms that a run gets by default. The others are for research, and need only beat a lone site. */
-const DEFAULTS = ['pairwise', 'sparse', 'all-reduce']
+/** The algorithms that must learn every site's data. The others are for research, and need only beat a lone site. */
+const FOR_USERS = ['pairwise', 'fragments', 'sparse', 'all-reduce']
 /** Shares of pooled training's score on what only one site knows. Pooled training has every site's data all along, in equal parts. */
 const LEAST_SHARE = { usual: 0.75, lateOrLight: 0.6 }
 /** The defaults of these algorithms mix over thousands of steps. */
@@ -110,7 +110,8 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
   for (const { site, message } of play.failures) yield `${site} failed: ${message}`
   const result = play.all('result', 'a').at(-1)
   // A research algorithm may leave sites so far apart that one refuses their mean. Its result must then name the others.
-  const apart = !DEFAULTS.includes(algorithm) && result?.refusedMean ? result.notSharedWith.map(({ peer }) => peer) : []
+  const apart =
+    !FOR_USERS.includes(algorithm) && result?.refusedMean ? result.notSharedWith.map(({ peer }) => peer) : []
   for (const id of play.remaining) {
     const own = play.all('result', id).at(-1)
     if (!own || own.at > play.orderAt) yield `${id} does not end by itself`
@@ -118,7 +119,7 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
   }
   const named = result?.missing.map(({ peer }) => peer) ?? []
   // No site is away for longer than the others must wait, so only a late one may be missing.
-  for (const id of named) if (id !== late && DEFAULTS.includes(algorithm)) yield `${id} is missing`
+  for (const id of named) if (id !== late && FOR_USERS.includes(algorithm)) yield `${id} is missing`
   for (const [id, score] of Object.entries(scores)) {
     if (
       !play
@@ -128,7 +129,7 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
     )
       yield `${id} is not reported`
     const share = LEAST_SHARE[id === late || (weights === 'examples' && id !== 'a') ? 'lateOrLight' : 'usual']
-    if (DEFAULTS.includes(algorithm) && !named.includes(id) && !(score >= share * task.pooled[id]!))
+    if (FOR_USERS.includes(algorithm) && !named.includes(id) && !(score >= share * task.pooled[id]!))
       yield `${id} scores ${score.toFixed(2)} on its own data, and pooled training ${task.pooled[id]!.toFixed(2)}`
   }
   const ages = new Set(Object.values(play.checkpoints).map(({ optimizerAge }) => optimizerAge))

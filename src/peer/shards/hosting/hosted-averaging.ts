@@ -158,15 +158,14 @@ export class HostedAveraging {
   /** Reports the exchanges that this peer initiated to observers too. */
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
-    if (event.type !== 'exchange') return
+    if (event.type !== 'exchange' || event.partner === ALL_PEERS) return
     if (event.outcome === 'ok') this.#c.site.onExchanged(event)
     if (event.outcome === 'ok' && (event.role === 'responder' || !this.averager.shared))
       this.#c.site.onReceived(event.partner, event.staleness)
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
     // Not rounds, which name no shard: they fail for all members, whoever is to blame.
-    if (event.partner !== ALL_PEERS && (this.averager.shared || this.averager.hosts.includes(event.shard)))
-      this.refused.note(event)
+    if (this.averager.shared || this.averager.hosts.includes(event.shard)) this.refused.note(event)
     if (event.role !== 'initiator') return
     const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event
     const exchange = {

@@ -159,7 +159,7 @@ export class ExternalHost implements PeerTrainer {
     this.#trainer.onReady?.(this.paged.step, {
       averagesGradients: this.#gradient !== undefined,
       isSparse: rules?.isReplicated ?? false,
-      isPairwise: rules?.mixesInPairs ?? false,
+      isPairwise: rules?.mixesShards ?? false,
       isSecure: this.#isSecure,
     })
   }

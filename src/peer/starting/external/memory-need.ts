@@ -45,10 +45,9 @@ export class MemoryNeed {
     const { specification, layout, free } = this.#init
     this.#bytes += bytes
     if (this.#isAnnounced || this.#bytes <= free.memory) return
-    const { name, mixesInPairs } = rulesOf(specification)
-    const other = mixesInPairs
-      ? ''
-      : ', or start the run with averaging.algorithm=pairwise, which holds one shard at a time'
+    const { name } = rulesOf(specification)
+    const other =
+      name === 'pairwise' ? '' : ', or start the run with averaging.algorithm=pairwise, which holds one shard at a time'
     throw new MurmurError({
       code: 'USAGE',
       message: `Averaging ${layout.length.toLocaleString('en')} parameters with ${name} needs at least ${prettyBytes(this.#bytes)} of memory beside the model, and ${prettyBytes(free.memory)} are free. Free some, train a LoRA adapter${other}`,

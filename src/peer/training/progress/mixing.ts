@@ -33,14 +33,14 @@ export class Mixing {
   readonly #c: MixingComponents
   /** False where the user has set a period or a budget. */
   readonly #isAutomatic: boolean
-  readonly #isPairwise: boolean
+  readonly #mixesShards: boolean
   /** During a wait: the exchanges that each shard still needs. */
   #awaited: { due: Map<string, number>; resolve(): void } | undefined
   #mixed = { done: 0, exchanges: 0 }
 
   constructor(components: MixingComponents, { averaging }: RunSpecification) {
     this.#c = components
-    this.#isPairwise = rulesOf({ averaging }).mixesInPairs
+    this.#mixesShards = rulesOf({ averaging }).mixesShards
     this.#isAutomatic =
       'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
   }
@@ -83,7 +83,7 @@ export class Mixing {
   }
 
   onExchanged({ shard, staleness, ms }: Parameters<AveragingSite['onExchanged']>[0]): void {
-    if (!this.#awaited || !this.#isPairwise) return
+    if (!this.#awaited || !this.#mixesShards) return
     if (ms < COSTLY_MS || staleness > (UNMIXED / 2) * this.#c.plan.stepsPerRun) return
     const { due, resolve } = this.#awaited
     due.set(shard, (due.get(shard) ?? 0) - 1)

@@ -1,176 +1,283 @@
-import { setImmediate } from 'node:timers/promises'
 import test from 'ava'
+import type { Clock } from '../../../../src/core/clock.ts'
+import type { Moments } from '../../../../src/core/parameters.ts'
+import type { ExchangeEvent } from '../../../../src/core/telemetry.ts'
 import { consensusDistance } from '../../../../src/core/vector.ts'
-import {
-  decodeFragment,
-  encodeFragment,
-  fragmentTopic,
-  MAX_FRAGMENT_VALUES,
-} from '../../../../src/exchange/averaging/fragment-message.ts'
+import type { AveragerFactory, Contribution } from '../../../../src/exchange/averager.ts'
 import { fragments } from '../../../../src/exchange/averaging/fragments.ts'
-import { averagingSwarm } from '../../../support/averaging-pair.ts'
+import { LINK_PROTOCOL } from '../../../../src/exchange/fragments/link.ts'
+import { fragmentTopic } from '../../../../src/exchange/fragments/message.ts'
+import { deriveTransport } from '../../../../src/network/derived-transport.ts'
+import { MAX_PUBLISH_BYTES, MAX_PUBLISH_WINDOW_BYTES, type Transport } from '../../../../src/network/transport.ts'
+import { addExchange, emptyTotals } from '../../../../src/run/records/exchange-totals.ts'
+import { averagingSwarm, conserved, relativeDrift, type SwarmInit } from '../../../support/averaging-pair.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
-const TOPIC = fragmentTopic('run', 'shard-0')
+type Settings = NonNullable<Parameters<typeof fragments>[0]>
 
-async function settle(): Promise<void> {
-  for (let i = 0; i < 20; i++) await setImmediate()
+const whole = (more: Settings = {}) => fragments({ every: 'auto', weight: 1, aggregation: 'mean', ...more })
+
+/** Each peer's values are 1 plus its number. */
+const initial = (peer: number, length: number) => new Float32Array(length).fill(1 + peer)
+
+/** A swarm in virtual time whose links are open. */
+async function swarmOf(init: SwarmInit) {
+  const clock = virtualClock(40)
+  const swarm = await averagingSwarm({ clock, ...init })
+  /** Has one peer begin an exchange, and lets it end. */
+  const exchange = async (peer = 0, ms = 10) => {
+    const outcome = swarm.peers[peer]!.averager.exchange('shard-0')
+    await clock.advance(ms)
+    return await outcome
+  }
+  const events = (peer: number) =>
+    swarm.peers[peer]!.events.filter(({ type }) => type === 'exchange') as ExchangeEvent[]
+  const totals = (peer: number) => events(peer).reduce(addExchange, emptyTotals)
+  return { ...swarm, clock, exchange, events, totals, hosts: swarm.peers.map(({ host }) => host) }
 }
 
-test('a peer moves toward a received fragment, on its coordinates only', async t => {
-  const swarm = await averagingSwarm({
-    peers: 3,
-    groups: [1000],
-    factory: fragments({ length: 100, weight: 0.5, aggregation: 'mean' }),
-  })
-  const [a, b, c] = swarm.peers.map(peer => peer.host)
-  t.is(await swarm.peers[0]!.averager.exchange('shard-0'), 'ok')
-  await settle()
-  t.deepEqual(a!.values.slice(), a!.initial)
-  for (const host of [b!, c!]) {
-    const moved = [...host.values.keys()].filter(i => host.values[i] !== host.initial[i])
-    t.true(moved.length > 90 && moved.length <= 100)
-    t.true(moved.at(-1)! - moved[0]! < 100)
-    // int8 knows values of at most 4 to 4/254.
-    for (const i of moved) {
-      const half = (host.initial[i]! + a!.initial[i]!) / 2
-      t.true(Math.abs(host.values[i]! - half) < 0.01)
-    }
-  }
-  const { averager, events } = swarm.peers[1]!
-  t.is(averager.counters.served, 1)
-  t.like(events[0], {
-    type: 'exchange',
-    role: 'responder',
-    partner: 'peer-000',
-    outcome: 'ok',
-    weight: 0.5,
-    staleness: 0,
-  })
+const isNear = (values: Float32Array, expected: number, error = 0.01) =>
+  values.every(value => Math.abs(value - expected) < error)
+
+/** Holds back what the first peer publishes. */
+function delayed(clock: () => Clock, ms: number): SwarmInit['wrap'] {
+  return (transport, peer) =>
+    peer > 0
+      ? transport
+      : deriveTransport(transport, {
+          async publish(topic, data) {
+            void clock()
+              .sleep(ms)
+              .then(() => transport.publish(topic, data))
+          },
+        })
+}
+
+test('a peer answers a neighbour that publishes, and both meet in the middle', async t => {
+  const swarm = await swarmOf({ peers: 2, groups: [200_000], initial, factory: whole() })
+  t.is(await swarm.exchange(), 'ok')
+  for (const { values } of swarm.hosts) t.true(isNear(values, 1.5))
+  t.like(swarm.totals(1), { exchanges: { tried: 1, ok: 1 }, bytesReceived: swarm.totals(0).bytesSent })
   await swarm.stop()
 })
 
-test('fragments follow each other round the shard until all agree', async t => {
-  const clock = virtualClock()
-  const swarm = await averagingSwarm({ peers: 4, groups: [1000], clock, factory: fragments({ length: 300 }) })
-  const distance = () => consensusDistance(swarm.peers.map(({ host }) => host.values))
-  const start = distance()
-  for (let round = 0; round < 40; round++) {
-    for (const { averager } of swarm.peers) {
-      await averager.exchange('shard-0')
-      await clock.advance(100)
-    }
-  }
-  t.true(distance() < 1e-3 * start, `${distance()} of ${start}`)
-  // The sum is not preserved: the mean wandered, but no further than the peers were apart.
-  for (const { averager } of swarm.peers) t.deepEqual(averager.counters.dropped, {})
+test('steps that are made while shards travel are not lost', async t => {
+  const swarm = await swarmOf({ peers: 2, initial, factory: whole(), wrap: delayed(() => swarm.clock, 1000) })
+  const before = conserved(swarm.hosts)
+  const outcome = swarm.peers[0]!.averager.exchange('shard-0')
+  await swarm.clock.advance(500)
+  swarm.hosts[0]!.values.fill(11)
+  await swarm.clock.advance(1000)
+  t.is(await outcome, 'ok')
+  t.true(isNear(swarm.hosts[0]!.values, 11.5))
+  t.true(conserved(swarm.hosts).every((sum, i) => Math.abs(sum - before[i]! - 10) < 1e-4))
   await swarm.stop()
 })
 
-test('what is late weighs less, and what is too late nothing', async t => {
-  for (const [policy, weight] of [
-    [{ policy: 'polynomial', exponent: 1 }, 0.5],
-    [{ policy: 'bounded', bound: 2 }, 0],
+for (const [title, settings] of Object.entries({ 'whole shards': { every: 'auto' }, slices: { length: 300 } } as const))
+  test(`${title} bring four peers together, and keep their sum`, async t => {
+    const swarm = await swarmOf({ peers: 4, factory: fragments({ ...settings, aggregation: 'mean' }) })
+    const distance = () => consensusDistance(swarm.hosts.map(({ values }) => values))
+    const [start, sum] = [distance(), conserved(swarm.hosts)]
+    for (let peer = 0; peer < 4; peer++) await swarm.exchange(peer)
+    const linked = conserved(swarm.hosts)
+    for (let turn = 0; turn < 16; turn++) await swarm.exchange(turn % 4)
+    t.true(distance() < 1e-3 * start, `${distance()} of ${start}`)
+    t.true(relativeDrift(linked, conserved(swarm.hosts), swarm.hosts) < 1e-6)
+    t.true(relativeDrift(sum, linked, swarm.hosts) < 0.1)
+    await swarm.stop()
+  })
+
+test('with a fixed period, an exchange moves only `length` values, by at most `weight`', async t => {
+  const swarm = await swarmOf({ peers: 2, initial, factory: fragments({ length: 100, aggregation: 'mean' }) })
+  await swarm.exchange()
+  t.true(isNear(swarm.hosts[1]!.values.subarray(0, 100), 1.75))
+  t.true(isNear(swarm.hosts[1]!.values.subarray(100), 2, 1e-9))
+  await swarm.stop()
+})
+
+test('changes that int8 would round away are averaged', async t => {
+  const swarm = await swarmOf({ peers: 2, initial: (_, length) => initial(0, length), factory: whole() })
+  for (const [i, { values }] of swarm.hosts.entries()) values.fill(1 + 1e-4 * (1 + 2 * i), 1)
+  for (let turn = 0; turn < 2; turn++) await swarm.exchange()
+  for (const { values } of swarm.hosts) t.true(isNear(values.subarray(1), 1.0002, 1e-6))
+  await swarm.stop()
+})
+
+test('staleness is the age of a shard, whatever the step counters and clocks of the two peers say', async t => {
+  for (const [steps, outcome] of [
+    [2, 'ok'],
+    [3, 'too-stale'],
   ] as const) {
-    const factory = fragments({ length: 1000, weight: 1, aggregation: 'mean', staleness: policy })
-    const swarm = await averagingSwarm({ peers: 2, groups: [200], factory })
-    const { host, averager, events } = swarm.peers[1]!
-    host.step = weight ? 1 : 3
-    await swarm.peers[0]!.averager.exchange('shard-0')
-    await settle()
-    t.like(events[0], { weight, staleness: host.step, outcome: weight ? 'ok' : 'too-stale' })
-    t.deepEqual(averager.counters.dropped, weight ? {} : { 'too-stale': 1 })
+    const factory: AveragerFactory = components => {
+      const { clock, transport } = components
+      const shifted = {
+        now: () => clock.now() + 1e7,
+        date: clock.date,
+        turn: clock.turn,
+        sleep: clock.sleep.bind(clock),
+      }
+      const settings = { every: 1e9, staleness: { policy: 'bounded', bound: 2 } } as const
+      return whole(settings)({ ...components, clock: transport.id === 'peer-000' ? shifted : clock })
+    }
+    const swarm = await swarmOf({ peers: 2, initial, factory, wrap: delayed(() => swarm.clock, 1000) })
+    const { averager } = swarm.peers[1]!
+    averager.onStep(500)
+    await swarm.clock.advance(100)
+    const exchanged = swarm.peers[0]!.averager.exchange('shard-0')
+    for (let step = 1; step <= steps; step++) {
+      await swarm.clock.advance(100)
+      averager.onStep(500 + step)
+    }
+    await swarm.clock.advance(1000)
+    await exchanged
+    t.like(
+      swarm.events(1).findLast(({ role }) => role === 'initiator'),
+      { outcome, staleness: steps },
+    )
+    t.like(swarm.totals(1).exchanges, { tried: 1, ok: Number(outcome === 'ok') })
+    t.deepEqual(swarm.totals(0).answered.failed, outcome === 'ok' ? {} : { 'too-stale': 1 })
+    t.true(isNear(swarm.hosts[1]!.values, outcome === 'ok' ? 1.5 : 2))
     await swarm.stop()
   }
 })
 
-test('what strangers publish is dropped and counted, and does no harm', async t => {
-  const clock = virtualClock()
-  const swarm = await averagingSwarm({ peers: 2, groups: [1000], clock, factory: fragments() })
-  const { host, averager, events } = swarm.peers[1]!
-  const publish = async (data: Uint8Array) => {
-    await swarm.peers[0]!.transport.publish(TOPIC, data)
-    await settle()
-    await clock.advance(1000)
+/** Two sites with Adam's moments, of which the first moment is 1 and -1, and the second 4 and 16. */
+async function twoSites(changes: readonly Partial<Contribution>[]) {
+  const moments = [
+    { first: 1, second: 4 },
+    { first: -1, second: 16 },
+  ]
+  const factory: AveragerFactory = components => {
+    const i = Number(components.transport.id.at(-1))
+    const own = moments[i]!
+    Object.assign(components.parameters, {
+      async readMoments(_: number, into: Moments) {
+        for (const kind of ['first', 'second'] as const) into[kind].fill(own[kind])
+        return true
+      },
+      async addMoments(_: number, delta: Moments) {
+        for (const kind of ['first', 'second'] as const) own[kind] += delta[kind][0]!
+      },
+    })
+    const usual = { weight: () => 1, furthest: 0.9, period: () => 1, hasEqualSteps: false, isCoordinated: true }
+    return whole()({ ...components, contribution: { ...usual, moments: 'both', ...changes[i] } })
   }
-  await publish(new Uint8Array(10))
-  await publish(encodeFragment({ step: 1, start: 999 }, new Float32Array(2)))
-  await publish(encodeFragment({ step: 1, start: 0 }, new Float32Array(500).fill(1e6)))
-  const damaged = encodeFragment({ step: 1, start: 0 }, new Float32Array(500))
-  damaged.fill(0xff, -4 - 244) // the last block's scale is no number
-  await publish(damaged)
-  const { invalid = 0, 'not-finite': notFinite = 0 } = averager.counters.dropped
-  t.is(invalid + notFinite, 4)
-  t.true(events.every(event => event.type !== 'exchange' || event.outcome !== 'ok'))
-  t.deepEqual(host.values.slice(), host.initial)
+  const swarm = await swarmOf({ peers: 2, initial, factory })
+  await swarm.exchange()
+  await swarm.stop()
+  return {
+    moments,
+    values: swarm.hosts.map(({ values }) => Number(values[0]!.toFixed(2))),
+    sent: swarm.totals(0).bytesSent,
+  }
+}
+
+test('sites mix the moments that both share, and send no others', async t => {
+  const [both, second, none] = [
+    await twoSites([]),
+    await twoSites([{ moments: 'second' }]),
+    await twoSites([{ moments: 'none' }]),
+  ]
+  const lists = ({ moments }: typeof both) => moments.flatMap(({ first, second }) => [first, second])
+  // The second site takes no larger step than its own, so the first keeps the rest of its first moment.
+  t.deepEqual(lists(both), [0.25, 10, -0.25, 10])
+  t.deepEqual(lists(second), [1, 10, -1, 10])
+  t.deepEqual(lists(none), [1, 4, -1, 16])
+  t.deepEqual(
+    [both, second, none].map(({ sent }) => Math.floor(sent / 1000)),
+    [3, 2, 1],
+  )
+})
+
+test('a site of three times the weight moves a third as far', async t => {
+  t.deepEqual((await twoSites([{ weight: () => 3 }])).values, [1.25, 1.25])
+})
+
+test('messages and windows stay within the limits of the network, also at the largest `length`', async t => {
+  const [sizes, windows] = [[] as number[], [0]]
+  const wrap = (transport: Transport, peer: number) =>
+    peer > 0
+      ? transport
+      : deriveTransport(transport, {
+          publish(topic, data) {
+            sizes.push(data.length)
+            windows[windows.length - 1]! += data.length
+            if (new TextDecoder().decode(data.subarray(0, 100)).includes('wantsReceipt')) windows.push(0)
+            return transport.publish(topic, data)
+          },
+        })
+  const swarm = await swarmOf({ peers: 2, groups: [4e6], initial, wrap, factory: whole({ length: 64_270 }) })
+  t.is(await swarm.exchange(), 'ok')
+  t.true(isNear(swarm.hosts[1]!.values, 1.5))
+  t.true(Math.max(...sizes) <= MAX_PUBLISH_BYTES)
+  t.true(Math.max(...windows) <= MAX_PUBLISH_WINDOW_BYTES && Math.max(...windows) > MAX_PUBLISH_WINDOW_BYTES / 2)
   await swarm.stop()
 })
 
-test('of a flood of fragments, a few are used and the rest is dropped', async t => {
-  const swarm = await averagingSwarm({ peers: 2, groups: [1000], clock: virtualClock(), factory: fragments() })
-  const data = encodeFragment({ step: 1, start: 0 }, new Float32Array(100))
-  for (let i = 0; i < 200; i++) await swarm.peers[0]!.transport.publish(TOPIC, data)
-  await settle()
-  const { averager, events } = swarm.peers[1]!
-  t.is(averager.counters.served, 8)
-  t.deepEqual(averager.counters.dropped, { busy: 192 })
-  t.is(events.length, 8)
+test('a neighbour that hears nothing more delays the others once', async t => {
+  let isDeaf = false
+  const wrap = (transport: Transport, peer: number) =>
+    deriveTransport(transport, {
+      subscribe: (topic, validate) =>
+        transport.subscribe(topic, (from, data) => (isDeaf && peer === 2 ? 'ignore' : validate(from, data))),
+    })
+  const swarm = await swarmOf({ peers: 3, wrap, factory: whole() })
+  for (const peer of [0, 1]) await swarm.exchange(peer)
+  isDeaf = true
+  t.is(await swarm.exchange(0, 40_000), 'ok')
+  t.is(await swarm.exchange(0, 10), 'ok')
+  await swarm.stop()
+})
+
+test('a neighbour that publishes nonsense is counted, loses its link and does no harm', async t => {
+  const swarm = await swarmOf({ peers: 2, initial, factory: whole() })
+  await swarm.exchange()
+  const before = swarm.hosts[1]!.values.slice()
+  for (let i = 0; i < 100; i++)
+    await swarm.peers[0]!.transport.publish(fragmentTopic('run', 'peer-000'), new Uint8Array(10))
+  await swarm.clock.advance(10)
+  t.deepEqual(swarm.totals(1).exchanges.failed, { invalid: 1 })
+  t.deepEqual(swarm.hosts[1]!.values.slice(), before)
+  await swarm.stop()
+})
+
+test('implausible values are refused, and the other neighbours are still mixed', async t => {
+  const swarm = await swarmOf({ peers: 3, initial, factory: whole() })
+  swarm.hosts[2]!.values.fill(1e6)
+  t.is(await swarm.exchange(), 'ok')
+  t.like(swarm.totals(0).exchanges, { ok: 1, failed: { invalid: 1 } })
+  t.true(isNear(swarm.hosts[0]!.values, 4 / 3))
+  await swarm.stop()
+})
+
+test('a neighbour of an earlier release is named', async t => {
+  const wrap = (transport: Transport, peer: number) =>
+    deriveTransport(transport, {
+      handle: async (protocol, handler) => {
+        if (peer === 0 || protocol !== LINK_PROTOCOL.id) await transport.handle(protocol, handler)
+      },
+    })
+  const swarm = await swarmOf({ peers: 2, wrap, factory: whole() })
+  for (let i = 0; i < 4; i++) t.is(await swarm.exchange(0, 5000), 'unreachable')
+  const warnings = swarm.peers[0]!.events.filter(({ type }) => type === 'warning')
+  t.like(warnings, [{ reason: 'protocol-mismatch' }, undefined])
   await swarm.stop()
 })
 
 test('nothing is mixed after stop', async t => {
-  const swarm = await averagingSwarm({ peers: 2, groups: [1000], factory: fragments() })
+  const swarm = await swarmOf({ peers: 2, factory: whole() })
+  await swarm.exchange()
   const { host, averager } = swarm.peers[1]!
   await averager.stop(new AbortController().signal)
-  await swarm.peers[0]!.averager.exchange('shard-0')
-  await settle()
-  t.deepEqual(host.values.slice(), host.initial)
+  const before = host.values.slice()
+  swarm.hosts[0]!.values.fill(0)
+  t.not(await swarm.exchange(0, 5000), 'ok')
+  t.deepEqual(host.values.slice(), before)
   await swarm.stop()
 })
 
 test('options are checked', t => {
-  t.throws(() => fragments({ length: MAX_FRAGMENT_VALUES + 1 }), { code: 'SPECIFICATION_INVALID' })
+  t.throws(() => fragments({ length: 64_271 }), { code: 'SPECIFICATION_INVALID' })
   t.throws(() => fragments({ weight: 0 }), { message: 'Expected `weight` to be a number > 0 and <= 1, got 0' })
-})
-
-const paced = (length: number) => fragments({ every: 'auto', length, weight: 0.5, aggregation: 'mean' })
-
-test('under every: auto, one exchange mixes a whole shard of four million values', async t => {
-  const initial = (peer: number, length: number) => new Float32Array(length).fill(1 + peer)
-  const swarm = await averagingSwarm({ peers: 2, groups: [4e6], initial, factory: paced(32_768) })
-  const { host, averager, events } = swarm.peers[1]!
-  t.is(await swarm.peers[0]!.averager.exchange('shard-0'), 'ok')
-  for (let i = 0; i < 100 && averager.counters.served === 0; i++) await settle()
-  t.true(host.values.every(value => Math.abs(value - 1.5) < 0.01))
-  t.like(events, [{ bytesReceived: swarm.peers[0]!.averager.counters.bytesSent }, undefined])
-  await swarm.stop()
-})
-
-test('a publisher without receipts stops after one fragment, and goes on from there', async t => {
-  const clock = virtualClock()
-  const swarm = await averagingSwarm({ peers: 2, clock, factory: paced(100) })
-  const [a, b] = swarm.peers
-  const starts: number[] = []
-  await b!.transport.subscribe(TOPIC, (_, data) =>
-    starts.push(decodeFragment(data, 1000)!.start) ? 'accept' : 'ignore',
-  )
-  for (const expected of [[0], [0, 100]]) {
-    const outcome = a!.averager.exchange('shard-0')
-    await settle()
-    await clock.advance(60_000)
-    t.is(await outcome, 'timed-out')
-    t.deepEqual(starts, expected)
-  }
-  await swarm.stop()
-})
-
-test('publishing more often buys no influence', async t => {
-  const swarm = await averagingSwarm({ peers: 2, factory: paced(300) })
-  const [fast, slow] = swarm.peers.map(peer => peer.averager)
-  for (const publisher of [fast, fast, fast, fast, slow, fast, fast]) {
-    t.is(await publisher!.exchange('shard-0'), 'ok')
-    await settle()
-  }
-  t.is(slow!.counters.served, 3)
-  await swarm.stop()
 })

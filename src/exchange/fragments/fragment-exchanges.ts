@@ -1,0 +1,266 @@
+import { Condition } from '../../core/condition.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { Shard } from '../../core/layout.ts'
+import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
+import type { ExchangeContext, ExchangeProtocol, ExchangeResult, OpenExchange } from '../averaging/asynchronous.ts'
+import { int8 } from '../compression/int8.ts'
+import { failureOf } from '../failure.ts'
+import { Inbox } from './inbox.ts'
+import { isVerdictOutcome, LINK_PROTOCOL, type Link, type Verdict } from './link.ts'
+import { MAX_FRAGMENT_BYTES, type PublicationHeader } from './message.ts'
+import { type Mixed, Mixer, type MixingSettings, type Received } from './mixer.ts'
+import { Neighbourhood } from './neighbourhood.ts'
+import { type OwnPublication, Publisher } from './publisher.ts'
+import { type Range, rangeLength, rangesOf } from './range.ts'
+import { RangeExchange } from './range-exchange.ts'
+import { Recorder } from './recorder.ts'
+
+interface Settings extends MixingSettings {
+  /** The most values in a fragment, and with a fixed period also in a publication. */
+  length: number
+}
+
+/** An exchange waits so many milliseconds for links that are being opened, so that it does not leave out their neighbours. */
+const CONNECTING_MS = 2000
+
+/**
+ * Averages through gossipsub. A peer publishes a range of its parameters when that is due, or when a neighbour has published a newer
+ * one, and then mixes what the neighbours have published. docs/internals/protocol.md#fragments describes the messages.
+ */
+export class FragmentExchanges implements ExchangeProtocol {
+  readonly answers: ExchangeProtocol['answers']
+  readonly #c: AveragerComponents
+  readonly #context: ExchangeContext
+  readonly #settings: Settings
+  readonly #neighbours: Neighbourhood
+  readonly #publisher: Publisher
+  readonly #inbox: Inbox
+  readonly #mixer: Mixer
+  readonly #recorder: Recorder
+  readonly #linksChanged: Condition
+  readonly #ranges = new Map<string, Range[]>()
+  /** The ranges that a neighbour has published more recently than this peer, in the order in which it heard of them. */
+  readonly #requested = new Set<Range>()
+  readonly #exchanges = new Map<Range, RangeExchange>()
+  readonly #mixing = new Set<Promise<void>>()
+  readonly #refused = new AbortController()
+  /** The time that the latest publication took. */
+  #travelMs = 0
+  #hasExchanged = false
+
+  constructor(components: AveragerComponents, context: ExchangeContext, settings: Settings) {
+    const longest = { shard: context.longest, range: rangeLength(context.longest, mostValues(context, settings)) }
+    const fragmentBytes = Math.min(MAX_FRAGMENT_BYTES, int8.encodedLength(settings.length))
+    this.#c = components
+    this.#context = context
+    this.#settings = settings
+    this.#linksChanged = new Condition(components.clock)
+    this.#publisher = new Publisher(components, fragmentBytes, longest)
+    this.#mixer = new Mixer(components, context, settings, longest.range)
+    this.#recorder = new Recorder(components, context.counters, link => this.#inbox.takeBytes(link))
+    this.#inbox = new Inbox({
+      fragmentBytes,
+      longest: longest.range,
+      find: header => this.#find(header),
+      onNews: range => this.#onNews(range),
+      onFailure: (link, { id, shard = components.shards[0]!.name, outcome }) => {
+        this.#recorder.missed(link, { id, shard, ms: 0 }, outcome)
+        // Without its link, a peer that publishes nonsense cannot fill the log.
+        if (outcome === 'invalid') link.close(new MurmurError({ code: 'MESSAGE_INVALID', message: 'Not a fragment' }))
+      },
+    })
+    this.#neighbours = new Neighbourhood(components, {
+      onFragment: (link, data) => this.#inbox.receive(link, data),
+      onMessage: (link, message) =>
+        message.type === 'receipt' ? this.#publisher.onReceipt(link, message) : this.#onVerdict(link, message),
+      onChange: () => this.#linksChanged.notifyAll(),
+      onClosed: link => this.#onClosed(link),
+    })
+    this.answers = { [LINK_PROTOCOL.id]: channel => this.#neighbours.answer(channel) }
+  }
+
+  async begin(): Promise<void> {
+    const { parameters, shards } = this.#c
+    for (const shard of shards) {
+      const values = this.#publisher.values.subarray(0, shard.length)
+      await parameters.snapshot(shard.offset, values)
+      const ranges = rangesOf(parameters, shard, values, mostValues(this.#context, this.#settings))
+      for (const { view, start } of ranges)
+        this.#settings.trust?.begin(view, values.subarray(start, start + view.length))
+      this.#ranges.set(shard.name, ranges)
+    }
+  }
+
+  /** Nobody depends on the rest of a publication, so that is not sent. */
+  refuse(): void {
+    this.#refused.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
+    this.#exchanges.clear()
+    this.#neighbours.leave()
+  }
+
+  async end(): Promise<void> {
+    await Promise.all([this.#neighbours.ended(), ...this.#mixing])
+  }
+
+  *requested(): Iterable<string> {
+    for (const { shard } of this.#requested) yield shard
+  }
+
+  /** Values only grow older by waiting for other neighbours beyond the end of a step. */
+  onStep(): void {
+    for (const exchange of this.#exchanges.values()) exchange.mixArrived()
+  }
+
+  async exchange(shard: Shard): Promise<ExchangeResult | OpenExchange> {
+    const range = this.#nextRange(shard)
+    if (!range) return { outcome: 'no-partner' }
+    try {
+      return await this.#exchange(range)
+    } catch (error) {
+      return { outcome: failureOf(error) }
+    } finally {
+      // A request that came during a successful publication is the only one that still stands.
+      if (!this.#exchanges.has(range) || range.heard <= range.sequence) this.#requested.delete(range)
+    }
+  }
+
+  async #exchange(range: Range): Promise<ExchangeResult | OpenExchange> {
+    const [{ clock, partners, isHeld }, { signal }] = [this.#c, this.#refused]
+    const former = this.#exchanges.get(range)
+    this.#exchanges.delete(range)
+    await former?.close()
+    if (isHeld?.()) return { outcome: 'no-partner' }
+    // Neighbours with faster links may ask for more than this peer can afford. Its link then rests for half of the time.
+    if (this.#requested.has(range) && this.#context.isOverdrawn()) await clock.sleep(this.#travelMs, signal)
+    const links = await this.#linksFor(range.shard)
+    if (links.length === 0) return { outcome: partners(range.shard).length > 0 ? 'unreachable' : 'no-partner' }
+    const before = { threadMs: this.#threadMs(), bytes: this.#publisher.bytesSent }
+    const own = await this.#publisher.read(
+      range,
+      links.map(({ peer }) => peer),
+    )
+    signal.throwIfAborted()
+    const mix = (batch: readonly Received[]) => this.#mix(range, own, batch)
+    const isOvertaken = (): boolean =>
+      this.#requested.values().some(({ shard, heard, sequence }) => shard === range.shard && heard > sequence)
+    const exchange = new RangeExchange(
+      { clock, context: this.#context, inbox: this.#inbox, mix, isOvertaken },
+      range,
+      own,
+      links,
+    )
+    this.#exchanges.set(range, exchange)
+    const collecting = exchange.collect(signal)
+    const outcome = await this.#publisher.publish(own, links, signal).then((): ExchangeOutcome => 'ok', failureOf)
+    exchange.onSent(outcome)
+    const [bytesSent, ms] = [this.#publisher.bytesSent - before.bytes, clock.now() - own.header.readAt]
+    const subject = { id: own.id, shard: range.shard, ms }
+    this.#travelMs = ms
+    this.#recorder.published(subject, outcome, bytesSent)
+    const finish = (result: ExchangeResult): ExchangeResult => {
+      // The neighbours' publications take the link as long again. Charging those as they come would let a flood silence this peer.
+      const throughput = ms > 0 && outcome === 'ok' ? bytesSent / (2 * ms) : undefined
+      this.#context.onBytes({
+        bytesSent,
+        bytesReceived: 0,
+        throughput,
+        processorMs: this.#threadMs() - before.threadMs,
+      })
+      this.#noteUnheard(exchange.unheard, subject, result.outcome)
+      return result
+    }
+    return { result: collecting.then(finish) }
+  }
+
+  #threadMs(): number {
+    return this.#c.processorTime?.().thread ?? 0
+  }
+
+  async #linksFor(shard: string): Promise<Link[]> {
+    const [{ clock }, neighbours, { signal }] = [this.#c, this.#neighbours, this.#refused]
+    neighbours.refresh()
+    const isWorthWaiting = (): boolean =>
+      neighbours.isConnecting && (!this.#hasExchanged || neighbours.linksFor(shard).length === 0)
+    for (const end = clock.now() + CONNECTING_MS; isWorthWaiting() && clock.now() < end && !signal.aborted; )
+      await this.#linksChanged.wait(end - clock.now(), signal)
+    signal.throwIfAborted()
+    const links = neighbours.linksFor(shard)
+    this.#hasExchanged ||= links.length > 0
+    return links
+  }
+
+  /** The range that neighbours wait for, or else the one that was published longest ago. */
+  #nextRange({ name }: Shard): Range | undefined {
+    const ranges = this.#ranges.get(name) ?? []
+    const oldest = Math.min(...ranges.map(({ latest }) => latest))
+    return (
+      this.#requested.values().find(({ shard }) => shard === name) ?? ranges.find(({ latest }) => latest === oldest)
+    )
+  }
+
+  #find({ shard, start }: Pick<PublicationHeader, 'shard' | 'start'>): Range | undefined {
+    return this.#ranges.get(shard)?.find(range => range.start === start)
+  }
+
+  #onNews(range: Range): void {
+    if (range.heard > range.sequence) this.#requested.add(range)
+    for (const [{ shard }, exchange] of this.#exchanges) if (shard === range.shard) exchange.onNews()
+    this.#context.wake()
+  }
+
+  #onVerdict(link: Link, verdict: Verdict): void {
+    const range = this.#find(verdict)
+    if (!range || !link.takesVerdict(this.#publisher.count)) return
+    if (verdict.outcome !== 'ok') this.#recorder.refused(link, verdict)
+    if (verdict.outcome !== 'too-stale') range.granted.set(link.peer, verdict.weight)
+  }
+
+  #onClosed(link: Link): void {
+    this.#inbox.forget(link)
+    for (const ranges of this.#ranges.values()) for (const { granted } of ranges) granted.delete(link.peer)
+    for (const exchange of this.#exchanges.values()) exchange.onNews()
+    this.#publisher.onClosed()
+    this.#linksChanged.notifyAll()
+  }
+
+  #mix(range: Range, own: OwnPublication, batch: readonly Received[]): Promise<readonly Mixed[]> {
+    const [{ clock, partners, reputation }, submitted] = [this.#c, Promise.withResolvers<readonly Mixed[]>()]
+    // A neighbour may have turned out to hold another version of the model since the exchange began.
+    const level = batch.filter(({ link }) => partners(range.shard).includes(link.peer))
+    const mixing = this.#mixer.mix(range, own, level, submitted.resolve).then(results => {
+      this.#mixing.delete(mixing)
+      for (const mixed of results) {
+        if (mixed.outcome === 'ok') reputation.delivered(mixed.received.link.peer)
+        this.#recorder.mixed(mixed, clock.now() - own.header.readAt)
+      }
+    })
+    this.#mixing.add(mixing)
+    return submitted.promise.then(results => {
+      for (const mixed of results) sendVerdict(mixed)
+      return results
+    })
+  }
+
+  /** A neighbour that is only slower than the others has not failed. One that never delivers must make room for another. */
+  #noteUnheard(
+    links: readonly Link[],
+    subject: { id: number; shard: string; ms: number },
+    outcome: ExchangeOutcome,
+  ): void {
+    const { clock, reputation } = this.#c
+    for (const link of links.filter(({ isReady }) => isReady)) {
+      if (outcome === 'timed-out') this.#recorder.missed(link, subject, outcome)
+      const isUseless = !reputation.isProven(link.peer) && clock.now() - link.openedAt > this.#context.timeout
+      if (isUseless && !reputation.isResting(link.peer)) reputation.failed(link.peer, 0)
+    }
+  }
+}
+
+const mostValues = ({ isPaced }: ExchangeContext, { length }: Settings): number => (isPaced ? Infinity : length)
+
+/** The verdict has this peer's own judgement. Repeating the neighbour's would keep both at the lowest weight that either ever gave. */
+function sendVerdict({ received: { link, id, header }, outcome, trusted }: Mixed): void {
+  const own = outcome === 'too-far' && trusted > 0 ? 'ok' : outcome
+  if (isVerdictOutcome(own))
+    link.send({ type: 'verdict', id, shard: header.shard, start: header.start, outcome: own, weight: trusted })
+}

@@ -1,0 +1,100 @@
+import { remember } from '../../core/remember.ts'
+import type { ExchangeFailure } from '../../core/telemetry.ts'
+import type { TopicValidator } from '../../network/transport.ts'
+import { Assembly } from './assembly.ts'
+import type { Link } from './link.ts'
+import { decodeFragment, type PublicationHeader, publicationBytes } from './message.ts'
+import type { Received } from './mixer.ts'
+import type { Range } from './range.ts'
+
+/** So many of a neighbour's ranges may wait for this peer's own. The oldest is dropped, since a newer version of it will follow. */
+const MOST_WAITING = 4
+
+interface InboxInit {
+  fragmentBytes: number
+  /** Values of the longest range. */
+  longest: number
+  find(header: Pick<PublicationHeader, 'shard' | 'start'>): Range | undefined
+  /** Called when a neighbour has begun a publication, and again when that is complete. */
+  onNews(range: Range): void
+  onFailure(link: Link, failure: { id: number; shard: string | undefined; outcome: ExchangeFailure }): void
+}
+
+interface Sender {
+  assembly: Assembly
+  waiting: Map<Range, Received>
+  /** The bytes that have arrived since `takeBytes`. */
+  bytes: number
+}
+
+/** Checks and confirms the neighbours' fragments, and holds each neighbour's latest publication of a range until it is mixed. */
+export class Inbox {
+  readonly #init: InboxInit
+  readonly #mostBytes: number
+  readonly #senders = new Map<Link, Sender>()
+
+  constructor(init: InboxInit) {
+    this.#init = init
+    this.#mostBytes = publicationBytes({ codec: 'float32', moments: 'both', length: init.longest })
+  }
+
+  receive(link: Link, data: Uint8Array): ReturnType<TopicValidator> {
+    const fragment = decodeFragment(data, this.#init.fragmentBytes)
+    const header = fragment?.header
+    const range = header && this.#init.find(header)
+    if (!fragment || (range && range.view.length !== header.length)) {
+      this.#init.onFailure(link, { id: fragment?.id ?? 0, shard: range?.shard, outcome: 'invalid' })
+      return 'reject'
+    }
+    const sender = this.#senderOf(link)
+    sender.bytes += data.length
+    if (fragment.wantsReceipt) link.send({ type: 'receipt', id: fragment.id, index: fragment.index })
+    // In a split model, a neighbour may also publish shards that this peer does not host.
+    if (fragment.bytes > this.#mostBytes || (header && !(range && header.readAt >= link.since))) return 'accept'
+    if (range && header.sequence > range.heard) {
+      range.heard = header.sequence
+      this.#init.onNews(range)
+    }
+    const publication = sender.assembly.add(fragment)
+    if (publication) this.#hold(sender, { ...publication, link })
+    return 'accept'
+  }
+
+  peek(link: Link, range: Range): Received | undefined {
+    return this.#senders.get(link)?.waiting.get(range)
+  }
+
+  remove(link: Link, range: Range): void {
+    this.#senders.get(link)?.waiting.delete(range)
+  }
+
+  takeBytes(link: Link): number {
+    const sender = this.#senders.get(link)
+    const bytes = sender?.bytes ?? 0
+    if (sender) sender.bytes = 0
+    return bytes
+  }
+
+  forget(link: Link): void {
+    this.#senders.delete(link)
+  }
+
+  #hold({ waiting }: Sender, received: Received): void {
+    const range = this.#init.find(received.header)!
+    if ((waiting.get(range)?.id ?? -1) > received.id) return
+    remember(waiting, range, received, MOST_WAITING)
+    this.#init.onNews(range)
+  }
+
+  #senderOf(link: Link): Sender {
+    const onLost = (id: number, header: PublicationHeader | undefined): void =>
+      header && this.#init.onFailure(link, { id, shard: header.shard, outcome: 'broken' })
+    const sender = this.#senders.get(link) ?? {
+      assembly: new Assembly(this.#init.fragmentBytes, onLost),
+      waiting: new Map(),
+      bytes: 0,
+    }
+    this.#senders.set(link, sender)
+    return sender
+  }
+}

@@ -1,0 +1,122 @@
+import type { Clock } from '../../core/clock.ts'
+import { Condition } from '../../core/condition.ts'
+import type { ExchangeOutcome } from '../averager.ts'
+import type { ExchangeContext, ExchangeResult } from '../averaging/asynchronous.ts'
+import type { Inbox } from './inbox.ts'
+import type { Link } from './link.ts'
+import type { Mixed, Received } from './mixer.ts'
+import type { OwnPublication } from './publisher.ts'
+import type { Range } from './range.ts'
+
+interface RangeExchangeComponents {
+  clock: Clock
+  context: Pick<ExchangeContext, 'timeout' | 'stepMs'>
+  inbox: Inbox
+  /** Whether a neighbour has begun the shard's next exchange, and so waits for this peer. */
+  isOvertaken(): boolean
+  /** Resolves as soon as every later snapshot holds the change. Never rejects. */
+  mix(batch: readonly Received[]): Promise<readonly Mixed[]>
+}
+
+/**
+ * Mixes at most one publication of each neighbour with one of this peer's own, so a neighbour that publishes more often gains no
+ * influence. It waits a little for all of them, because a trainer takes only one change of this range at each step. What comes later
+ * is still mixed, until `close`.
+ */
+export class RangeExchange {
+  readonly #c: RangeExchangeComponents
+  readonly #range: Range
+  readonly #own: OwnPublication
+  readonly #links: readonly Link[]
+  readonly #taken = new Set<Link>()
+  readonly #batches: Promise<readonly Mixed[]>[] = []
+  readonly #changed: Condition
+  #isCollecting = true
+  /** When the neighbours had this peer's publication, and when the first of theirs was here. */
+  #sentAt: number | undefined
+  #firstAt: number | undefined
+  #failure: ExchangeOutcome | undefined
+
+  constructor(components: RangeExchangeComponents, range: Range, own: OwnPublication, links: readonly Link[]) {
+    this.#c = components
+    this.#range = range
+    this.#own = own
+    this.#links = links
+    this.#changed = new Condition(components.clock)
+  }
+
+  /** The neighbours from which nothing has been mixed. */
+  get unheard(): Link[] {
+    return this.#links.filter(link => !this.#taken.has(link))
+  }
+
+  /** Waits for the neighbours' publications and mixes them. Never rejects. */
+  async collect(signal: AbortSignal): Promise<ExchangeResult> {
+    const { clock, context } = this.#c
+    this.onNews()
+    while (!signal.aborted && !this.#isOver() && clock.now() < this.#end)
+      await this.#changed.wait(Math.min(context.timeout, this.#end - clock.now()), signal)
+    const isLate = clock.now() >= this.#end
+    this.#isCollecting = false
+    if (!signal.aborted) this.mixArrived()
+    const mixed = (await Promise.all(this.#batches)).flat()
+    const best = mixed.find(({ outcome }) => outcome === 'ok') ?? mixed[0]
+    return best ?? { outcome: signal.aborted ? 'cancelled' : (this.#failure ?? (isLate ? 'timed-out' : 'busy')) }
+  }
+
+  onSent(outcome: ExchangeOutcome): void {
+    this.#sentAt = this.#c.clock.now()
+    if (outcome !== 'ok') this.#failure = outcome
+    this.#changed.notifyAll()
+  }
+
+  /** Call it when a neighbour has begun or completed a publication of the shard, or is gone. */
+  onNews(): void {
+    if (this.#arrived().length > 0) this.#firstAt ??= this.#c.clock.now()
+    if (!this.#isCollecting || this.#c.isOvertaken()) this.mixArrived()
+    this.#changed.notifyAll()
+  }
+
+  /** Mixes what is here without waiting for the other neighbours. */
+  mixArrived(): void {
+    const batch = this.#arrived()
+    if (batch.length === 0) return
+    for (const { link } of batch) {
+      this.#taken.add(link)
+      this.#c.inbox.remove(link, this.#range)
+    }
+    this.#batches.push(this.#c.mix(batch))
+  }
+
+  /** Call it before the range is read again. @returns when every later snapshot holds all that was mixed */
+  async close(): Promise<void> {
+    // A second publication of the same exchange would pair with the next one of this peer, and every later one would lag likewise.
+    for (const link of this.#taken) if (this.#fits(link)) this.#c.inbox.remove(link, this.#range)
+    await Promise.all(this.#batches)
+  }
+
+  /** Once one neighbour has answered, the others get as long again, or a step. */
+  get #end(): number {
+    const { timeout, stepMs } = this.#c.context
+    if (this.#sentAt === undefined) return Infinity
+    if (this.#firstAt === undefined) return this.#sentAt + timeout
+    const from = Math.max(this.#sentAt, this.#firstAt)
+    return from + Math.min(timeout, Math.max(from - this.#own.header.readAt, stepMs()))
+  }
+
+  #isOver(): boolean {
+    const hasAnswered = (link: Link): boolean =>
+      !link.isReady || this.#c.inbox.peek(link, this.#range)?.header.sequence === this.#own.header.sequence
+    return this.#failure !== undefined || this.#c.isOvertaken() || this.unheard.every(hasAnswered)
+  }
+
+  #arrived(): Received[] {
+    return this.unheard.flatMap(link => (link.isReady && this.#fits(link)) || [])
+  }
+
+  /** A publication of a later exchange waits for this peer's answer to it. */
+  #fits(link: Link): Received | undefined {
+    const received = this.#c.inbox.peek(link, this.#range)
+    return received && received.header.sequence <= this.#own.header.sequence ? received : undefined
+  }
+}

@@ -1,0 +1,65 @@
+import { ALL_PEERS, type ExchangeFailure } from '../../core/telemetry.ts'
+import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
+import { exchangeEvent } from '../exchange-event.ts'
+import type { Link, Verdict } from './link.ts'
+import type { Mixed } from './mixer.ts'
+
+interface Subject {
+  /** The id of the publication, among its publisher's. */
+  id: number
+  shard: string
+  ms: number
+}
+
+/**
+ * Records what becomes of publications. Each neighbour's publication counts as one exchange that this peer initiated, because this peer
+ * has subscribed to it and decides whether to take it. So a refused one is a failed exchange wherever exchanges are counted.
+ */
+export class Recorder {
+  readonly #c: Pick<AveragerComponents, 'telemetry' | 'transport'>
+  readonly #counters: AveragingCounters
+  readonly #takeBytes: (link: Link) => number
+
+  /** @param takeBytes returns the bytes that have come from a neighbour since the last call */
+  constructor(
+    components: Pick<AveragerComponents, 'telemetry' | 'transport'>,
+    counters: AveragingCounters,
+    takeBytes: (link: Link) => number,
+  ) {
+    this.#c = components
+    this.#counters = counters
+    this.#takeBytes = takeBytes
+  }
+
+  /** Records this peer's own publication. Any member could have subscribed to it, so its partner is all peers. */
+  published({ id, ...subject }: Subject, outcome: ExchangeOutcome, bytesSent: number): void {
+    const sent = { role: 'responder', partner: ALL_PEERS, id: idOf(this.#c.transport.id, id) } as const
+    this.#c.telemetry.record(exchangeEvent({ ...subject, ...sent, outcome, bytesSent }))
+  }
+
+  mixed({ received: { link, id, header }, outcome, weight, staleness, distance }: Mixed, ms: number): void {
+    this.#received(link, { id, shard: header.shard, ms }, { outcome, weight, staleness, distance })
+  }
+
+  /** Records that a neighbour's publication never became usable. */
+  missed(link: Link, subject: Subject, outcome: ExchangeFailure): void {
+    this.#received(link, subject, { outcome })
+  }
+
+  /** Records that a neighbour has refused this peer's publication. */
+  refused({ peer }: Link, { id, shard, outcome }: Verdict): void {
+    const refusal = { role: 'responder', partner: peer, id: idOf(this.#c.transport.id, id), ms: 0 } as const
+    this.#c.telemetry.record(exchangeEvent({ ...refusal, shard, outcome }))
+  }
+
+  #received(link: Link, { id, ...subject }: Subject, report: Partial<Mixed> & Pick<Mixed, 'outcome'>): void {
+    const [counters, { outcome }, bytesReceived] = [this.#counters, report, this.#takeBytes(link)]
+    counters.bytesReceived += bytesReceived
+    if (outcome === 'ok') counters.served += 1
+    else counters.dropped[outcome] = (counters.dropped[outcome] ?? 0) + 1
+    const taken = { role: 'initiator', partner: link.peer, id: idOf(link.peer, id), bytesReceived } as const
+    this.#c.telemetry.record(exchangeEvent({ ...subject, ...taken, ...report }))
+  }
+}
+
+const idOf = (publisher: string, id: number): string => `${publisher.slice(-8)}-${id}`
