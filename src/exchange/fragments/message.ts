@@ -60,7 +60,7 @@ const FRAGMENT_TOPIC = declareTopic({
 })
 
 export type PublicationHeader = z.infer<typeof header>
-export type FragmentHead = z.infer<typeof head>
+type FragmentHead = z.infer<typeof head>
 
 export interface Fragment extends FragmentHead {
   content: Uint8Array
