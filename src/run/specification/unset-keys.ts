@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util'
 import { valueAt } from '../../core/settings/problems.ts'
 
 /** What a user has left to the defaults. This is plain data, so every copy of a specification has it. It is no part of the run's id. */
@@ -13,7 +12,7 @@ export const settingAt = (run: unknown, key: string): unknown => valueAt(run, ke
 
 /** Whether a default may still change this key. */
 export function isUnset(run: { choices?: Choices | undefined }, key: string): boolean {
-  return isDeepStrictEqual(run.choices?.unset[key], settingAt(run, key) ?? null)
+  return JSON.stringify(run.choices?.unset[key]) === JSON.stringify(settingAt(run, key) ?? null)
 }
 
 /** The entries of `Choices.unset` for these keys. */

@@ -70,7 +70,7 @@ def declared_names(config: Json, layers: list[Json]) -> Json:
     """How the class that config.json names begins the layers' names, if that class wraps the text model in others."""
     parsed = transformers.CONFIG_MAPPING[config["model_type"]].from_dict(trusted(config))
     wrapper = transformers.MODEL_FOR_IMAGE_TEXT_TO_TEXT_MAPPING.get(type(parsed), None)
-    if wrapper is None or wrapper.__name__ not in (parsed.architectures or []):
+    if not isinstance(wrapper, type) or wrapper.__name__ not in (parsed.architectures or []):
         return {}
     try:
         with torch.device("meta"):
