@@ -7,6 +7,7 @@ import { findRun } from '../../../../../src/peer/starting/joining/find-run.ts'
 import { serveRun } from '../../../../../src/peer/starting/joining/run-protocol.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../../src/run/specification/run-id.ts'
+import { withoutChoices } from '../../../../../src/run/specification/unset-keys.ts'
 import { virtualClock } from '../../../../support/virtual-clock.ts'
 
 const specification = parseSpecification('')
@@ -31,7 +32,7 @@ async function mesh(): Promise<{ joiner: Transport; addMember(name: string): Pro
 test('a joiner finds the run though the peer that invited it is gone', async t => {
   const { joiner, addMember } = await mesh()
   await addMember('member')
-  const found = { introducer: 'member', specification }
+  const found = { introducer: 'member', specification: withoutChoices(specification) }
   const bootstrap = ['/memory/gone', '/memory/member']
   const isolated = deriveTransport(joiner, { connected: () => [] })
   t.deepEqual(await findRun(isolated, { ...invitation, alternates: bootstrap }, signal), found)
