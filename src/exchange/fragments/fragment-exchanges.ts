@@ -64,8 +64,7 @@ export class FragmentExchanges implements ExchangeProtocol {
       find: header => this.#find(header),
       onNews: range => this.#onNews(range),
       onFailure: (link, { id, shard = components.shards[0]!.name, outcome }) => {
-        this.#recorder.missed(link, { id, shard, ms: 0 }, outcome)
-        // Without its link, a peer that publishes nonsense cannot fill the log.
+        if (link.mayReport(this.#publisher.count)) this.#recorder.missed(link, { id, shard, ms: 0 }, outcome)
         if (outcome === 'invalid') link.close(new MurmurError({ code: 'MESSAGE_INVALID', message: 'Not a fragment' }))
       },
     })
@@ -74,6 +73,8 @@ export class FragmentExchanges implements ExchangeProtocol {
       onMessage: (link, message) =>
         message.type === 'receipt' ? this.#publisher.onReceipt(link, message) : this.#onVerdict(link, message),
       onChange: () => this.#linksChanged.notifyAll(),
+      onUnreachable: (peer, outcome, ms) =>
+        this.#recorder.unreachable(peer, { id: 0, shard: components.shards[0]!.name, ms }, outcome),
       onClosed: link => this.#onClosed(link),
     })
     this.answers = { [LINK_PROTOCOL.id]: channel => this.#neighbours.answer(channel) }
@@ -210,7 +211,7 @@ export class FragmentExchanges implements ExchangeProtocol {
 
   #onVerdict(link: Link, verdict: Verdict): void {
     const range = this.#find(verdict)
-    if (!range || !link.takesVerdict(this.#publisher.count)) return
+    if (!range || !link.mayReport(this.#publisher.count)) return
     if (verdict.outcome !== 'ok') this.#recorder.refused(link, verdict)
     if (verdict.outcome !== 'too-stale') range.granted.set(link.peer, verdict.weight)
   }

@@ -74,7 +74,7 @@ export class Link {
   #awaitsPong = false
   #sending = Promise.resolve()
   #unsent = 0
-  #verdicts = 0
+  #reports = 0
 
   constructor(channel: Channel, clock: Clock, run: string) {
     this.peer = channel.peer
@@ -118,9 +118,9 @@ export class Link {
     return Math.min(this.#clock.now(), time + (this.#offset.least + this.#offset.most) / 2)
   }
 
-  /** Counts a verdict. A neighbour that sends more of them than there were publications could otherwise fill the log. */
-  takesVerdict(publications: number): boolean {
-    return ++this.#verdicts <= publications
+  /** Counts a verdict or a lost publication. Each of this peer's publications explains one of both, and more could fill the log. */
+  mayReport(publications: number): boolean {
+    return ++this.#reports <= 2 * (publications + 1)
   }
 
   /** Returns at once. A message that cannot be sent ends the link. */

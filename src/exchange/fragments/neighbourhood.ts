@@ -3,9 +3,10 @@ import { discard } from '../../core/debug-log.ts'
 import { asError, isErrorCode, MurmurError } from '../../core/errors.ts'
 import { neighboursOf } from '../../core/neighbours.ts'
 import { remember } from '../../core/remember.ts'
-import { warn } from '../../core/telemetry.ts'
+import { type ExchangeFailure, warn } from '../../core/telemetry.ts'
 import type { Channel, PeerId, TopicValidator } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
+import { failureOf } from '../failure.ts'
 import { LINK_PROTOCOL, Link, type Receipt, type Verdict } from './link.ts'
 import { fragmentTopic, MOST_NEIGHBOURS } from './message.ts'
 
@@ -28,6 +29,7 @@ export interface NeighbourListener {
   onMessage(link: Link, message: Receipt | Verdict): void
   /** Called when a link has become ready, or an attempt to open one has failed. */
   onChange(): void
+  onUnreachable(peer: PeerId, outcome: ExchangeFailure, ms: number): void
   onClosed(link: Link): void
 }
 
@@ -130,6 +132,7 @@ export class Neighbourhood {
   #onFailure(peer: PeerId, error: unknown, ms: number): undefined {
     if (this.#stopped.signal.aborted) return
     this.#c.reputation.failed(peer, ms)
+    this.#listener.onUnreachable(peer, failureOf(error), ms)
     if (!isErrorCode(error, 'PROTOCOL_MISMATCH')) return
     remember(this.#mismatches, peer, 1 + (this.#mismatches.get(peer) ?? 0), MOST_REMEMBERED)
     if (this.#hasWarned || this.#mismatches.get(peer)! < MISMATCHES) return

@@ -1,4 +1,5 @@
 import { ALL_PEERS, type ExchangeFailure } from '../../core/telemetry.ts'
+import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
 import { exchangeEvent } from '../exchange-event.ts'
 import type { Link, Verdict } from './link.ts'
@@ -44,6 +45,11 @@ export class Recorder {
   /** Records that a neighbour's publication never became usable. */
   missed(link: Link, subject: Subject, outcome: ExchangeFailure): void {
     this.#received(link, subject, { outcome })
+  }
+
+  /** Records that no link to a chosen neighbour could be opened. */
+  unreachable(partner: PeerId, { id, ...subject }: Subject, outcome: ExchangeFailure): void {
+    this.#c.telemetry.record(exchangeEvent({ ...subject, role: 'initiator', partner, id: idOf(partner, id), outcome }))
   }
 
   /** Records that a neighbour has refused this peer's publication. */

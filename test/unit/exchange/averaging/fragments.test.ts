@@ -6,7 +6,7 @@ import { consensusDistance } from '../../../../src/core/vector.ts'
 import type { AveragerFactory, Contribution } from '../../../../src/exchange/averager.ts'
 import { fragments } from '../../../../src/exchange/averaging/fragments.ts'
 import { LINK_PROTOCOL } from '../../../../src/exchange/fragments/link.ts'
-import { fragmentTopic } from '../../../../src/exchange/fragments/message.ts'
+import { cutOf, encodeFragment, fragmentTopic, publicationBytes } from '../../../../src/exchange/fragments/message.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { MAX_PUBLISH_BYTES, MAX_PUBLISH_WINDOW_BYTES, type Transport } from '../../../../src/network/transport.ts'
 import { addExchange, emptyTotals } from '../../../../src/run/records/exchange-totals.ts'
@@ -242,6 +242,22 @@ test('a neighbour that publishes nonsense is counted, loses its link and does no
   await swarm.stop()
 })
 
+test('a flood of incomplete publications does not fill the log', async t => {
+  const swarm = await swarmOf({ peers: 2, initial, factory: whole({ length: 100 }) })
+  await swarm.exchange()
+  const coded = { codec: 'int8', moments: 'none', length: 1000 } as const
+  const header = { ...coded, shard: 'shard-0', start: 0, sequence: 1, readAt: swarm.clock.now(), degree: 1 }
+  const bytes = publicationBytes(coded)
+  const content = new Uint8Array(cutOf(bytes, 104).size)
+  for (let id = 1; id < 100; id++) {
+    const data = encodeFragment({ id, index: 0, bytes, header, content })
+    await swarm.peers[0]!.transport.publish(fragmentTopic('run', 'peer-000'), data)
+  }
+  await swarm.clock.advance(10)
+  t.deepEqual(swarm.totals(1).exchanges.failed, { broken: 3 })
+  await swarm.stop()
+})
+
 test('implausible values are refused, and the other neighbours are still mixed', async t => {
   const swarm = await swarmOf({ peers: 3, initial, factory: whole() })
   swarm.hosts[2]!.values.fill(1e6)
@@ -262,6 +278,7 @@ test('a neighbour of an earlier release is named', async t => {
   for (let i = 0; i < 4; i++) t.is(await swarm.exchange(0, 5000), 'unreachable')
   const warnings = swarm.peers[0]!.events.filter(({ type }) => type === 'warning')
   t.like(warnings, [{ reason: 'protocol-mismatch' }, undefined])
+  t.deepEqual(swarm.totals(0).exchanges, { tried: 4, ok: 0, failed: { mismatch: 4 } })
   await swarm.stop()
 })
 
