@@ -52,7 +52,7 @@ for (const algorithm of ['pairwise', 'fragments'])
   test.serial(`${algorithm}: the result names the sites whose updates a bound has refused, and the bound`, async t => {
     const sites: Record<string, VirtualSite> = { a: { step: 0.1 }, b: { step: 0.1 } }
     const averaging = { algorithm, every: 2, staleness: { policy: 'bounded', bound: 1 } }
-    const { all, result } = await trainSites(sites, { steps: 200, batch: 4, averaging }, 300)
+    const { all, result } = await trainSites(sites, { steps: 400, batch: 4, averaging }, 300)
     const exchanges = all('a', 'exchange').filter(({ role }) => role === 'initiator')
     const refused = exchanges.filter(({ outcome }) => outcome === 'too-stale' || outcome === 'too-far').length
     const setting = 'averaging.staleness={policy: bounded, bound: 1}'
