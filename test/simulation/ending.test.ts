@@ -15,4 +15,5 @@ test('a site whose streams stall at the end, while its heartbeats arrive, still 
   })
   const run = await trainSites({ a: {}, b: { ports } }, { steps: 100 })
   t.like(run.result('a'), { finalMean: true, model: run.result('b').model })
+  t.true(run.result('a').at < 35, 'the mean follows the stall, and not the rest after the failed probes')
 })

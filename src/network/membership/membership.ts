@@ -286,6 +286,11 @@ export class Membership {
     this.#probe()
   }
 
+  /** Asks a silent member now, although it is resting. This is for a site that the ending waits for. */
+  askIfSilent(peer: PeerId): void {
+    if (this.#view.silentFor(peer) !== undefined) this.#ask(peer)
+  }
+
   /** Asks members that have not answered yet: others reach a silent one no better. */
   #probe(): void {
     const unanswered = this.#view.unanswered()

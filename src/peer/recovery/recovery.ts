@@ -143,7 +143,10 @@ export class Recovery {
     for (const end = clock.now() + Math.min(SILENT_MS, pacer.awayMs); clock.now() < end; ) {
       const answering = new Set(member.membership.peers().map(({ peer }) => peer))
       const due = roster.sites.filter(site => site.counts && site.hasFinished && roster.isPresent(site))
-      if (due.every(({ peer, report }) => answering.has(peer) || report?.result)) return
+      const silent = due.filter(({ peer, report }) => !answering.has(peer) && !report?.result)
+      if (silent.length === 0) return
+      // A site that has missed three probes would otherwise rest for longer than its final mean waits.
+      for (const { peer } of silent) member.membership.askIfSilent(peer)
       await clock.sleep(LOOK_MS, signal)
     }
   }
