@@ -72,7 +72,7 @@ export class FragmentExchanges implements ExchangeProtocol {
       onFragment: (link, data) => this.#inbox.receive(link, data),
       onMessage: (link, message) =>
         message.type === 'receipt' ? this.#publisher.onReceipt(link, message) : this.#onVerdict(link, message),
-      onChange: () => this.#linksChanged.notifyAll(),
+      onChange: () => this.#onLinksChanged(),
       onUnreachable: (peer, outcome, ms) =>
         this.#recorder.unreachable(peer, { id: 0, shard: components.shards[0]!.name, ms }, outcome),
       onClosed: link => this.#onClosed(link),
@@ -121,7 +121,7 @@ export class FragmentExchanges implements ExchangeProtocol {
       return { outcome: failureOf(error) }
     } finally {
       // A request that came during a successful publication is the only one that still stands.
-      if (!this.#exchanges.has(range) || range.heard <= range.sequence) this.#requested.delete(range)
+      if (!this.#exchanges.has(range) || !this.#isRequested(range)) this.#requested.delete(range)
     }
   }
 
@@ -167,7 +167,7 @@ export class FragmentExchanges implements ExchangeProtocol {
         throughput,
         processorMs: this.#threadMs() - before.threadMs,
       })
-      this.#noteUnheard(exchange.unheard, subject, result.outcome)
+      this.#noteUnheard(exchange.unheard, { ...subject, ms: clock.now() - own.header.readAt }, result.outcome)
       return result
     }
     return { result: collecting.then(finish) }
@@ -203,8 +203,15 @@ export class FragmentExchanges implements ExchangeProtocol {
     return this.#ranges.get(shard)?.find(range => range.start === start)
   }
 
+  /** A neighbour that is new, or has restarted, counts from 1 again, and needs an answer all the same. */
+  #isRequested(range: Range): boolean {
+    const isUnanswered = (link: Link): boolean =>
+      this.#inbox.peek(link, range) !== undefined && !this.#exchanges.get(range)?.includes(link)
+    return range.heard > range.sequence || this.#neighbours.linksFor(range.shard).some(isUnanswered)
+  }
+
   #onNews(range: Range): void {
-    if (range.heard > range.sequence) this.#requested.add(range)
+    if (this.#isRequested(range)) this.#requested.add(range)
     for (const [{ shard }, exchange] of this.#exchanges) if (shard === range.shard) exchange.onNews()
     this.#context.wake()
   }
@@ -214,6 +221,12 @@ export class FragmentExchanges implements ExchangeProtocol {
     if (!range || !link.mayReport(this.#publisher.count)) return
     if (verdict.outcome !== 'ok') this.#recorder.refused(link, verdict)
     if (verdict.outcome !== 'too-stale') range.granted.set(link.peer, verdict.weight)
+  }
+
+  /** A new neighbour's first publication may have overtaken its answer to the ping. */
+  #onLinksChanged(): void {
+    this.#linksChanged.notifyAll()
+    for (const range of this.#inbox.ranges()) this.#onNews(range)
   }
 
   #onClosed(link: Link): void {

@@ -64,6 +64,11 @@ export class Inbox {
     return this.#senders.get(link)?.waiting.get(range)
   }
 
+  /** The ranges of which some publication waits. */
+  ranges(): Set<Range> {
+    return new Set(this.#senders.values().flatMap(({ waiting }) => waiting.keys()))
+  }
+
   remove(link: Link, range: Range): void {
     this.#senders.get(link)?.waiting.delete(range)
   }

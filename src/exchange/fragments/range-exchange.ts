@@ -50,6 +50,10 @@ export class RangeExchange {
     return this.#links.filter(link => !this.#taken.has(link))
   }
 
+  includes(link: Link): boolean {
+    return this.#links.includes(link)
+  }
+
   /** Waits for the neighbours' publications and mixes them. Never rejects. */
   async collect(signal: AbortSignal): Promise<ExchangeResult> {
     const { clock, context } = this.#c

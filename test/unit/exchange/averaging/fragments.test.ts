@@ -8,6 +8,7 @@ import { fragments } from '../../../../src/exchange/averaging/fragments.ts'
 import { LINK_PROTOCOL } from '../../../../src/exchange/fragments/link.ts'
 import { cutOf, encodeFragment, fragmentTopic, publicationBytes } from '../../../../src/exchange/fragments/message.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
+import { withReplaceableHandlers } from '../../../../src/network/replaceable-handlers.ts'
 import { MAX_PUBLISH_BYTES, MAX_PUBLISH_WINDOW_BYTES, type Transport } from '../../../../src/network/transport.ts'
 import { addExchange, emptyTotals } from '../../../../src/run/records/exchange-totals.ts'
 import { averagingSwarm, conserved, relativeDrift, type SwarmInit } from '../../../support/averaging-pair.ts'
@@ -264,6 +265,27 @@ test('implausible values are refused, and the other neighbours are still mixed',
   t.is(await swarm.exchange(), 'ok')
   t.like(swarm.totals(0).exchanges, { ok: 1, failed: { invalid: 1 } })
   t.true(isNear(swarm.hosts[0]!.values, 4 / 3))
+  await swarm.stop()
+})
+
+test('a neighbour that has restarted gets an answer from a peer that makes no steps', async t => {
+  const built: Parameters<AveragerFactory>[0][] = []
+  const swarm = await swarmOf({
+    peers: 2,
+    wrap: withReplaceableHandlers,
+    factory: components => {
+      built.push(components)
+      return whole()(components)
+    },
+  })
+  for (let i = 0; i < 3; i++) await swarm.exchange()
+  await swarm.peers[1]!.averager.stop(AbortSignal.abort())
+  const restarted = whole()(built[1]!)
+  await restarted.start()
+  void restarted.exchange('shard-0')
+  await swarm.clock.advance(100)
+  t.is(restarted.counters.served, 1)
+  await restarted.stop(AbortSignal.abort())
   await swarm.stop()
 })
 
