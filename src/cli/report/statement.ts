@@ -1,6 +1,7 @@
 import { CATEGORIES, type CategoryName, maySend } from '../../core/disclosure-categories.ts'
 import { detailCountText, type PersonalDetails, placeholdersText } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee } from '../../core/run-report.ts'
+import { ALL_PEERS } from '../../core/telemetry.ts'
 import { formatBytes, shortPeer } from '../format.ts'
 import { printable } from '../progress/line.ts'
 import type { Recipient, SiteProtection } from './site-protection.ts'
@@ -104,6 +105,7 @@ function recipientText(
   isInternal: boolean,
 ): string {
   const counted = (count: number, noun: string) => count > 0 && `${count} ${noun}${count === 1 ? '' : 's'}`
+  if (peer === ALL_PEERS) return `Any member that subscribed through gossipsub: ${counted(exchanges, 'publication')}.`
   const received = [
     isMember && 'member',
     counted(exchanges, 'exchange'),

@@ -188,6 +188,10 @@ function addReportedExchange(
   }
 }
 
+/** Whether a peer took a shard that its partner had published. It takes one from every neighbour for each publication of its own. */
+const isSubscribed = ({ role, bytesSent, bytesReceived }: ExchangeEvent): boolean =>
+  role === 'initiator' && bytesSent === 0 && bytesReceived > 0
+
 function addRecentExchange(record: PeerRecord, event: Extract<Observation, { type: 'exchange' }>): PeerRecord {
   const ok = event.outcome === 'ok'
   const initiated = event.role === 'initiator'
@@ -196,9 +200,9 @@ function addRecentExchange(record: PeerRecord, event: Extract<Observation, { typ
   return {
     ...record,
     shards: withShard(record.shards, event.shard),
-    ...(initiated &&
+    ...(initiated && !event.windowMs && { recentOutcomes: latest(record.recentOutcomes, ok) }),
+    ...((!paired || (initiated && !isSubscribed(event))) &&
       !event.windowMs && {
-        recentOutcomes: latest(record.recentOutcomes, ok),
         exchangeSteps: latest(record.exchangeSteps, record.summary?.step ?? record.heartbeat?.status.step ?? 0),
       }),
     ...(initiated && ok && paired && { recentMs: latest(record.recentMs, event.ms) }),
@@ -260,7 +264,7 @@ export function addWitnessed(record: PeerRecord, event: Recorded<ExchangeEvent |
   let { exchanges, distances, sent, received } = record.witnessed
   if (event.type === 'exchange') {
     const { role, outcome, time, distance } = event
-    if (role === 'responder') exchanges = addOutcome(exchanges, outcome, event.merged)
+    if (role === 'responder' || isSubscribed(event)) exchanges = addOutcome(exchanges, outcome, event.merged)
     if (outcome === 'ok' && Number.isFinite(distance)) {
       distances = [{ time, distance }, ...distances]
         .sort((a, b) => b.time - a.time || b.distance - a.distance)
