@@ -48,6 +48,6 @@ test.serial('the server, the library and every export say when they cannot give 
   const { folder, run } = await trainOnTemplate(`{{ eos_token }}${TURNS}`, { chat_template_kwargs: { eos_token: '#' } })
   t.deepEqual(
     (await warningsOf(folder, run)).map(line => /(\w+) does not give/.exec(line)![1]),
-    ['template', 'peft', 'out', 'gguf', 'Modelfile', 'template'],
+    ['template', 'Modelfile', 'peft', 'out', 'gguf', 'template'],
   )
 })
