@@ -20,7 +20,11 @@ export const FIELDS: Record<string, Classified> = {
   },
   'exchange/calls/protocol': { protocol: 'type reason' },
   'exchange/exactly-once/offer': { protocol: 'type version run id shard length codec', decisions: 'reason' },
-  'exchange/fragments/link': { protocol: 'type run id index shard start', timing: 'time echo', decisions: 'outcome weight' },
+  'exchange/fragments/link': {
+    protocol: 'type run id index shard start',
+    timing: 'time echo',
+    decisions: 'outcome weight',
+  },
   'exchange/fragments/message': {
     protocol: 'shard start length sequence degree id index bytes wantsReceipt header',
     timing: 'readAt',
