@@ -34,10 +34,10 @@ import { SwarmMember } from './swarm-member.ts'
 import type { Throttle } from './training/limits/cpu-throttle.ts'
 import { nextReason, type PauseReason, untilPause } from './training/limits/pauses.ts'
 import { awaitExperts, awaitQuorum } from './training/progress/await-start.ts'
-import { Budget } from './training/progress/budget.ts'
 import { contributionOf } from './training/progress/contribution.ts'
 import type { PrivacyBudget } from './training/progress/privacy-budget.ts'
 import { ProgressMeter } from './training/progress/progress-meter.ts'
+import { RunLength } from './training/progress/run-length.ts'
 import { RunProgress } from './training/progress/run-progress.ts'
 import { quorumWaiver } from './training/progress/start-rule.ts'
 import { stragglerPolicy } from './training/progress/straggler-policy.ts'
@@ -108,7 +108,7 @@ class TrainingPeer implements Peer {
   readonly #versions: VersionWatch
   readonly #collection: PartCollection
   readonly #progress: RunProgress
-  readonly #budget: Budget
+  readonly #budget: RunLength
   #meter = new ProgressMeter()
   readonly #scorecard: Scorecard
   readonly #validation: Validation
@@ -154,7 +154,7 @@ class TrainingPeer implements Peer {
       init,
       lingerMs(init),
     )
-    this.#budget = new Budget({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
+    this.#budget = new RunLength({ ...components, plan: this.#progress.plan }, this.#member, init.specification)
     this.#scorecard = new Scorecard(components, this.#member, this.#progress, init)
     this.#validation = new Validation(
       {
@@ -304,7 +304,7 @@ class TrainingPeer implements Peer {
     const { waiting, roster } = this.#progress
     await awaitQuorum(this.#c, this.#member, { ...this.#init, isOver, waiting, roster }, signal)
     await awaitExperts(this.#c, this.#member, { ...this.#init, waiting }, signal)
-    await this.#progress.hear(signal)
+    await this.#progress.awaitFirstReports(signal)
     // A run that has ended needs nobody, and might wait for ever.
     if (this.#member.progress.step < this.#budget.lastStep()) await part?.awaitHosts(signal)
     if (part?.moving.aborted) return

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
-import { Models } from '../../src/peer/recovery/models.ts'
+import { PeerModelTracker } from '../../src/peer/recovery/peer-model-tracker.ts'
 import { findingsOf } from '../lives/checks.ts'
 import type { Fault, Life } from '../lives/life.ts'
 import { weightIn } from '../lives/marking-loop.ts'
@@ -56,9 +56,9 @@ for (const algorithm of ['pairwise', 'sparse'] as const)
   test.serial(
     `${algorithm}: a lone site's step count does not prevail over a majority, even one without validation data`,
     async t => {
-      const { claimFor } = Models.prototype
-      t.teardown(() => void Object.assign(Models.prototype, { claimFor }))
-      Models.prototype.claimFor = function (peer) {
+      const { claimFor } = PeerModelTracker.prototype
+      t.teardown(() => void Object.assign(PeerModelTracker.prototype, { claimFor }))
+      PeerModelTracker.prototype.claimFor = function (peer) {
         const claim = claimFor.call(this, peer)
         const { a, c } = claim.version.sites
         if (a && c && c.steps > a.steps + 64) c.steps += 10_000

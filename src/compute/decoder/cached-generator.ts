@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { pushed } from '../../core/pushed.ts'
-import { Echo } from '../generate/echo.ts'
 import { Generation, type GenerationLimits } from '../generate/generation.ts'
+import { PromptLookup } from '../generate/prompt-lookup.ts'
 import { Review } from '../generate/review.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
 import type { TokenReader } from '../generate/token-reader.ts'
@@ -32,7 +32,7 @@ interface Request {
   readonly reader: TokenReader<unknown>
   readonly adapter: string | undefined
   readonly output: ReadableStreamDefaultController<unknown>
-  readonly echo: Echo
+  readonly lookup: PromptLookup
 }
 
 /**
@@ -100,7 +100,7 @@ export class CachedGenerator implements TokenGenerator {
     if (reader.isComplete) return
     let request: Request
     const start = (output: ReadableStreamDefaultController<T>) => {
-      request = { reader: prompted, adapter, output, echo: new Echo(reader.tokens) }
+      request = { reader: prompted, adapter, output, lookup: new PromptLookup(reader.tokens) }
       this.#waiting.add(request)
       this.#working ??= this.#work()
     }
@@ -207,7 +207,7 @@ export class CachedGenerator implements TokenGenerator {
   /** Computes the next token of the only sequence, and the one after it if the text seems to repeat itself. */
   async #computeWithNext(place: Place & { user: Request }, pairs: PairedPasses): Promise<void> {
     const tokens = missing(place)
-    const guess = place.kept.length + 2 <= this.#decoder.context ? place.user.echo.next() : undefined
+    const guess = place.kept.length + 2 <= this.#decoder.context ? place.user.lookup.next() : undefined
     if (guess && pairs.pays(guess.chance)) tokens.push(guess.token)
     this.#keep(place, tokens, await pairs.run(place.index, place.kept.length, tokens))
   }

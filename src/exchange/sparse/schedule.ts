@@ -30,7 +30,7 @@ const GROWTH_ALONE = 1.005
 /** The period is reviewed after this long, and is the median of so many reviews. */
 const REVIEW = { steps: 3, ms: 1000, remembered: 5 }
 
-/** For which a missing site is expected back. */
+/** How long a missing site is expected back. */
 const ABSENCE_MS = 600_000
 
 /** Steps over which their duration is measured. */

@@ -96,7 +96,7 @@ async function askHosts(
   const streams = new Semaphore(ASKING.atOnce)
   const ask = async (site: Site): Promise<void> => {
     while (roster.isPresent(site) && clock.now() < end) {
-      await streams.run(() => reports.swap(site.peer, signal), signal)
+      await streams.run(() => reports.exchangeReports(site.peer, signal), signal)
       // Lingering has waited for those that still train.
       if (toldBy(site).length > 0 || (member.averages && !site.hasFinished)) return
       await clock.sleep(ASKING.everyMs, signal)

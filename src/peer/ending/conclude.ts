@@ -80,9 +80,9 @@ export async function conclude(
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
   const shares = (site: Site): boolean => hasHash(site) && progress.comparison.frozen.agreesWith(site)
   const matters = (site: Site): boolean =>
-    (site.counts || member.averaging.refused.has(site.peer)) &&
+    (site.hasParticipated || member.averaging.refused.has(site.peer)) &&
     !site.gone &&
-    ((isDistinct && !site.isServing) || roster.isPresent(site) || ending.members.includes(site.peer))
+    ((isDistinct && !site.hostsLaterPart) || roster.isPresent(site) || ending.members.includes(site.peer))
   // Silence is no evidence of another model.
   const isUnheard = (site: Site): boolean =>
     (shards ? site.hasFinished : ending.isMean && ending.members.includes(site.peer)) &&
@@ -161,7 +161,7 @@ function missingOthers(
   refusals: Refusals,
 ): MissingSite[] {
   return roster.withData.flatMap(site => {
-    const lack = site.counts ? history.lackOf(site.peer) : undefined
+    const lack = site.hasParticipated ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
     const refused = isRefused ? 'not-averaged' : undefined
     const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : refused
@@ -219,7 +219,8 @@ async function askOthers(
     const swap = async (): Promise<boolean> =>
       clock.now() < end &&
       roster.isPresent(site) &&
-      ((await reports.swap(site.peer, signal)) || (site.report !== undefined && ++failures < ASKING.attempts))
+      ((await reports.exchangeReports(site.peer, signal)) ||
+        (site.report !== undefined && ++failures < ASKING.attempts))
     while ((await streams.run(swap)) && !site.report?.result) {
       const next = clock.now() + ASKING.everyMs
       while (!site.report?.result && clock.now() < next && !signal.aborted)
@@ -230,6 +231,6 @@ async function askOthers(
   const isEnding = (site: Site): boolean =>
     ending.expectsMean
       ? ending.members.includes(site.peer) || (isLeftOut(site) && site.hasFinished)
-      : site.hasFinished && site.counts
+      : site.hasFinished && site.hasParticipated
   await Promise.all(asked.filter(site => (shards ? site.hasFinished : isEnding(site))).map(ask))
 }

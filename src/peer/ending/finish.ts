@@ -160,7 +160,9 @@ async function installMean(
 function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, size: number): number {
   const { distances } = member.averaging
   const { roster, plan, history } = init.progress
-  const stoppedEarly = roster.sites.some(({ peer, counts }) => counts && history.lackOf(peer) === 'stopped-early')
+  const stoppedEarly = roster.sites.some(
+    ({ peer, hasParticipated }) => hasParticipated && history.lackOf(peer) === 'stopped-early',
+  )
   const wereApart = distances.length === 0 || init.isEarly || stoppedEarly
   if (wereApart && plan.pace.sites !== 'replaceable') return FURTHEST_UNCHECKED * size
   return AS_PARTNERS * Math.max(0, ...distances)

@@ -40,7 +40,8 @@ export async function linger(
   const own = behind.length > 0 ? await saveModel(trainer) : undefined
   // A heartbeat may be many steps old.
   const steps = behind.map(
-    async site => ((await reports.swap(site.peer, signal)) && site.report?.progress?.step) || site.status!.step,
+    async site =>
+      ((await reports.exchangeReports(site.peer, signal)) && site.report?.progress?.step) || site.status!.step,
   )
   // The wait may be long, and the machine may not survive it.
   if (roster.sites.length > 0) await init.save(own)
@@ -50,7 +51,7 @@ export async function linger(
   // A split model is finished only with its slowest host. Elsewhere, a user's own `--linger` is the whole wait of a free peer.
   const isPatient = init.linger === undefined || plan.pace.sites === 'needed'
   const isWorthWaiting = (site: Site): boolean =>
-    Boolean(member.parts || (site.counts && (isPatient || member.mixture)))
+    Boolean(member.parts || (site.hasParticipated && (isPatient || member.mixture)))
   const hasAdvanced = stepWatch(() => roster.sites.filter(isWorthWaiting), plan.steps)
   await init.recovery.settle(async interrupted => {
     if (plan.pace.sites === 'needed') {
@@ -69,8 +70,9 @@ export async function linger(
   const isEarly =
     lineage === models.lineage &&
     behind.some(
-      ({ status, counts, hasFinished }, i) =>
-        counts && status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
+      ({ status, hasParticipated, hasFinished }, i) =>
+        hasParticipated &&
+        status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
     )
   if (isEarly) {
     // Averaging without training has pulled it towards sites that have forgotten its data.
@@ -97,8 +99,8 @@ function stepWatch(sites: () => readonly Site[], steps = 0): () => boolean {
 function isIncomplete(member: SwarmMember, init: LingerInit): boolean {
   const { plan, roster } = init.progress
   if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && lacksHost(member, init))
-  const isServing = roster.sites.some(site => site.isServing && roster.isPresent(site) && !site.hasFinished)
-  return isServing || (member.part !== undefined && !plan.cut.aborted && lacksHost(member, init))
+  const hostsLaterPart = roster.sites.some(site => site.hostsLaterPart && roster.isPresent(site) && !site.hasFinished)
+  return hostsLaterPart || (member.part !== undefined && !plan.cut.aborted && lacksHost(member, init))
 }
 
 /** Whether the model would be incomplete if the run ended now. */

@@ -53,7 +53,7 @@ export class CatchUp {
   async run(): Promise<boolean> {
     const { progress, split } = this.#c
     await this.#download.awaitHosts(this.#signal)
-    await progress.hear(this.#signal)
+    await progress.awaitFirstReports(this.#signal)
     if (this.#init.introducer) progress.common.requireFittingPlan()
     if (!split) return await this.#catchUp()
     return await split.catchUp(async () => ((await this.#catchUp()) ? this.#download.taken : []), this.#signal)

@@ -20,7 +20,7 @@ export async function isJointReload(
   const margin = ({ report }: Site): number =>
     TOGETHER_STEPS / (unit === 'step' ? 1 : Math.min(plan.stepsPerRun, report?.plan.steps ?? Infinity))
   const isAwaited = (site: Site): boolean =>
-    site.counts &&
+    site.hasParticipated &&
     member.membership.get(site.peer) !== undefined &&
     Math.abs((site.report?.reloadedAt ?? Infinity) - at) > margin(site)
   const hasPassed = (site: Site): boolean => {
@@ -30,7 +30,7 @@ export async function isJointReload(
   }
   progress.reloadedAt = at
   for (const end = clock.now() + pacer.awayMs; clock.now() < end; await clock.sleep(LOOK_MS, signal)) {
-    await Promise.all(roster.sites.filter(isAwaited).map(({ peer }) => reports.swap(peer, signal)))
+    await Promise.all(roster.sites.filter(isAwaited).map(({ peer }) => reports.exchangeReports(peer, signal)))
     const awaited = roster.sites.filter(isAwaited)
     if (awaited.length === 0) return true
     if (awaited.some(hasPassed)) break

@@ -1,11 +1,11 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Roster, Site } from '../training/progress/roster.ts'
-import type { History } from './history.ts'
+import type { ModelVersionTracker } from './model-version-tracker.ts'
 
 interface MajorityComponents {
   clock: Clock
   roster: Roster
-  history: History
+  history: ModelVersionTracker
 }
 
 /**
@@ -26,7 +26,9 @@ export class Majority {
   /** Call it after each heartbeat, while this site holds a model. */
   update(): void {
     const { clock, roster, history } = this.#c
-    const voters = roster.watched().filter(({ peer, counts, gone }) => counts && !gone && !history.isLeftBehind(peer))
+    const voters = roster
+      .watched()
+      .filter(({ peer, hasParticipated, gone }) => hasParticipated && !gone && !history.isLeftBehind(peer))
     // One that is still awaited after this site's restart may be bringing a newer model.
     const absent = voters.filter(site => !roster.isPresent(site) && (site.status || site.isExcused))
     this.#missedAt = new Map(absent.map(site => [site, this.#missedAt.get(site) ?? clock.now()]))

@@ -100,7 +100,7 @@ export class Recovery {
       while (this.#isDue && !signal.aborted) await this.#replace(signal).catch(unlessStopped)
       hasDiverged = false
       await task(AbortSignal.any([signal, this.#due.signal])).catch(async (error: unknown) => {
-        if (!isErrorCode(error, 'VALUES_INVALID') || !(await this.#overcome(error, signal))) throw error
+        if (!isErrorCode(error, 'VALUES_INVALID') || !(await this.#recoverFromDivergence(error, signal))) throw error
         hasDiverged = true
       })
     }
@@ -111,7 +111,7 @@ export class Recovery {
     const { member, progress, clock, transport } = this.#c
     const { models, roster } = progress
     const isComing = ({ peer, state }: { peer: PeerId; state: string }): boolean =>
-      state === 'joining' ? roster.get(peer)?.counts === true : state !== 'serving' && models.isApart(peer)
+      state === 'joining' ? roster.get(peer)?.hasParticipated === true : state !== 'serving' && models.isApart(peer)
     // The organizer's order may have woken this site, which has heard nobody yet.
     if (progress.earlyEnd.isOrdered && !progress.result && roster.sites.length > 0 && roster.followed().length === 0)
       await clock.sleep(2000 * this.#init.specification.heartbeat.interval, signal)
@@ -142,7 +142,7 @@ export class Recovery {
     const { roster, pacer } = progress
     for (const end = clock.now() + Math.min(SILENT_MS, pacer.awayMs); clock.now() < end; ) {
       const answering = new Set(member.membership.peers().map(({ peer }) => peer))
-      const due = roster.sites.filter(site => site.counts && site.hasFinished && roster.isPresent(site))
+      const due = roster.sites.filter(site => site.hasParticipated && site.hasFinished && roster.isPresent(site))
       const silent = due.filter(({ peer, report }) => !answering.has(peer) && !report?.result)
       if (silent.length === 0) return
       // A site that has missed three probes would otherwise rest for longer than its final mean waits.
@@ -227,7 +227,7 @@ export class Recovery {
   }
 
   /** @returns whether training can go on from the common model */
-  async #overcome(error: MurmurError, signal: AbortSignal): Promise<boolean> {
+  async #recoverFromDivergence(error: MurmurError, signal: AbortSignal): Promise<boolean> {
     const { trainer, member, progress } = this.#c
     const { step } = member.progress
     // A loop also asks for the common model when it has loaded other weights, or has mended its setup.

@@ -38,7 +38,7 @@ export const savedProgress = z.object({
   parts: savedParts.optional(),
   result: resultSchema.optional(),
   modelVersion: modelVersion.optional().catch(undefined),
-  /** See `History`. */
+  /** See `ModelVersionTracker`. */
   unshared: z.number().min(0).optional(),
   /** Only with the best model: its validation loss, by peer id. */
   validation: z.record(z.string(), z.number()).optional(),

@@ -30,5 +30,6 @@ export async function announceDeparture(
   const { transport, run } = components
   const report = { version: 1, plan: {}, departures: [await signDeparture(transport, run)] }
   const reports = new SiteReports({ ...components, own: () => report, onReport() {} })
-  return (await Promise.all(transport.connected().map(peer => reports.swap(peer, signal)))).filter(Boolean).length
+  return (await Promise.all(transport.connected().map(peer => reports.exchangeReports(peer, signal)))).filter(Boolean)
+    .length
 }

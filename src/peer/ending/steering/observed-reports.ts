@@ -48,6 +48,6 @@ export function withReports(
     if (!(stands || isDue) || asked.has(peer) || asked.size >= MOST.asked) return
     asked.add(peer)
     remember(askedAt, peer, now, MOST.known)
-    void reports.swap(peer, signal).then(() => asked.delete(peer))
+    void reports.exchangeReports(peer, signal).then(() => asked.delete(peer))
   }
 }

@@ -64,7 +64,7 @@ export class CopySender {
     const [{ shards, length }, { steps, version }] = [parts.layouts.get(name)!, parts.own(name)!]
     const heirs = heirsOf(member.membership, name, parts.names)
     for (const holder of heirs) {
-      if (version > 0) await progress.reports.swap(holder, signal)
+      if (version > 0) await progress.reports.exchangeReports(holder, signal)
       const isKept = await withDeadline(clock, transferTimeout(length), `copying ${name}`, signal, inner =>
         offerPart({ ...this.#c, reputation: member.reputation }, holder, shards, inner),
       ).catch(() => signal.throwIfAborted())

@@ -68,7 +68,7 @@ export class PartWatch {
       .peers()
       .slice(0, MOST_ASKED)
       .map(({ peer }) => peer)
-    await Promise.all(Array.from(new Set([...likely, ...any]), peer => progress.reports.swap(peer, signal)))
+    await Promise.all(Array.from(new Set([...likely, ...any]), peer => progress.reports.exchangeReports(peer, signal)))
   }
 
   /** Warns once of each change. @param awaited those of the parts without which this peer does not train */

@@ -261,7 +261,7 @@ export class SiteComparison {
     if (!informed || roster.isLarge) return
     for (const site of roster.sites.filter(each => roster.isPresent(each) && !informed.has(each))) {
       informed.add(site)
-      void reports.swap(site.peer, new AbortController().signal)
+      void reports.exchangeReports(site.peer, new AbortController().signal)
     }
   }
 }

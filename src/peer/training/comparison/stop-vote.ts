@@ -15,7 +15,8 @@ export class StopVote {
   count(): void {
     const roster = this.#roster
     const voters = roster.sites.filter(
-      site => !site.hasFinished && !isLeftOut(site) && (roster.isPresent(site) || (site.counts && !site.isExcused)),
+      site =>
+        !site.hasFinished && !isLeftOut(site) && (roster.isPresent(site) || (site.hasParticipated && !site.isExcused)),
     )
     if (voters.every(({ report }) => report?.vitals?.wantsToStop)) this.#onAgreed()
   }

@@ -1,7 +1,7 @@
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { CommonModel } from '../../common-model/common-model.ts'
 import { rulesOf } from '../../common-model/rules.ts'
-import type { History } from '../../recovery/history.ts'
+import type { ModelVersionTracker } from '../../recovery/model-version-tracker.ts'
 import type { SwarmMember } from '../../swarm-member.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import type { Roster } from './roster.ts'
@@ -21,7 +21,7 @@ interface LagComponents {
   member: SwarmMember
   plan: SitePlan
   roster: Roster
-  history: History
+  history: ModelVersionTracker
 }
 
 /** How far a site's model may trail the others', and whether averaging can still close the gap. */

@@ -128,7 +128,7 @@ export class Pacer {
   #isAwaitedAtEnd(site: Site): boolean {
     const { roster, clock } = this.#c
     if (site.isExcused || site.report?.result) return false
-    if (roster.isPresent(site)) return site.counts && !site.hasFinished
+    if (roster.isPresent(site)) return site.hasParticipated && !site.hasFinished
     if (site.hasFinished && (site.status?.state ?? 'leaving') === 'leaving') return false
     if (clock.now() > this.#lastCall && site.status?.state !== 'joining') return false
     return site.done !== undefined && clock.now() - site.seenAt < this.awayMs

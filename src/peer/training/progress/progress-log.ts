@@ -55,7 +55,8 @@ export class ProgressLog {
     const slowest = away ?? (isPaced ? waits[0]?.[0] : undefined)
     const isOut = (site: Site): boolean =>
       !site.gone &&
-      (site.isExcused || (plan.pace.mode === 'deadline' && site.counts && !site.hasFinished && !roster.isPresent(site)))
+      (site.isExcused ||
+        (plan.pace.mode === 'deadline' && site.hasParticipated && !site.hasFinished && !roster.isPresent(site)))
     telemetry.record({
       type: 'progress',
       done,

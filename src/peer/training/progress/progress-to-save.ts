@@ -1,8 +1,8 @@
 import type { RunResult } from '../../../core/telemetry.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
 import { hasSites } from '../../../run/specification/sites.ts'
-import type { History } from '../../recovery/history.ts'
-import type { Models } from '../../recovery/models.ts'
+import type { ModelVersionTracker } from '../../recovery/model-version-tracker.ts'
+import type { PeerModelTracker } from '../../recovery/peer-model-tracker.ts'
 import type { SwarmMember } from '../../swarm-member.ts'
 import type { EarlyEnd } from './early-end.ts'
 import type { Roster } from './roster.ts'
@@ -11,8 +11,8 @@ import type { SitePlan } from './site-plan.ts'
 interface SiteProgress {
   plan: SitePlan
   roster: Roster
-  history: History
-  models: Models
+  history: ModelVersionTracker
+  models: PeerModelTracker
   earlyEnd: EarlyEnd
   result: RunResult | undefined
 }

@@ -20,9 +20,9 @@ export interface Site extends KnownSite {
   /** When it was last there to train, on the local clock. */
   seenAt: number
   /** Whether it is more than a heartbeat: it has averaged with this site, or reported its progress. */
-  counts: boolean
+  hasParticipated: boolean
   /** Whether it hosts a later stage or slice. It then has no data, so it sets no pace and is never missing. */
-  isServing?: boolean
+  hostsLaterPart?: boolean
   /** Milliseconds that this site has waited for it. */
   heldMs: number
 }
@@ -67,7 +67,7 @@ export class Roster {
     this.#gossips = gossips
     this.changed = new Condition(components.clock)
     for (const site of known)
-      this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), counts: true, heldMs: 0 })
+      this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), hasParticipated: true, heldMs: 0 })
   }
 
   get sites(): Site[] {
@@ -76,7 +76,7 @@ export class Roster {
 
   /** The sites without the hosts of later stages and slices. */
   get withData(): Site[] {
-    return this.sites.filter(site => !site.isServing)
+    return this.sites.filter(site => !site.hostsLaterPart)
   }
 
   get(peer: PeerId): Site | undefined {
@@ -122,14 +122,14 @@ export class Roster {
     const isNews = site.status?.state !== status.state
     if (site.status && site.status.startedAt !== status.startedAt) delete site.report?.result
     site.status = status
-    if (status.shards[0]) site.isServing = Boolean(partOf(status.shards[0]))
+    if (status.shards[0]) site.hostsLaterPart = Boolean(partOf(status.shards[0]))
     site.name = status.name ?? ''
-    site.counts ||= this.#c.isProven(peer)
+    site.hasParticipated ||= this.#c.isProven(peer)
     if (status.state === 'training' || status.state === 'lingering') {
       site.hasFinished = status.state === 'lingering'
       site.seenAt = this.#c.clock.now()
     }
-    if (isNews && (!this.isLarge || site.counts)) this.changed.notifyAll()
+    if (isNews && (!this.isLarge || site.hasParticipated)) this.changed.notifyAll()
     return isNews
   }
 
@@ -138,7 +138,7 @@ export class Roster {
     if (!site || report.departures?.some(each => each.peer === peer)) return
     site.report = report
     if (report.progress) site.done = report.progress.done
-    site.counts ||= report.progress !== undefined
+    site.hasParticipated ||= report.progress !== undefined
     this.changed.notifyAll()
   }
 
@@ -180,7 +180,9 @@ export class Roster {
   #neighbourhood(): Neighbourhood {
     if (this.#near) return this.#near
     const followed = this.#neighbours(site => this.isPresent(site))
-    const watched = [...new Set([...followed, ...this.#neighbours(site => site.counts || this.isPresent(site))])]
+    const watched = [
+      ...new Set([...followed, ...this.#neighbours(site => site.hasParticipated || this.isPresent(site))]),
+    ]
     this.#near = { followed, watched }
     return this.#near
   }
@@ -201,7 +203,7 @@ export class Roster {
 
   save(): KnownSite[] {
     return this.withData
-      .filter(({ counts, gone }) => counts || gone)
+      .filter(({ hasParticipated, gone }) => hasParticipated || gone)
       .map(({ peer, name, done, hasFinished, isExcused, gone }) => ({
         peer,
         name,
@@ -214,12 +216,12 @@ export class Roster {
 
   #add(peer: PeerId): Site | undefined {
     if (this.#sites.size >= this.#most) {
-      const gone = this.sites.find(site => !this.#c.isLive(site.peer) && (!site.counts || site.isExcused))
+      const gone = this.sites.find(site => !this.#c.isLive(site.peer) && (!site.hasParticipated || site.isExcused))
       if (!gone) return undefined
       this.#sites.delete(gone.peer)
     }
     const seenAt = this.#c.clock.now()
-    const site = { peer, name: '', hasFinished: false, isExcused: false, seenAt, counts: false, heldMs: 0 }
+    const site = { peer, name: '', hasFinished: false, isExcused: false, seenAt, hasParticipated: false, heldMs: 0 }
     this.#sites.set(peer, site)
     return site
   }

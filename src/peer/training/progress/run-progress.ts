@@ -12,9 +12,9 @@ import { runId } from '../../../run/specification/run-id.ts'
 import { obstacleToPacing, type Pace, trainsTogether } from '../../../run/specification/sites.ts'
 import type { CommonModel } from '../../common-model/common-model.ts'
 import { rulesOf } from '../../common-model/rules.ts'
-import { History, isForgotten } from '../../recovery/history.ts'
 import { Majority } from '../../recovery/majority.ts'
-import { Models } from '../../recovery/models.ts'
+import { isForgotten, ModelVersionTracker } from '../../recovery/model-version-tracker.ts'
+import { PeerModelTracker } from '../../recovery/peer-model-tracker.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
 import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
@@ -75,8 +75,8 @@ export class RunProgress {
   readonly disclosure: Disclosure
   readonly deliveries: Deliveries
   readonly sums: SumTally
-  readonly history: History
-  readonly models: Models
+  readonly history: ModelVersionTracker
+  readonly models: PeerModelTracker
   readonly earlyEnd: EarlyEnd
   readonly mixing: Mixing
   readonly onLagging: ProgressComponents['onLagging']
@@ -173,7 +173,7 @@ export class RunProgress {
       isFull: () => membership.hasAtLeast(peerLimit(run).most),
       onReport: (...report) => this.#onReport(...report),
     })
-    this.history = new History(
+    this.history = new ModelVersionTracker(
       {
         ...counters,
         self: components.transport.id,
@@ -188,7 +188,7 @@ export class RunProgress {
     const onBehind = (): void => {
       if (!member.isLeftOut) onLagging('behind')
     }
-    this.models = new Models(
+    this.models = new PeerModelTracker(
       { ...components, member, roster, history, reports, pace, onBehind, tolerance: () => this.#lag.tolerance },
       init,
     )
@@ -207,7 +207,7 @@ export class RunProgress {
       roster,
       measure: () => common.delivery,
       publish: () => this.reports.publish(),
-      ask: peer => void this.reports.swap(peer, this.#training.signal),
+      ask: peer => void this.reports.exchangeReports(peer, this.#training.signal),
     })
     this.pacer = new Pacer(
       {
@@ -243,7 +243,7 @@ export class RunProgress {
   }
 
   /** Waits a moment for the first reports of the sites that are present. */
-  async hear(signal: AbortSignal): Promise<void> {
+  async awaitFirstReports(signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
     const end = clock.now() + FIRST_REPORTS_MS
     this.roster.forgetNeighbours()
@@ -283,7 +283,7 @@ export class RunProgress {
     if (diverged.recovers) warn(this.#c.telemetry, 'site-diverged', divergenceText('This site', diverged))
     if (this.roster.isLarge) return await this.reports.broadcast()
     const told = this.pace.sites === 'replaceable' ? [] : this.#member.established()
-    const telling = Promise.all(told.map(peer => this.reports.swap(peer, signal)))
+    const telling = Promise.all(told.map(peer => this.reports.exchangeReports(peer, signal)))
     if (!diverged.recovers) await telling
   }
 

@@ -102,7 +102,7 @@ export class SiteReports {
   }
 
   /** Sends one report and receives one. @returns false if the site did not answer, as those of earlier releases do not */
-  async swap(peer: PeerId, signal: AbortSignal): Promise<boolean> {
+  async exchangeReports(peer: PeerId, signal: AbortSignal): Promise<boolean> {
     return (await this.#ask(peer, 'swap', signal)) !== undefined
   }
 

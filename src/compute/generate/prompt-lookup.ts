@@ -16,7 +16,7 @@ export interface Guess {
  * Guesses the next token of a sequence that repeats itself: the one that followed the last three tokens where they stood before. Saxena 2023, Prompt
  * Lookup Decoding; the share of right guesses is also learnt while nobody uses them.
  */
-export class Echo {
+export class PromptLookup {
   readonly #tokens: readonly number[]
   /** By the three tokens in front of it: the place of the token that came last. */
   readonly #followers = new Map<number, number>()

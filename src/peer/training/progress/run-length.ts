@@ -8,7 +8,7 @@ import type { SitePlan } from './site-plan.ts'
 /** An explicit reason: the exception that `abort` makes by default says less. */
 const SPENT = 'the budget is spent'
 
-export interface BudgetComponents {
+export interface RunLengthComponents {
   trainer: PeerTrainer
   plan: SitePlan
   /** Of a peer that protects its data. */
@@ -19,7 +19,7 @@ export interface BudgetComponents {
  * How long a peer trains: for a number of its own steps, for a time, or until the swarm has trained on a number of tokens; and not for longer than its
  * data stays private.
  */
-export class Budget {
+export class RunLength {
   readonly #trainer: PeerTrainer
   readonly #plan: SitePlan
   readonly #member: SwarmMember
@@ -28,7 +28,7 @@ export class Budget {
   readonly #spent = new AbortController()
 
   constructor(
-    { trainer, plan, privacy }: BudgetComponents,
+    { trainer, plan, privacy }: RunLengthComponents,
     member: SwarmMember,
     length: Pick<RunSpecification, 'time' | 'tokens'>,
   ) {

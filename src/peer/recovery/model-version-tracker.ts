@@ -23,7 +23,7 @@ export const isForgotten = (from: number, to: number): boolean =>
 const workOf = (version: ModelVersion): number =>
   version.work ?? (version.done ?? version.position) * Object.keys(version.sites).length
 
-interface HistoryComponents {
+interface TrackerComponents {
   self: PeerId
   plan: SitePlan
   roster: Roster
@@ -32,7 +32,7 @@ interface HistoryComponents {
 }
 
 /** Keeps the version of this site's model up to date. */
-export class History {
+export class ModelVersionTracker {
   rollbacks: number
   /** See `ModelVersion`. It stays behind the plan's when the site sleeps or the run is cut short. */
   done: number
@@ -44,7 +44,7 @@ export class History {
   unshared: number | undefined
   /** Whether it has given those up in this session, so that the others' count of its steps is too high. */
   isOvercounted = false
-  readonly #c: HistoryComponents
+  readonly #c: TrackerComponents
   #sites: ModelVersion['sites']
   /** See `ModelVersion.work`. */
   #work: number
@@ -53,7 +53,7 @@ export class History {
   /** The position before which nothing is known. */
   readonly #knownFrom: number
 
-  constructor(components: HistoryComponents, saved: SavedProgress | undefined) {
+  constructor(components: TrackerComponents, saved: SavedProgress | undefined) {
     const { self, plan, step } = components
     const { modelVersion: version, sites = [] } = saved ?? {}
     this.#c = components
@@ -102,7 +102,9 @@ export class History {
     this.#work += training * (plan.pace.mode === 'free' ? 1 : Math.max(0, done - this.done))
     this.done = done
     const to = this.#position
-    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.watched().filter(({ counts }) => counts)) {
+    for (const site of plan.pace.sites === 'replaceable'
+      ? []
+      : roster.watched().filter(({ hasParticipated }) => hasParticipated)) {
       const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue

@@ -12,7 +12,7 @@ import type { Roster } from '../training/progress/roster.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
 import type { SiteReports } from '../training/progress/site-reports.ts'
 import { areLevel, type Claim, DILUTING, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
-import type { History } from './history.ts'
+import type { ModelVersionTracker } from './model-version-tracker.ts'
 
 /** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
 const JUST_NOW_MS = 30_000
@@ -23,10 +23,10 @@ const SURVEYS = { first: 4, every: 8 }
 /** Exchanges with others by which a site's work has arrived through them. */
 const MIXING_EXCHANGES = 16
 
-interface ModelsComponents extends SwarmMemberComponents {
+interface TrackerComponents extends SwarmMemberComponents {
   member: SwarmMember
   reports: SiteReports
-  history: History
+  history: ModelVersionTracker
   roster: Roster
   pace: Pace
   common: CommonModel
@@ -51,18 +51,18 @@ interface Met extends Holder {
  * Which site holds which model. Two sites compare versions when they meet. If they are level, they average and count each other's steps,
  * until one of them is away. If not, they stay apart until one has taken the other's model.
  */
-export class Models {
+export class PeerModelTracker {
   /** See `Claim`. */
   lineage = ''
   /** Whether it looks out for a prevailing model. False while this site could not act on one. */
   isWatching = false
-  readonly #c: ModelsComponents
+  readonly #c: TrackerComponents
   readonly #init: SwarmMemberInit
   /** Undefined for one that did not answer. */
   readonly #met = new Map<PeerId, Met | undefined>()
   readonly #asking = new Map<PeerId, Promise<void>>()
   readonly #checking = new Set<PeerId>()
-  /** When each site was last level with this one, and `History.newSteps` then. */
+  /** When each site was last level with this one, and `ModelVersionTracker.newSteps` then. */
   readonly #levelAt = new Map<PeerId, { time: number; steps: number }>()
   readonly #signal = new AbortController().signal
   #refuses: string[] = []
@@ -72,7 +72,7 @@ export class Models {
   /** Whether most sites refuse this one's updates, so that its model cannot prevail. */
   #isRefused = false
 
-  constructor(components: ModelsComponents, init: SwarmMemberInit) {
+  constructor(components: TrackerComponents, init: SwarmMemberInit) {
     this.#c = components
     this.#init = init
     this.beginLineage()
@@ -182,7 +182,7 @@ export class Models {
     const peers = this.#c.roster.isLarge ? neighboursOf(transport.id, wanted) : wanted
     // The old claims of other sites would pass for other models.
     if (peers !== wanted) for (const peer of this.#met.keys()) if (!peers.includes(peer)) this.forget(peer)
-    await Promise.all(peers.map(peer => this.#c.roster.get(peer)?.isServing || this.#ask(peer)))
+    await Promise.all(peers.map(peer => this.#c.roster.get(peer)?.hostsLaterPart || this.#ask(peer)))
     if (!common.branches) return
     const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
     const sites = met.map(({ peer }) => peer)
