@@ -56,7 +56,7 @@ const CHANGED: Record<string, string> = {
   large: '',
   'own text': POOLED,
   'fine-tune': `${POOLED} ${SHORTER}`,
-  'fine-tune with fragments': POOLED,
+  'fine-tune with fragments': `${POOLED} averaging.weight`,
   'secure fine-tune': SHORTER,
   'private fine-tune': '',
   'cnn in epochs': `${POOLED} optimizer.learningRate`,
