@@ -32,6 +32,9 @@ export const NEEDED_MS = 12_000
 
 const TICK_MS = 500
 
+/** A tick that takes so long means that this machine slept, and was not merely busy. */
+const SLEPT_MS = 10_000
+
 /** Milliseconds, over a whole run, for which a site may plead that it is itself waiting. Nobody can verify that. */
 const MOST_PLEADED_MS = 1_800_000
 
@@ -72,6 +75,8 @@ export class Pacer {
   /** The part of the present wait that is each site's fault. */
   readonly #blamed = new Map<Site, number>()
   #lastCall = Infinity
+  /** When this machine last woke from sleep in a wait. An absent site may have returned unheard until then. */
+  #wokeAt = -Infinity
 
   constructor(components: PacerComponents, init: PacerInit) {
     this.#c = components
@@ -192,6 +197,7 @@ export class Pacer {
       const limits = sites.map(site => this.#limitBy(site))
       await roster.changed.wait(TICK_MS, signal)
       const ms = Math.min(2 * TICK_MS, clock.now() - began) // any more, and it was this machine that slept
+      if (clock.now() - began > SLEPT_MS) this.#wokeAt = clock.now()
       waitedMs += ms
       for (const site of sites.filter(each => !this.#pleads(each, ms))) {
         site.heldMs += ms
@@ -210,6 +216,10 @@ export class Pacer {
     }
     blamed.clear()
     waiting.set(undefined)
+  }
+
+  #absentMs({ awaySince = Infinity }: Site): number {
+    return Math.max(0, this.#c.clock.now() - Math.max(awaySince, this.#wokeAt))
   }
 
   #awayLimit(): number {
@@ -241,9 +251,12 @@ export class Pacer {
     if (!isPresent && isLeftOut(site)) site.isExcused = true
     if (site.isExcused) return false
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
-    const isOver = waitedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site, waitedMs))
-    if (isPresent && !isOver) this.#announced.delete(site)
     const isComing = site.status?.state === 'joining' && waitedMs < COMING_MS
+    // Absent sites stop this one at different steps. If each began a new wait, a side of a partition would wait again and again.
+    const countedMs = isComing ? waitedMs : Math.max(waitedMs, this.#absentMs(site))
+    const isOver =
+      countedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site, waitedMs))
+    if (isPresent && !isOver) this.#announced.delete(site)
     if (!isOver && (isPresent || isComing || this.#announced.has(site))) return true
     const who = `${roster.named(site.peer).name} (${Math.floor(100 * (site.done ?? 0))}%)`
     if (isOver) {

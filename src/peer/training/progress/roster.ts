@@ -19,6 +19,11 @@ export interface Site extends KnownSite {
   status?: Status
   /** When it was last there to train, on the local clock. */
   seenAt: number
+  /**
+   * While it is away: when this site last saw it among the members. Its last heartbeat would not do, because heartbeats may be minutes
+   * apart, and a machine that wakes from sleep has heard none.
+   */
+  awaySince?: number | undefined
   /** Whether it is more than a heartbeat: it has averaged with this site, or reported its progress. */
   hasParticipated: boolean
   /** Whether it hosts a later stage or slice. It then has no data, so it sets no pace and is never missing. */
@@ -66,8 +71,9 @@ export class Roster {
     this.#most = most
     this.#gossips = gossips
     this.changed = new Condition(components.clock)
+    const now = components.clock.now()
     for (const site of known)
-      this.#sites.set(site.peer, { ...site, seenAt: components.clock.now(), hasParticipated: true, heldMs: 0 })
+      this.#sites.set(site.peer, { ...site, seenAt: now, awaySince: now, hasParticipated: true, heldMs: 0 })
   }
 
   get sites(): Site[] {
@@ -122,6 +128,8 @@ export class Roster {
     const isNews = site.status?.state !== status.state
     if (site.status && site.status.startedAt !== status.startedAt) delete site.report?.result
     site.status = status
+    if (this.isPresent(site)) site.awaySince = undefined
+    else this.onAbsent(peer)
     if (status.shards[0]) site.hostsLaterPart = Boolean(partOf(status.shards[0]))
     site.name = status.name ?? ''
     site.hasParticipated ||= this.#c.isProven(peer)
@@ -131,6 +139,12 @@ export class Roster {
     }
     if (isNews && (!this.isLarge || site.hasParticipated)) this.changed.notifyAll()
     return isNews
+  }
+
+  /** Starts the time of a site's absence, unless that is running already. */
+  onAbsent(peer: PeerId): void {
+    const site = this.#sites.get(peer)
+    if (site) site.awaySince ??= this.#c.clock.now()
   }
 
   onReport(peer: PeerId, report: SiteReport): void {

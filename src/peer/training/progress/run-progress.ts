@@ -228,6 +228,7 @@ export class RunProgress {
     this.mixing = new Mixing({ ...components, member, plan, waits: this.waits, onChange }, run)
     const parts = { plan, roster, member, common, pacer: this.pacer, mixing: this.mixing }
     this.#policy = PACE_POLICIES[plan.pace.mode](parts)
+    membership.watch(({ change, peer }) => change === 'joined' || roster.onAbsent(peer))
     membership.watch(() => this.#follow())
   }
 
