@@ -115,6 +115,8 @@ export interface Barriers {
   after(step: number): number
   /** What is done there, `step` steps being finished; training goes on when it has resolved. Never rejects. */
   synchronize(step: number, signal: AbortSignal): Promise<void>
+  /** Waits until slower members have completed this peer's last round too. The peer calls this before it announces another phase. Never rejects. */
+  drain?(signal: AbortSignal): Promise<void>
 }
 
 export type { ExchangeOutcome }

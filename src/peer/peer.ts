@@ -335,6 +335,7 @@ class TrainingPeer implements Peer {
     if (over.aborted) return false
     if (this.#member.progress.step >= this.#budget.lastStep()) return true
     this.#pause = 'paused'
+    await this.#member.averaging.drain(signal)
     await this.#member.pause()
     this.#checkpoint.start() // the battery may run out
     for (let reason: string | undefined = first; reason; ) {

@@ -331,6 +331,7 @@ export class SwarmMember {
   /** Hands experts, a stage or a slice over that no other peer hosts, announces that it leaves and lets the exchange under way end. Never rejects. */
   async leave(): Promise<void> {
     const { clock } = this.#c
+    await this.averaging.drain()
     await this.#handOver()
     this.#paused = false
     this.part?.stop()

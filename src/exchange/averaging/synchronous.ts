@@ -112,6 +112,7 @@ class SynchronousAverager implements Averager {
     this.barriers = {
       after: step =>
         this.#isPostponed ? step + 1 : this.#origin + (Math.floor((step - this.#origin) / every) + 1) * every,
+      drain: signal => this.#rounds.drain(signal),
       synchronize: async (step, signal) => {
         if (this.#isPostponed) this.#origin = step
         await this.#turns.run(() => this.#average(signal))

@@ -78,6 +78,7 @@ export class SummingAverager implements Averager {
   readonly barriers: Barriers = {
     // Only a step's round shows whether a mean follows it.
     after: step => step + 1,
+    drain: signal => this.#rounds.drain(signal),
     synchronize: async (_, signal) => {
       if (this.#isMeanDue) await this.#turns.run(() => this.#averageParameters(signal))
     },

@@ -1,3 +1,4 @@
+import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
@@ -144,6 +145,17 @@ export class Mailbox {
   /** Whether a message of this round or a later one has come from the peer. */
   hasReached(peer: PeerId, round: number): boolean {
     return (this.#latest.get(peer) ?? 0) >= round
+  }
+
+  /**
+   * Resolves when the peer has left this round. No algorithm asks for this message, so the peer answers it only then.
+   * @throws MurmurError `CHANNEL_BROKEN`, `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`
+   */
+  async awaitEnd(peer: PeerId, round: number, signal: AbortSignal): Promise<void> {
+    if (this.hasReached(peer, round + 1)) return
+    const subject = { round, group: '', part: 'end', format: wireFormat('float32') }
+    const { taken } = await this.#outgoing.sendAtOnce(peer, subject, new Float32Array(0), [], signal)
+    await abortable(taken, signal)
   }
 
   /** Announces this peer's round to peers that may wait for a message of an earlier one. */

@@ -1,4 +1,5 @@
 import { settledDeadline } from '../../core/deadline.ts'
+import { discard } from '../../core/debug-log.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { SMALL_SWARM } from '../../core/neighbours.ts'
 import { ALL_SHARDS, warn } from '../../core/telemetry.ts'
@@ -7,6 +8,7 @@ import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../
 import { countOutcome } from '../averager.ts'
 import { exchangeEvent } from '../exchange-event.ts'
 import { failureOf } from '../failure.ts'
+import { CompletedRound } from './completed-round.ts'
 import { Disputes, disputesTopic } from './disputes.ts'
 import { LaterRound, Mailbox } from './mailbox.ts'
 import { type PeerGroup, peerGroup } from './peer-group.ts'
@@ -62,12 +64,15 @@ const MEMBERSHIP_POLL_MS = 250
  */
 const LATE_MS = 2000
 
+/** A member opens streams to at most so many others only to ask them something. */
+const ALL_ASKED = 4 * SMALL_SWARM
+
 /**
  * Milliseconds without progress after which a member asks all others whether they are there. Until then it asks only the peer that it
  * waits for, and membership spreads the news of a loss. Among hundreds, only a dispute removes a member that answers but does nothing.
  */
 const rollCallMs = (others: number): number =>
-  others <= SMALL_SWARM ? LATE_MS : others <= 4 * SMALL_SWARM ? 15_000 : Infinity
+  others <= SMALL_SWARM ? LATE_MS : others <= ALL_ASKED ? 15_000 : Infinity
 
 /**
  * How long one peer may hold up a round: so many milliseconds, or as many times as long as the latest rounds took with the training before
@@ -92,6 +97,9 @@ interface Attempt {
  * agree. The number of a round is a logical clock (Lamport 1978): a peer that needs another one and learns that it is in a later
  * round goes there, so a peer that came late or missed a round is soon in step. Only peers that are needed count. A round that
  * fails is tried again under a later number, where the others follow.
+ *
+ * Members complete a round at different times, and a second attempt would give the slower ones another result. So a member calls `drain`
+ * before it leaves the others' views, and no change of the view ends an attempt whose values are still arriving.
  */
 export class Rounds {
   readonly #components: RoundsComponents
@@ -107,6 +115,8 @@ export class Rounds {
   /** Bytes from and to each peer since its last event. Bytes confirmed late are reported with the next round of the two. */
   readonly #bytes = new Map<string, { sent: number; received: number }>()
   #current: Attempt | undefined
+  /** The last round, if this peer completed it. */
+  #completed: CompletedRound | undefined
   /** Attempts whose receivers all learned that they failed. */
   readonly #announced = new WeakSet<AbortController>()
   #warned = ''
@@ -131,7 +141,7 @@ export class Rounds {
     this.#mailbox = new Mailbox(components, {
       protocol,
       longest: init.longest,
-      patience: init.timeout + (components.stragglers?.patienceMs ?? 0),
+      patience: this.#longestWaitMs,
       stall: this.#stall,
       onProgress: peer => this.#current?.group.members.includes(peer) && this.#stall.onProgress(),
       onBytes: (peer, bytes) => this.#countBytes(peer, bytes),
@@ -152,6 +162,21 @@ export class Rounds {
   stop(): void {
     this.#stopping.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
     this.#mailbox.stop()
+  }
+
+  /** Waits until no member is still in the round that this peer has completed. Never rejects. */
+  async drain(signal: AbortSignal): Promise<void> {
+    const completed = this.#completed
+    if (!completed) return
+    this.#completed = undefined
+    const cancelled = AbortSignal.any([signal, this.#stopping.signal])
+    await settledDeadline(this.#components.clock, this.#longestWaitMs, 'the end of a round', cancelled, inner =>
+      completed.drain(inner),
+    ).catch(discard('waiting for slower members'))
+  }
+
+  get #longestWaitMs(): number {
+    return this.#init.timeout + (this.#components.stragglers?.patienceMs ?? 0)
   }
 
   /** Of a round that began now. Those that were absent are asked again, since no round may come to do that. */
@@ -196,6 +221,7 @@ export class Rounds {
     }
     this.#stragglers?.endRound()
     if (outcome === 'ok') this.#usual = Math.max(this.#usual / 2, clock.now() - this.#ended)
+    else this.#completed = undefined
     this.#ended = clock.now()
     const networkMs = Math.min(this.#ended - begun, this.#mailbox.transferMs - transferMs)
     this.#components.onWait?.('networkMs', networkMs)
@@ -229,15 +255,15 @@ export class Rounds {
     waits: Waits,
     signal: AbortSignal,
   ): Promise<Error | undefined> {
-    const { transport, aggregate = mean } = this.#components
+    const { transport, clock, aggregate = mean } = this.#components
     const members = [transport.id, ...others].sort()
     const round = this.#next
     this.#mailbox.enter(round, others)
     const over = new AbortController()
-    const receivers = new Set<string>()
+    const deliveries = new Map<string, Promise<void>>()
     const group = peerGroup(this.#mailbox, { round, self: transport.id, members, aggregate }, over, (to, sent) => {
-      receivers.add(to)
-      sent.then(({ taken }) => taken).catch(error => this.#lost(to, error, over))
+      const delivery = sent.then(({ taken }) => taken).catch(error => this.#lost(to, error, over))
+      deliveries.set(to, delivery)
     })
     const cancel = () => over.abort(signal.reason)
     signal.addEventListener('abort', cancel, { once: true })
@@ -247,11 +273,17 @@ export class Rounds {
       await task(this.#noting(this.#current))
       this.#next = round + 1
       this.#disputes.confirm(members)
+      // Sites with their own data are all connected anyway. Hundreds of peers that divide one corpus are not.
+      const awaited = this.#stragglers || others.length <= ALL_ASKED ? others : [...deliveries.keys()]
+      this.#completed = new CompletedRound(
+        { clock, mailbox: this.#mailbox, others: () => this.#others() },
+        { round, awaited, deliveries },
+      )
       return undefined
     } catch (error) {
       const cause: unknown = over.signal.aborted ? over.signal.reason : error
       this.#announced.add(over)
-      this.#leave(receivers, cause)
+      this.#leave([...deliveries.keys()], cause)
       signal.throwIfAborted()
       if (cause instanceof LaterRound || cause instanceof Superseded) return cause
       if (isErrorCode(cause, 'CHANNEL_BROKEN')) return cause
@@ -265,12 +297,16 @@ export class Rounds {
   }
 
   /** The group, with a note of who is needed and who takes how long. */
-  #noting({ group, waits }: Attempt): PeerGroup {
+  #noting({ group, waits, over }: Attempt): PeerGroup {
+    const send: PeerGroup['send'] = async (to, ...message) => {
+      await this.#completed?.delivered(to, over.signal)
+      await group.send(to, ...message)
+    }
     return {
       ...group,
       send: (to, ...message) => {
         this.#partners.add(to)
-        return waits.for(to, group.send(to, ...message))
+        return waits.for(to, send(to, ...message))
       },
       receive: (from, ...message) => {
         this.#partners.add(from)
@@ -280,7 +316,7 @@ export class Rounds {
   }
 
   /** Goes on to a later round, and announces it to the peers that may wait for this one in the round that it leaves. */
-  #leave(receivers: ReadonlySet<string>, cause: unknown): void {
+  #leave(receivers: readonly string[], cause: unknown): void {
     const later = cause instanceof LaterRound ? cause.round : 0
     this.#next = Math.min(Math.max(later, this.#next + 1), this.#next + MAX_ROUNDS_SKIPPED)
     this.#mailbox.recall(receivers)
@@ -300,6 +336,7 @@ export class Rounds {
     const { clock, transport, recheck } = this.#components
     const begun = clock.now()
     let progress = { done: waits.done, at: begun }
+    let arrival = { bytes: this.#mailbox.bytesTaken, at: -Infinity }
     let patience = LATE_MS
     let isAnnounced = false
     while (!over.signal.aborted) {
@@ -329,9 +366,18 @@ export class Rounds {
         this.#stall.hold(ms)
       else waits.pass(Math.min(MEMBERSHIP_POLL_MS, this.#stall.pass(ms)))
       this.#complain(this.#patience())
-      const members = [transport.id, ...this.#others()].sort()
-      if (members.join() !== group.members.join()) over.abort(new Superseded())
+      if (this.#mailbox.bytesTaken > arrival.bytes) arrival = { bytes: this.#mailbox.bytesTaken, at: clock.now() }
+      const isMoving =
+        arrival.at >= begun && (clock.now() - Math.max(arrival.at, progress.at) < LATE_MS || this.#stall.isMoving)
+      if (this.#isSuperseded(others, waits, isMoving)) over.abort(new Superseded())
     }
+  }
+
+  /** An attempt that is moving may be complete at other members, so it ends only if this peer waits for one that has gone. */
+  #isSuperseded(others: readonly string[], waits: Waits, isMoving: boolean): boolean {
+    const present = new Set(this.#others())
+    const gone = others.filter(peer => !present.has(peer))
+    return isMoving ? gone.some(peer => waits.isPending(peer)) : gone.length > 0 || present.size > others.length
   }
 
   /** A site that has taken part before. A late answer to one probe must not cost its place in the round. */

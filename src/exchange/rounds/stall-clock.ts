@@ -48,9 +48,14 @@ export class StallClock {
     this.#movingUntil = this.#clock.now() + VALID_PERIODS * this.#period
   }
 
+  /** Whether values have lately arrived here or at another member, within the round's allowance. */
+  get isMoving(): boolean {
+    return this.#clock.now() < this.#movingUntil && this.#left > 0
+  }
+
   /** @returns how many of these milliseconds were without progress */
   pass(ms: number): number {
-    const moving = this.#clock.now() < this.#movingUntil ? Math.min(ms, this.#left) : 0
+    const moving = this.isMoving ? Math.min(ms, this.#left) : 0
     this.#left -= moving
     this.#stoodStill += moving
     return ms - moving

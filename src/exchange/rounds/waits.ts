@@ -41,6 +41,10 @@ export class Waits {
     for (const wait of this.#waits.values()) if (wait.pending > 0) wait.ms += ms
   }
 
+  isPending(peer: PeerId): boolean {
+    return (this.#waits.get(peer)?.pending ?? 0) > 0
+  }
+
   /** The one that has taken the longest of those for which this peer waits now. */
   longest(): { peer: PeerId; ms: number } | undefined {
     const waits = [...this.#waits].flatMap(([peer, { pending, ms }]) => (pending > 0 ? { peer, ms } : []))

@@ -71,6 +71,7 @@ export class SecureAverager implements Averager {
   readonly counters = zeroCounters()
   readonly barriers: Barriers = {
     after: step => (step < this.#turn.from ? this.#turn.from : this.#turn.to),
+    drain: signal => this.#rounds.drain(signal),
     synchronize: async (step, signal) => {
       if (step > this.#step) this.onStep(step)
       await this.meet(() => OPEN_ENDED, signal).catch(discard('a secure round')) // counted as a failed round

@@ -183,8 +183,9 @@ export class AveragedModel implements CommonModel {
     await this.averager.barriers?.synchronize(step, signal)
   }
 
-  async endSteps(_: AbortSignal): Promise<void> {
+  async endSteps(signal: AbortSignal): Promise<void> {
     this.progress.onFinished()
+    await this.c.member.averaging.drain(signal)
   }
 
   finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {

@@ -176,9 +176,4 @@ export class GradientModel extends AveragedModel {
     const { isStepping = false, steppingFrom = this.#checksum } = report?.progress ?? {}
     return isStepping && steppingFrom === this.#checksum
   }
-
-  override async endSteps(signal: AbortSignal): Promise<void> {
-    await super.endSteps(signal)
-    if (this.#steppedFrom !== undefined) await this.#lockstep.awaitLastRound(this.#steppedFrom, signal)
-  }
 }

@@ -46,15 +46,6 @@ export class Lockstep {
     if (!this.wasInRound) await this.#awaitGroup(since, signal)
   }
 
-  /** After the last step. The news that this site has finished would break that step's round for those that are still receiving it. */
-  async awaitLastRound(steppedFrom: number, signal: AbortSignal): Promise<void> {
-    const [{ clock }, { roster, pacer }] = [this.#c, this.#progress]
-    const isUnderWay = (): boolean =>
-      roster.followed().some(({ report }) => report?.progress?.steppingFrom === steppedFrom)
-    const end = clock.now() + pacer.awayMs
-    while (isUnderWay() && clock.now() < end && !signal.aborted) await roster.changed.wait(HOLD_LOOK_MS, signal)
-  }
-
   /** A fast site that is excluded from rounds would outwork the group, and its lone model would prevail. It learns of its return only by trying. */
   async #awaitGroup(since: number, signal: AbortSignal): Promise<void> {
     const [{ clock }, { roster, plan, waits }] = [this.#c, this.#progress]

@@ -153,7 +153,7 @@ export class MaskedMeanModel extends AveragedModel {
       const training = positions.filter(({ isFinished }) => !isFinished).length
       if (training >= LEAST_MEMBERS && meeting!.steps > 0 && !this.#remainingWork().isFinished) return
       const isOver = training < Math.min(LEAST_MEMBERS, positions.length) && !positions.some(each => each.awaitsSite)
-      if (isOver && meeting!.isSettled) return await this.#end(meeting)
+      if (isOver && meeting!.isSettled) return await this.#end(meeting, signal)
       if (mean.generation !== generation) {
         generation = mean.generation
         this.#idleSince = clock.now()
@@ -162,7 +162,7 @@ export class MaskedMeanModel extends AveragedModel {
       const waitedMs = clock.now() - this.#idleSince
       const sites = positions.length || present.length + 1
       if (waitedMs >= this.#wait.patienceMs && !signal.aborted) {
-        if (isEnding) return await this.#end(meeting)
+        if (isEnding) return await this.#end(meeting, signal)
         throw this.#wait.tooSmall(sites)
       }
       if (training < LEAST_MEMBERS && !isOver) this.#wait.tell({ sites, waitedMs, isEnding })
@@ -186,11 +186,12 @@ export class MaskedMeanModel extends AveragedModel {
     }
   }
 
-  async #end(meeting: Meeting | undefined): Promise<void> {
+  async #end(meeting: Meeting | undefined, signal: AbortSignal): Promise<void> {
     const [{ member }, { progress, mean }] = [this.c, this]
     const { plan } = progress
     this.c.site().recovery.close()
     this.#holders = meeting?.positions.map(({ peer }) => peer) ?? []
+    await member.averaging.drain(signal)
     await member.averaging.stop()
     if (plan.cut.aborted) return
     const { step } = member.progress

@@ -199,6 +199,7 @@ export class Recovery {
   }
 
   async #replace(signal: AbortSignal): Promise<void> {
+    await this.#c.member.averaging.drain(signal)
     const [order, { reason }] = [this.#order, this.#due.signal]
     this.#due = new AbortController()
     this.#order = undefined
@@ -233,6 +234,7 @@ export class Recovery {
     // A loop also asks for the common model when it has loaded other weights, or has mended its setup.
     const { cause } = error.details
     if (!cause) this.#divergedAt = [...this.#divergedAt.filter(at => step - at < DIVERGENCES.steps), step]
+    await member.averaging.drain(signal)
     const recovers =
       trainer.recover !== undefined &&
       this.#divergedAt.length <= DIVERGENCES.most &&

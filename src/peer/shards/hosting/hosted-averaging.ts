@@ -2,6 +2,7 @@ import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import { abortable } from '../../../core/abortable.ts'
 import type { Clock } from '../../../core/clock.ts'
 import { settledDeadline } from '../../../core/deadline.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import type { Shard } from '../../../core/layout.ts'
 import type { ProcessorTime } from '../../../core/processor-time.ts'
@@ -91,6 +92,16 @@ export class HostedAveraging {
     this.acceptance = 1
     if (!this.averager.shared) this.averager = this.#create(shards)
     await this.averager.start()
+  }
+
+  /** See `Barriers.drain`. Without a signal, the wait is as short as that of `stop`. */
+  async drain(signal?: AbortSignal): Promise<void> {
+    const { barriers } = this.averager
+    if (!barriers?.drain) return
+    if (signal) return await barriers.drain(signal)
+    await settledDeadline(this.#c.clock, this.#init.lastExchangeMs, 'the last round', undefined, deadline =>
+      this.drain(deadline),
+    ).catch(discard('waiting for slower members'))
   }
 
   /** Lets the exchange under way end. Nothing but the trainer's owner changes the parameters afterwards. Never rejects. */

@@ -1,0 +1,59 @@
+import { abortable } from '../../core/abortable.ts'
+import type { Clock } from '../../core/clock.ts'
+import { Condition } from '../../core/condition.ts'
+import { discard } from '../../core/debug-log.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { Mailbox } from './mailbox.ts'
+
+const LOOK_MS = 250
+
+interface CompletedRoundComponents {
+  clock: Clock
+  mailbox: Mailbox
+  /** The other peers that take part in rounds now. */
+  others(): readonly PeerId[]
+}
+
+interface CompletedRoundInit {
+  round: number
+  /** The members for which `drain` waits. */
+  awaited: readonly PeerId[]
+  /** For each receiver, a promise that resolves when its last message was taken or lost. */
+  deliveries: ReadonlyMap<PeerId, Promise<void>>
+}
+
+/** What a peer still owes the members of a round that it has completed. Slower members are still in that round, and must get its result too. */
+export class CompletedRound {
+  readonly #c: CompletedRoundComponents
+  readonly #init: CompletedRoundInit
+
+  constructor(components: CompletedRoundComponents, init: CompletedRoundInit) {
+    this.#c = components
+    this.#init = init
+  }
+
+  /** The next round sends to a member only after this, because a failed attempt resets its streams with all that they still carry. */
+  async delivered(to: PeerId, signal: AbortSignal): Promise<void> {
+    const delivery = this.#init.deliveries.get(to)
+    if (delivery) await abortable(delivery, signal)
+  }
+
+  /** Waits until every member has left the round or the rounds, or until the signal fires. */
+  async drain(signal: AbortSignal): Promise<void> {
+    const { clock, mailbox, others } = this.#c
+    const answered = new Condition(clock)
+    let inRound = new Set(this.#init.awaited).intersection(new Set(others()))
+    for (const peer of inRound)
+      void mailbox
+        .awaitEnd(peer, this.#init.round, signal)
+        .catch(discard('waiting for the end of a round')) // Nothing more can reach that member.
+        .then(() => {
+          inRound.delete(peer)
+          if (inRound.size === 0) answered.notifyAll()
+        })
+    while (inRound.size > 0 && !signal.aborted) {
+      await answered.wait(LOOK_MS, signal)
+      inRound = inRound.intersection(new Set(others()))
+    }
+  }
+}
