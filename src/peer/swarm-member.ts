@@ -1,10 +1,7 @@
-import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
-import { type PeerTrainer, trainsExperts } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import type { Clock } from '../core/clock.ts'
 import { withDeadline } from '../core/deadline.ts'
 import { discard } from '../core/debug-log.ts'
-import { MurmurError } from '../core/errors.ts'
-import { isExpert, trainedShards } from '../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../core/layout.ts'
 import type { ProcessorTime } from '../core/processor-time.ts'
 import type { Random } from '../core/random.ts'
@@ -13,11 +10,9 @@ import type { Telemetry } from '../core/telemetry.ts'
 import type { AveragerFactory } from '../exchange/averager.ts'
 import { Membership } from '../network/membership/membership.ts'
 import { isEstablished, type Status } from '../network/membership/status.ts'
-import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { TokenCounts } from '../run/checkpoint/checkpoint-store.ts'
 import type { CopyStore } from '../run/checkpoint/copy-store.ts'
-import { partLayouts } from '../run/checkpoint/part-layouts.ts'
 import type { SavedProgress } from '../run/checkpoint/saved-progress.ts'
 import { membershipOf } from '../run/specification/heartbeat-scope.ts'
 import { runId } from '../run/specification/run-id.ts'
@@ -25,16 +20,11 @@ import type { RunSpecification } from '../run/specification/schema.ts'
 import type { CommonModel } from './common-model/common-model.ts'
 import { rulesOf } from './common-model/rules.ts'
 import { inPieces, type ShardGroup, shardGroupsOf } from './ending/shard-groups.ts'
-import { MixtureHosting } from './shards/copies/mixture-hosting.ts'
+import type { LifeCycle } from './life/life-cycle.ts'
 import type { AveragingSite } from './shards/hosting/hosted-averaging.ts'
 import { HostedAveraging } from './shards/hosting/hosted-averaging.ts'
 import { hostedLayout } from './shards/hosting/hosted-layout.ts'
-import { KeptParts } from './shards/hosting/kept-parts.ts'
-import type { PartSite } from './shards/hosting/part-hosting.ts'
-import { PartHosting } from './shards/hosting/part-hosting.ts'
-import { PartVersions } from './shards/hosting/part-versions.ts'
-import { ExpertHosting } from './starting/joining/expert-hosting.ts'
-import { handOver } from './starting/joining/hand-over.ts'
+import type { Hosting } from './shards/hosting.ts'
 import { serveState } from './starting/joining/serve-state.ts'
 import { MAX_COUNTS } from './starting/joining/state-protocol.ts'
 import { serveWitness } from './starting/joining/witnesses.ts'
@@ -99,30 +89,19 @@ const LEAVE_MS = { announcement: 300, exchange: 1200 }
 const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serving'].includes(state)
 
 interface MemberComponents extends SwarmMemberComponents {
-  site: AveragingSite & PartSite
+  life: LifeCycle
+  site: AveragingSite
+  /** The hosting needs this member, so it exists only after the constructor. */
+  hosting(): Hosting
   createAverager: AveragerFactory
 }
 
-/**
- * A peer's presence in the swarm: it announces itself, sends its shards to joiners, and answers averaging.
- *
- * The others see it as `joining` until it holds the swarm's parameters, and again while those are replaced. It is then `training`,
- * `paused` while a limit holds it, `lingering` after its last step, and finally `leaving`. Only while it trains or lingers is it
- * ready to average.
- */
+/** A peer's presence in the swarm: it announces its phase in heartbeats, sends its shards to joiners, and answers averaging. */
 export class SwarmMember {
+  readonly life: LifeCycle
   readonly membership: Membership
   readonly averaging: HostedAveraging
   readonly nameOf: AveragingSite['nameOf']
-  /** Where a peer holds only the experts that it hosts; else undefined. */
-  readonly experts: ExpertHosting | undefined
-  /** Where a peer holds all experts and trains some; else undefined. */
-  mixture: MixtureHosting | undefined
-  /** Undefined for a model that is not cut into stages or slices. */
-  readonly part: PartHosting | undefined
-  /** Both are undefined unless peers hold different parts of the model. */
-  readonly parts: PartVersions | undefined
-  readonly kept: KeptParts | undefined
   /** Whether it also sends the experts of a mixture that it does not train, as the ending needs. */
   sendsCopies = false
   /** What the other peers have proven to this one. */
@@ -140,17 +119,14 @@ export class SwarmMember {
   readonly #c: MemberComponents
   readonly #init: SwarmMemberInit
   readonly #run: string
-  /** The whole vector, with the hosted shards alone. */
+  /** The full layout, listing only hosted shards. */
   #layout: ParameterLayout
-  /** Holds the swarm's parameters, or its own where there was no swarm. */
-  #ready = false
-  #paused = false
   #learningRate = Number.NaN
 
   /** @throws MurmurError `USAGE` if `hosts` is empty or names a shard that the layout lacks */
   constructor(components: MemberComponents, init: SwarmMemberInit) {
-    // After a pause, a new `MixtureHosting` answers in place of the former.
-    this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
+    this.#c = components
+    this.life = components.life
     this.#init = init
     this.nameOf = components.site.nameOf
     this.#run = runId(init.specification)
@@ -162,28 +138,15 @@ export class SwarmMember {
     this.others = new SwarmTokens(components.transport.id)
     this.others.adopt(init.resumed?.othersTokens ?? {})
     this.membership = this.#createMembership()
-    const experts = expertsOf(init.specification.model)
-    const hosting = {
-      ...components,
-      reputation: this.reputation,
-      membership: this.membership,
-      run: this.#run,
-      layout: this.#layout,
-      nameOf: this.nameOf,
-      step: () => this.progress.step,
-      lastStep: () => ({ step: this.progress.step, learningRate: this.#learningRate }),
-    }
-    const layouts = init.alone ? [] : partLayouts(components.trainer, init.specification)
-    const held = this.hosts.filter(name => init.resumed && init.resumed.hosts?.includes(name) !== false)
-    const saved = init.resumed?.progress?.parts
-    this.parts = layouts.length > 0 ? new PartVersions(hosting, { layouts, held, saved }) : undefined
-    this.kept = this.parts && new KeptParts({ ...hosting, parts: this.parts })
-    this.experts = experts === undefined ? undefined : new ExpertHosting(hosting, experts)
-    this.mixture = this.#createMixture()
-    this.part = PartHosting.of({ ...hosting, parts: this.parts, specification: init.specification })
+    this.life.watch(() => this.#announce())
     const { region, lastExchange } = init
     this.averaging = new HostedAveraging(
-      hosting,
+      {
+        ...components,
+        reputation: this.reputation,
+        membership: this.membership,
+        lastStep: () => ({ step: this.progress.step, learningRate: this.#learningRate }),
+      },
       {
         run: this.#run,
         factory: components.createAverager,
@@ -198,9 +161,8 @@ export class SwarmMember {
     return this.#layout
   }
 
-  /** False while it joins, pauses or replaces its parameters. */
-  get isReady(): boolean {
-    return this.#ready
+  get hosting(): Hosting {
+    return this.#c.hosting()
   }
 
   /** The shards that this peer hosts. */
@@ -215,7 +177,7 @@ export class SwarmMember {
 
   /** False for a peer that trains on the text of others alone. */
   get hasText(): boolean {
-    return this.part?.hasText ?? true
+    return !this.hosting.servedSites
   }
 
   /** False in a run whose peers train alone. */
@@ -223,18 +185,13 @@ export class SwarmMember {
     return this.#init.averager !== undefined || rulesOf(this.#init.specification).averages
   }
 
-  /**
-   * Joins the swarm; from then on other peers may average with this one.
-   * @param catchUp says whether it has taken the swarm's parameters
-   */
-  async join(common: CommonModel, signal: AbortSignal, catchUp: () => Promise<boolean>): Promise<void> {
-    const { transport, trainer, clock, telemetry } = this.#c
+  /** Begins to send heartbeats and to answer other peers. Joiners get parameters only in a phase that has a model. */
+  async open(common: CommonModel, signal: AbortSignal): Promise<void> {
+    const { transport, trainer, clock, life } = this.#c
     const { region, name } = this.#init
-    telemetry.record({ type: 'state', state: 'connecting' })
-    this.membership.update({ state: 'joining', shards: this.hosts, backend: trainer.description.backend, region, name })
+    this.membership.update({ backend: trainer.description.backend, region, name })
     await common.open()
-    await this.kept?.start()
-    await this.part?.start()
+    await this.hosting.open()
     const layout = () => (this.sendsCopies ? trainer.layout : this.#layout)
     const parameters = common.shown
     await serveState({
@@ -246,12 +203,12 @@ export class SwarmMember {
       run: this.#run,
       clock,
       common,
-      kept: this.kept,
+      kept: this.hosting.kept,
       reputation: this.reputation,
       progress: () => ({ ...this.progress, counts: this.#counts() }),
       // Old parameters are better than none, while the whole swarm is paused.
       ready: () =>
-        !common.isEmpty && !this.isLeftOut && (this.#ready || (this.#paused && this.established().length === 0)),
+        !common.isEmpty && !this.isLeftOut && (life.isReady || (life.hasModel && this.established().length === 0)),
     })
     await serveWitness({
       ...this.#c,
@@ -260,13 +217,9 @@ export class SwarmMember {
         return layout()
       },
       run: this.#run,
-      ready: () => this.#ready && !this.isLeftOut,
+      ready: () => life.isReady && !this.isLeftOut,
     })
     await this.membership.start(signal)
-    const isBehind = await catchUp()
-    await this.mixture?.start(isBehind, signal)
-    this.#ready = true
-    await this.averaging.averager.start()
   }
 
   /** Trains alone. It hosts nothing, so nobody averages with it or takes its parameters. */
@@ -276,42 +229,11 @@ export class SwarmMember {
     void this.averaging.stop()
   }
 
-  /** Hosts nothing until `resume`, so that the others go on as if it had left. Heartbeats continue. Never rejects. */
-  async pause(): Promise<void> {
-    await this.#handOver()
-    this.#paused = true
-    this.membership.update({ state: 'paused', shards: [], tokensPerSecond: 0 })
-    await this.averaging.stop()
-  }
-
-  /** Catches up as after a restart. The trainer must be idle. */
-  async resume(signal: AbortSignal, catchUp: () => Promise<boolean>): Promise<void> {
-    this.#paused = false
-    if (this.isLeftOut) return
-    this.membership.update({ state: 'joining', shards: this.hosts })
-    const isBehind = await catchUp()
-    this.mixture = this.#createMixture()
-    await this.mixture?.start(isBehind, signal)
-    this.#ready = true
+  /** From now on averages and sends these shards, and no others. */
+  async host(shards: readonly string[]): Promise<void> {
+    this.#layout = hostedLayout(this.#c.trainer.layout, shards)
     await this.averaging.replace(this.shards)
-  }
-
-  /** Neither averages nor sends its parameters while they are replaced. The trainer must be idle. */
-  async whileAway<T>(state: 'training' | 'lingering', replace: () => Promise<T>): Promise<T> {
-    this.#ready = false
-    this.membership.update({ state: 'joining' })
-    await this.averaging.stop()
-    const replaced = await replace()
-    this.#ready = true
-    if (!this.isLeftOut) await this.averaging.replace(this.shards)
-    this.membership.update({ state, shards: this.isLeftOut ? [] : this.hosts, ...this.progress })
-    return replaced
-  }
-
-  /** Tells the others that it has made its last step. */
-  announceFinished(): void {
-    this.#c.telemetry.record({ type: 'state', state: 'lingering' })
-    this.membership.update({ state: 'lingering' })
+    this.membership.update({ shards: this.hosts })
   }
 
   /** Sets its step, without having trained. */
@@ -325,16 +247,15 @@ export class SwarmMember {
   onStep(step: number, learningRate = Number.NaN): void {
     this.#learningRate = learningRate
     this.averaging.averager.onStep(step)
-    this.mixture?.onStep(step)
   }
 
   /** Hands experts, a stage or a slice over that no other peer hosts, announces that it leaves and lets the exchange under way end. Never rejects. */
   async leave(): Promise<void> {
     const { clock } = this.#c
     await this.averaging.drain()
-    await this.#handOver()
-    this.#paused = false
-    this.part?.stop()
+    await this.hosting.handOver()
+    this.life.enter('leaving')
+    this.hosting.close()
     // Announced first, so that no peer picks a partner that is about to refuse.
     await withDeadline(clock, LEAVE_MS.announcement, 'announcing the leave', undefined, deadline =>
       this.membership.stop(deadline),
@@ -342,18 +263,15 @@ export class SwarmMember {
     await this.averaging.stop()
   }
 
-  async #handOver(): Promise<void> {
-    await this.mixture?.stop()
-    const { parts, kept, membership } = this
-    if (this.#ready && parts) {
-      const held = parts.names.filter(name => parts.own(name) || kept?.isNeeded(name))
-      await handOver(
-        { ...this.#c, membership, reputation: this.reputation, run: this.#run },
-        held.map(name => parts.layouts.get(name)!.shards),
-        parts.names,
-      )
-    } else if (this.#ready) await this.mixture?.handOver()
-    this.#ready = false
+  /** A paused site hosts nothing, so that the others go on as if it had left. */
+  #announce(): void {
+    const { heartbeat: state } = this.life
+    if (!state) return
+    this.membership.update({
+      state,
+      shards: state === 'paused' || this.isLeftOut ? [] : this.hosts,
+      ...(state === 'paused' ? { tokensPerSecond: 0 } : state !== 'joining' && this.progress),
+    })
   }
 
   /** Number of live peers that have neither finished the run nor paused. */
@@ -407,46 +325,5 @@ export class SwarmMember {
       { transport, clock, random: random.fork('membership'), telemetry, onStatus, reputation: this.reputation },
       { run: this.#run, ...membershipOf(this.#init.specification) },
     )
-  }
-
-  #createMixture(): MixtureHosting | undefined {
-    const { specification, alone, keeps: pinned = [] } = this.#init
-    const { copyEvery = 0 } = mixtureOf(specification.model) ?? {}
-    if (copyEvery === 0 || alone) return undefined
-    const { trainer, random } = this.#c
-    if (!trainsExperts(trainer))
-      throw new MurmurError({ code: 'USAGE', message: 'Expected a trainer that can train experts' })
-    const { interval, timeout } = specification.heartbeat
-    return new MixtureHosting(
-      {
-        ...this.#c,
-        parameters: trainer,
-        layout: trainer.layout,
-        run: this.#run,
-        membership: this.membership,
-        random: random.fork('copies'),
-        step: () => this.progress.step,
-        trained: () => this.hosts.filter(isExpert),
-        train: experts => this.#train(experts),
-      },
-      {
-        copyEvery,
-        feedback: trainer.description.feedback ?? false,
-        interval: interval * 1000,
-        timeout: timeout * 1000,
-        pinned,
-      },
-    )
-  }
-
-  /** From now on trains, averages and sends these experts beside the trunk, and no others. */
-  async #train(experts: readonly string[]): Promise<void> {
-    const { trainer } = this.#c
-    const shards = trainedShards(trainer.layout, experts)
-    // First, because it takes a while, in which others would find no averager to answer them.
-    await trainer.train?.(shards)
-    this.#layout = hostedLayout(trainer.layout, shards)
-    await this.averaging.replace(this.shards)
-    this.membership.update({ shards: this.hosts })
   }
 }

@@ -184,7 +184,7 @@ export class AveragedModel implements CommonModel {
   }
 
   async endSteps(signal: AbortSignal): Promise<void> {
-    this.progress.onFinished()
+    this.c.member.life.enter('finished')
     await this.c.member.averaging.drain(signal)
   }
 

@@ -83,7 +83,7 @@ export class GradientModel extends AveragedModel {
     let bytes: Uint8Array | undefined
     let problem: string | undefined
     try {
-      if (sender?.checksum && checksum !== null && canLoad && !this.progress.hasFinished)
+      if (sender?.checksum && checksum !== null && canLoad && !this.c.member.life.hasFinished)
         bytes = await fetchFile(this.c, sender.peer, 'optimizer', signal, 2 ** 20 + 16 * trainer.layout.length)
       if (await this.#hasMovedOn(sender, checksum, signal)) problem = 'they did not wait for the download'
     } catch (error) {

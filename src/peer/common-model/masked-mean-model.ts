@@ -33,7 +33,6 @@ export class MaskedMeanModel extends AveragedModel {
   readonly #wait = new GroupWait(this.c, this.init.waitTimeout)
   /** Once no further sum can come: the sites that hold the last one. */
   #holders: readonly PeerId[] | undefined
-  #isFinished = false
   /** The members of its last round, and since when it has not trained or got a new mean. */
   #met: readonly PeerId[] = []
   #idleSince = 0
@@ -118,9 +117,8 @@ export class MaskedMeanModel extends AveragedModel {
   override async finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {
     const [{ member, trainer }, { mean }] = [this.c, this]
     const expectsMean = this.init.finalMean !== false
-    this.#isFinished = true
     await actions.save()
-    member.announceFinished()
+    member.life.announceFinished()
     if (expectsMean && !this.#holders)
       await this.c.site().recovery.during(interrupted => this.synchronize(0, interrupted), signal)
     signal.throwIfAborted()
@@ -181,7 +179,7 @@ export class MaskedMeanModel extends AveragedModel {
     return {
       remaining: plan.steps === undefined ? -1 : Math.max(-1, plan.steps - member.progress.step),
       share: plan.share,
-      isFinished: this.#isFinished || plan.cut.aborted || hasMissedEnd,
+      isFinished: member.life.hasFinished || plan.cut.aborted || hasMissedEnd,
       awaitsSite: pacer.expected().length > 0 || (isOneOut && clock.now() - this.#idleSince < pacer.awayMs),
     }
   }
@@ -195,8 +193,8 @@ export class MaskedMeanModel extends AveragedModel {
     await member.averaging.stop()
     if (plan.cut.aborted) return
     const { step } = member.progress
-    if ((!this.#isFinished && plan.done < 1 - NEGLIGIBLE) || step - mean.step > NEGLIGIBLE * step)
+    if ((!member.life.hasFinished && plan.done < 1 - NEGLIGIBLE) || step - mean.step > NEGLIGIBLE * step)
       this.#wait.warnOfEnd(mean.step)
-    if (!this.#isFinished && plan.done < 1) progress.earlyEnd.endNow()
+    if (!member.life.hasFinished && plan.done < 1) progress.earlyEnd.endNow()
   }
 }

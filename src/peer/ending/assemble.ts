@@ -9,7 +9,9 @@ import type { PeerId } from '../../network/transport.ts'
 import type { FinalShard } from '../../run/checkpoint/part-claims.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import type { MixtureHosting } from '../shards/copies/mixture-hosting.ts'
 import { fetchPart } from '../shards/hosting/fetch-part.ts'
+import type { PartVersions } from '../shards/hosting/part-versions.ts'
 import { oversizedExperts } from '../starting/joining/expert-size.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { Site } from '../training/progress/roster.ts'
@@ -23,6 +25,9 @@ const ASKING = { everyMs: 500, atOnce: 8, hosts: 4 }
 interface AssembleComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
+  /** A mixture has `mixture`, and every other split model `parts`. */
+  parts?: PartVersions
+  mixture?: Pick<MixtureHosting, 'madeAt'>
 }
 
 type Offer = FinalShard & { peer: PeerId; trunk: string | undefined }
@@ -30,21 +35,18 @@ type Offer = FinalShard & { peer: PeerId; trunk: string | undefined }
 /**
  * Settles which values of each shard make up a split model: all peers tell their hashes, and choose by one rule. A mixture's peers then
  * replace their copies by exactly those. Averaging must be over.
- * @returns undefined for a model that is not split
  */
 export async function assemble(
   components: AssembleComponents,
   { specification, waitMs }: { specification: RunSpecification; waitMs: number },
   signal: AbortSignal,
-): Promise<ShardResult[] | undefined> {
-  const { member, progress, transport, trainer } = components
-  if (!member.parts && !member.mixture) return undefined
-  await member.mixture?.stop()
+): Promise<ShardResult[]> {
+  const { parts, mixture, member, progress, transport, trainer } = components
   const own = await ownShards(components)
   progress.finalShards = own
-  member.sendsCopies = member.mixture !== undefined
-  member.membership.update({ state: 'lingering' })
-  const names = member.parts?.names ?? trainer.layout.shards.map(({ name }) => name).filter(isExpert)
+  member.sendsCopies = mixture !== undefined
+  member.life.announceFinished()
+  const names = parts?.names ?? trainer.layout.shards.map(({ name }) => name).filter(isExpert)
   await askHosts(components, names, waitMs, signal)
   const offers = [
     ...offersOf(transport.id, own),
@@ -52,7 +54,7 @@ export async function assemble(
   ]
   const trunk = own.find(({ name }) => name === TRUNK)
   const shards = names.map(name => choose(components, name, offers, trunk?.hash))
-  if (member.mixture) await copyExperts({ ...components, run: runId(specification) }, shards, signal)
+  if (mixture) await copyExperts({ ...components, run: runId(specification) }, shards, signal)
   const steps = Math.max(...offers.filter(({ hash }) => hash === trunk?.hash).map(offer => offer.steps))
   return trunk ? [{ ...trunk, steps, host: null }, ...shards] : shards
 }
@@ -61,16 +63,18 @@ export async function assemble(
 export const assembledHash = (shards: readonly ShardResult[]): string =>
   sha256Of(shards.map(({ name, hash }) => `${name} ${hash ?? 'missing'}\n`).join(''))
 
-async function ownShards({ trainer, member, clock }: AssembleComponents): Promise<FinalShard[]> {
+async function ownShards({ trainer, member, parts, mixture, clock }: AssembleComponents): Promise<FinalShard[]> {
   const {
-    parts,
-    mixture,
     hosts,
     progress: { step },
   } = member
   const { parameters } = await trainer.save()
   const experts = trainer.layout.shards.filter(({ name }) => isExpert(name))
-  const first = { name: member.part ? hosts[0]! : TRUNK, offset: 0, length: experts[0]?.offset ?? parameters.length }
+  const first = {
+    name: member.hosting.form === 'cut' ? hosts[0]! : TRUNK,
+    offset: 0,
+    length: experts[0]?.offset ?? parameters.length,
+  }
   const shards: FinalShard[] = []
   for (const { name, ...range } of [first, ...experts]) {
     const copy = isExpert(name) && !hosts.includes(name) && { isCopy: true, steps: mixture?.madeAt(name) ?? 0 }
@@ -123,7 +127,7 @@ function offersOf(peer: PeerId, shards: readonly FinalShard[]): Offer[] {
 
 /** The hosts of a shard agree after a final mean. Otherwise each names the part that it has, and the others that of the lowest peer id. */
 function choose(
-  { member: { parts }, progress, transport }: AssembleComponents,
+  { parts, progress, transport }: AssembleComponents,
   name: string,
   offers: readonly Offer[],
   trunk: string | undefined,

@@ -49,7 +49,8 @@ export async function conclude(
   const { telemetry, transport } = components
   const { progress, ending, shards } = init
   const { roster } = progress
-  const model = shards && member.parts ? assembledHash(shards) : await hashOf(progress.common, components.clock)
+  const model =
+    shards && member.hosting.versions ? assembledHash(shards) : await hashOf(progress.common, components.clock)
   const isDistinct = progress.pace.sites !== 'replaceable'
   const nameOf = (peer: string): string => roster.named(peer).name
   const refusals = concludeRefusals(member.averaging.refused, init.specification, { telemetry, nameOf })
@@ -71,7 +72,8 @@ export async function conclude(
   const presumesShared =
     ending.isMean && (!(progress.common.isReplicated || shards) || ending.members.length > ALL_ASKED)
   // Earlier releases hash only their own part of a model.
-  const resultOf = (report: Site['report']) => (member.parts && !report?.finalShards ? undefined : report?.result)
+  const resultOf = (report: Site['report']) =>
+    member.hosting.versions && !report?.finalShards ? undefined : report?.result
   const hasHash = ({ peer, report }: Site): boolean =>
     resultOf(report)
       ? resultOf(report)?.model === model

@@ -61,14 +61,14 @@ export async function finishTogether(
   const expectsMean = init.finalMean !== false && specification.heartbeat.scope !== 'neighbours'
   const means: ShardGroupMean[] = []
   const onAnnounced = async (): Promise<void> => {
-    await member.mixture?.settle()
+    await member.hosting.settle()
     for (const group of expectsMean ? member.shardGroups : [])
       means.push(new ShardGroupMean(components, member, group, runId(specification)))
     for (const mean of means) await mean.start() // others may be ready before this peer
   }
   try {
     const isEarly = await linger(components, member, { ...init, ms: lingerMs(init), onAnnounced }, signal)
-    await member.mixture?.renew(signal)
+    await member.hosting.renewCopies(signal)
     const taken =
       expectsMean &&
       isTogether(member, init) &&
@@ -142,7 +142,7 @@ async function installMean(
   await restoreModel(trainer, state)
   const after = await evaluate()
   const { lossTolerance = 0 } = trainer.description
-  const limit = member.experts && init.progress.result ? WORSE_THAN_FINISHED : WORSE
+  const limit = member.hosting.experts && init.progress.result ? WORSE_THAN_FINISHED : WORSE
   const isWorse =
     own && before !== null && after !== null && after - before > (limit - 1) * Math.abs(before) + lossTolerance
   if (!isWorse || Math.max(...taken.map(mean => mean.distance)) <= honestDistance(member, init, await sizeOf(own))) {

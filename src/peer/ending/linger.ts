@@ -45,13 +45,13 @@ export async function linger(
   )
   // The wait may be long, and the machine may not survive it.
   if (roster.sites.length > 0) await init.save(own)
-  member.announceFinished()
+  member.life.announceFinished()
   await init.onAnnounced?.()
   let end = clock.now() + init.ms
   // A split model is finished only with its slowest host. Elsewhere, a user's own `--linger` is the whole wait of a free peer.
   const isPatient = init.linger === undefined || plan.pace.sites === 'needed'
   const isWorthWaiting = (site: Site): boolean =>
-    Boolean(member.parts || (site.hasParticipated && (isPatient || member.mixture)))
+    Boolean(member.hosting.versions || (site.hasParticipated && (isPatient || member.hosting.form === 'mixture')))
   const hasAdvanced = stepWatch(() => roster.sites.filter(isWorthWaiting), plan.steps)
   await init.recovery.settle(async interrupted => {
     if (plan.pace.sites === 'needed') {
@@ -98,15 +98,7 @@ function stepWatch(sites: () => readonly Site[], steps = 0): () => boolean {
 /** Whether a peer is yet to finish that the pacer does not wait for. */
 function isIncomplete(member: SwarmMember, init: LingerInit): boolean {
   const { plan, roster } = init.progress
-  if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && lacksHost(member, init))
-  const hostsLaterPart = roster.sites.some(site => site.hostsLaterPart && roster.isPresent(site) && !site.hasFinished)
-  return hostsLaterPart || (member.part !== undefined && !plan.cut.aborted && lacksHost(member, init))
-}
-
-/** Whether the model would be incomplete if the run ended now. */
-function lacksHost({ parts, membership }: SwarmMember, { progress: { result, roster } }: LingerInit): boolean {
-  const final = [...(result?.shards ?? []), ...roster.sites.flatMap(({ report }) => report?.finalShards ?? [])]
-  const isThere = (name: string): boolean =>
-    membership.hosts(name).length > 0 || final.some(shard => shard.name === name && shard.hash)
-  return parts?.names.some(name => !parts.own(name) && !isThere(name)) ?? false
+  if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && member.hosting.lacksHost())
+  const awaitsHost = roster.sites.some(site => site.hostsLaterPart && roster.isPresent(site) && !site.hasFinished)
+  return awaitsHost || (member.hosting.form === 'cut' && !plan.cut.aborted && member.hosting.lacksHost())
 }

@@ -2,14 +2,12 @@ import { warn } from '../../core/telemetry.ts'
 import { adoptModel, type ModelState } from '../../run/checkpoint/model-state.ts'
 import type { Adopted } from '../common-model/common-model.ts'
 import type { EndingActions } from '../ending/ending.ts'
-import type { SplitModel } from '../shards/hosting/split-model.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { RunProgress } from '../training/progress/run-progress.ts'
 
 export interface AdoptComponents extends SwarmMemberComponents, Pick<EndingActions, 'setAside'> {
   member: SwarmMember
   progress: RunProgress
-  split?: Pick<SplitModel, 'catchUp'> | undefined
 }
 
 /** Makes a model this site's own, under any algorithm: parameters, version and step. Trainer and averager must be idle. */

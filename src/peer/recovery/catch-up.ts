@@ -51,12 +51,14 @@ export class CatchUp {
    * @throws MurmurError `STATE_UNAVAILABLE` if it is new and nobody sends the parameters; the signal's reason
    */
   async run(): Promise<boolean> {
-    const { progress, split } = this.#c
+    const { progress, member } = this.#c
     await this.#download.awaitHosts(this.#signal)
     await progress.awaitFirstReports(this.#signal)
     if (this.#init.introducer) progress.common.requireFittingPlan()
-    if (!split) return await this.#catchUp()
-    return await split.catchUp(async () => ((await this.#catchUp()) ? this.#download.taken : []), this.#signal)
+    return await member.hosting.catchUp(
+      async () => ((await this.#catchUp()) ? this.#download.taken : undefined),
+      this.#signal,
+    )
   }
 
   async #catchUp(): Promise<boolean> {
@@ -66,7 +68,7 @@ export class CatchUp {
       return await this.#follow(await this.#findLeaders())
     } catch (error) {
       const isUnavailable = isErrorCode(error, 'STATE_UNAVAILABLE')
-      const needsOthers = introducer && !resumed && !member.part
+      const needsOthers = introducer && !resumed && member.hosting.form !== 'cut'
       if (needsOthers || !(isUnavailable || (hasModel && isErrorCode(error, 'TIMED_OUT')))) throw error
       warn(telemetry, 'catch-up-failed', error) // what this peer has is the best there is
       return false
@@ -152,7 +154,7 @@ export class CatchUp {
     const isRollback = (leaders[0]?.version.rollbacks ?? 0) > progress.history.rollbacks
     const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
     // Stale experts fit only their own trunk, so their loss says nothing about a newer one. Witnesses decide, as for a joiner.
-    const hasExperts = member.experts !== undefined || member.mixture !== undefined
+    const hasExperts = ['experts', 'mixture'].includes(member.hosting.form)
     const isDoubted = hasOwn && !hasExperts && !isRollback && (leaders.length === 1 || this.#goesByLoss(leaders))
     const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
     let parameters: LongSource | undefined

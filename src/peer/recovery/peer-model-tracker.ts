@@ -54,8 +54,6 @@ interface Met extends Holder {
 export class PeerModelTracker {
   /** See `Claim`. */
   lineage = ''
-  /** Whether it looks out for a prevailing model. False while this site could not act on one. */
-  isWatching = false
   readonly #c: TrackerComponents
   readonly #init: SwarmMemberInit
   /** Undefined for one that did not answer. */
@@ -169,7 +167,7 @@ export class PeerModelTracker {
 
   /** Unless a site is known to be level, finds out in the background whose model prevails. */
   check(peer: PeerId): void {
-    if (!this.areCompared || !this.isWatching || this.#checking.has(peer)) return
+    if (!this.areCompared || !this.#c.member.life.mayReplaceModel || this.#checking.has(peer)) return
     if (this.#isLevel(peer) && !this.#c.common.fork) return
     this.#checking.add(peer)
     void this.#check(peer).finally(() => this.#checking.delete(peer))
@@ -285,7 +283,10 @@ export class PeerModelTracker {
     this.#isSurveying = true
     await this.survey()
     this.#isSurveying = false
-    if (this.isWatching && (fork === 'lost' || !this.leaders().some(leader => leader.peer === transport.id)))
+    if (
+      this.#c.member.life.mayReplaceModel &&
+      (fork === 'lost' || !this.leaders().some(leader => leader.peer === transport.id))
+    )
       this.#c.onBehind()
   }
 

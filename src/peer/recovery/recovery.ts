@@ -29,12 +29,10 @@ interface EarlierModel {
   step: number
 }
 
-type Cause = 'behind' | 'rollback' | 'diverged'
-
 interface RecoveryComponents extends AdoptComponents {
   checkpoint: SingleFlight
-  /** Called after each replacement in the middle of a run. */
-  onAdopted(cause: Cause): void
+  /** Called when the site has taken the model that the organizer went back to. */
+  onRollback(): void
 }
 
 /**
@@ -49,7 +47,6 @@ export class Recovery {
   #due = new AbortController()
   #order: (EarlierModel & { resolve(isDone: boolean): void }) | undefined
   #divergedAt: number[] = []
-  #isClosed = false
 
   constructor(components: RecoveryComponents, init: SwarmMemberInit) {
     this.#c = components
@@ -70,22 +67,27 @@ export class Recovery {
     const hostsOthers = member.hosts.some(name => resumed?.hosts?.includes(name) === false)
     const mayLag = isNew || (!alone && (member.averages || hostsOthers))
     const init = { ...this.#init, hasModel: !isNew && !resumed?.progress?.isLeftOut }
-    await member.join(progress.common, signal, async () => {
-      if (isNew && (await progress.reports.isFull(introducer, signal)))
-        requireRoom(specification, peerLimit(specification).most + 1)
-      return mayLag && (await new CatchUp(this.#c, init, signal).run())
-    })
-    progress.models.isWatching = true
+    member.life.enter('joining')
+    await member.open(progress.common, signal)
+    if (isNew && (await progress.reports.isFull(introducer, signal)))
+      requireRoom(specification, peerLimit(specification).most + 1)
+    await member.hosting.onJoined(mayLag && (await new CatchUp(this.#c, init, signal).run()), signal)
+    await member.averaging.averager.start()
+    member.life.enter('joined')
   }
 
-  /** After a pause. */
+  /** Catches up after a pause, as after a restart. The trainer must be idle. */
   async resume(signal: AbortSignal): Promise<void> {
     const { member, progress } = this.#c
-    progress.models.isWatching = false
+    member.life.enter('resuming')
     progress.models.forget()
-    const mayLag = member.averages && member.established().length > 0
-    await member.resume(signal, () => progress.whileAway(async () => mayLag && (await this.#catchUp({}, signal))))
-    progress.models.isWatching = true
+    if (!member.isLeftOut) {
+      const mayLag = member.averages && member.established().length > 0
+      await member.hosting.onJoined(mayLag && (await this.#catchUp({}, signal)), signal)
+      await member.averaging.replace(member.shards)
+      progress.onRejoined()
+    }
+    member.life.enter('joined')
   }
 
   /**
@@ -153,8 +155,7 @@ export class Recovery {
 
   /** From now on, only the ending changes the model. */
   close(): void {
-    this.#isClosed = true
-    this.#c.progress.models.isWatching = false
+    this.#c.member.life.fixModel()
     this.#order?.resolve(false)
   }
 
@@ -164,7 +165,8 @@ export class Recovery {
    * @returns false if the site has followed that order already, or has ended
    */
   async rollBack(earlier: EarlierModel, rollbacks: number): Promise<boolean> {
-    if (this.#isClosed || rollbacks <= (this.#order?.version ?? this.#c.progress.history).rollbacks) return false
+    if (this.#c.member.life.isModelFixed || rollbacks <= (this.#order?.version ?? this.#c.progress.history).rollbacks)
+      return false
     const { promise, resolve } = Promise.withResolvers<boolean>()
     this.#order?.resolve(false)
     this.#order = { ...earlier, version: { ...earlier.version, rollbacks }, resolve }
@@ -186,7 +188,7 @@ export class Recovery {
   }
 
   get #isDue(): boolean {
-    return this.#due.signal.aborted && !this.#isClosed
+    return this.#due.signal.aborted && !this.#c.member.life.isModelFixed
   }
 
   #catchUp(init: Partial<CatchUpInit>, signal: AbortSignal): Promise<boolean> {
@@ -206,11 +208,9 @@ export class Recovery {
     let isDone = false
     try {
       if (!order)
-        await this.#away('behind', () =>
-          this.#catchUp({ hasModel: reason !== 'outcast', isSlow: reason === 'slow' }, signal),
-        )
+        await this.#away(() => this.#catchUp({ hasModel: reason !== 'outcast', isSlow: reason === 'slow' }, signal))
       else if (order.version.rollbacks > this.#c.progress.history.rollbacks)
-        isDone = await this.#away('rollback', () => this.#goBack(order))
+        isDone = await this.#away(() => this.#goBack(order))
     } finally {
       order?.resolve(isDone)
     }
@@ -238,7 +238,7 @@ export class Recovery {
     const recovers =
       trainer.recover !== undefined &&
       this.#divergedAt.length <= DIVERGENCES.most &&
-      (await this.#away('diverged', async () => {
+      (await this.#away(async () => {
         const mayStay = cause === 'reload' && !progress.common.hasSeparateCopy
         const stays = mayStay && (member.isLeftOut || (await isJointReload(this.#c, signal)))
         const hasRestored = !stays && !member.isLeftOut && (await progress.common.restore())
@@ -258,25 +258,24 @@ export class Recovery {
     return recovers
   }
 
-  /** The others see a site that is joining meanwhile. */
-  async #away(cause: Cause, replace: () => Promise<boolean>): Promise<boolean> {
-    const { member, progress, checkpoint, telemetry } = this.#c
+  /** Nobody averages with this site or fetches its parameters while `replace` runs. The trainer must be idle. */
+  async #away(replace: () => Promise<boolean>): Promise<boolean> {
+    const { member, progress, checkpoint } = this.#c
+    const { life, averaging } = member
     const { models, history, plan } = progress
-    const [state, { rollbacks }] = [progress.hasFinished ? ('lingering' as const) : ('training' as const), history]
+    const { rollbacks } = history
     plan.begin()
-    models.isWatching = false
-    const hasAdopted = await progress.whileAway(() =>
-      member.whileAway(state, async () => {
-        await checkpoint.idle()
-        models.forget()
-        return await replace()
-      }),
-    )
-    progress.models.isWatching = true
-    telemetry.record({ type: 'state', state, ...(hasAdopted && { detail: 'rejoined the other sites' }) })
+    life.enter(life.hasFinished ? 'replacing-final' : 'replacing')
+    await averaging.stop()
+    await checkpoint.idle()
+    models.forget()
+    const hasAdopted = await replace()
+    if (!member.isLeftOut) await averaging.replace(member.shards)
+    progress.onRejoined()
+    life.enter(life.hasFinished ? 'lingering' : 'training', hasAdopted ? { detail: 'rejoined the other sites' } : {})
     if (!hasAdopted) return false
     checkpoint.start()
-    this.#c.onAdopted(history.rollbacks > rollbacks ? 'rollback' : cause)
+    if (history.rollbacks > rollbacks) this.#c.onRollback()
     return true
   }
 

@@ -160,7 +160,7 @@ for (const [cost, times] of [
       now++
       Object.assign(plan, { done: step / 99, computeMs: step })
       member.progress.step = step
-      validation.onStep(step)
+      validation.onStep({ step })
       await validation.idle()
     }
     t.is(validations - 1, times)

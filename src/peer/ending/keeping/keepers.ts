@@ -94,7 +94,7 @@ export class Keepers {
     this.#offered = shareableReport(report)
     const present = membership.peers().filter(({ peer }) => this.#known.includes(peer))
     if (present.length === 0) return
-    membership.update({ state: 'lingering' })
+    this.#member.life.announceFinished()
     await save()
     let end = clock.now() + waitMs
     // The keeper's transfer fails by itself when it stalls. This bounds one that only claims to be busy.

@@ -1,6 +1,7 @@
 import type { PeerId } from '../../../network/transport.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
 import type { Departure } from '../../training/progress/site-report.ts'
@@ -14,7 +15,7 @@ interface SteeringComponents extends SwarmMemberComponents {
 }
 
 /** Carries out at one site what people have decided: the end of the run, a removal, another site's departure. */
-export class Steering {
+export class Steering implements SiteService {
   readonly #c: SteeringComponents
   readonly #run: RunSpecification
   /** Senders whose departures are being checked, or were forged. */
@@ -27,7 +28,7 @@ export class Steering {
     this.#run = run
   }
 
-  /** Call it once the site holds the swarm's parameters: one that ended sooner would keep stale ones. */
+  /** Orders count only from now on, because a site that ended before it had joined would be left with stale parameters. */
   start(): void {
     this.#unwatch = this.#c.transport.orders?.watch(() => this.#obey())
     this.#obey()

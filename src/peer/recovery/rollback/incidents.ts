@@ -1,9 +1,11 @@
+import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { remember } from '../../../core/remember.ts'
 import type { Incident, SiteScores } from '../../../core/run-report.ts'
 import { type ConcernsEvent, warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
+import type { FinishedStep, ServiceStart, SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { Concerns } from '../../training/comparison/concerns.ts'
 import { jointLoss, type SiteScore } from './best-model.ts'
@@ -33,7 +35,7 @@ interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'tel
 }
 
 /** Notices what disturbs a run, and records it for the alerts, the charts and the report. */
-export class Incidents {
+export class Incidents implements SiteService {
   readonly #c: IncidentsComponents
   #spike = new LossSpike()
   /** The last step without a spike. */
@@ -60,6 +62,11 @@ export class Incidents {
       const heard = this.#heard.get(peer)
       if (heard && change === 'lost') heard.isLost = true
     })
+  }
+
+  start({ hasRestarted, hasRolledBack }: ServiceStart): void {
+    if (hasRestarted) this.note('restart')
+    if (hasRolledBack) this.onRollback()
   }
 
   get hasSpike(): boolean {
@@ -91,8 +98,9 @@ export class Incidents {
     this.note('partition', before.step, at - before.at)
   }
 
-  onStep(loss: number): void {
+  onStep({ loss }: FinishedStep): void {
     const { concerns, clock, scores, member, trainer } = this.#c
+    if (!member.hasText) return
     const held = this.#isSpikeTold
     if (!member.isLeftOut) this.#spike.add(loss, scores.before?.loss)
     this.#hasStepped = true
@@ -108,8 +116,9 @@ export class Incidents {
     if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
   }
 
-  onValidation(loss: number): void {
-    this.#own.onValidation(loss, this.#c.scores.before?.loss)
+  onValidation(evaluation: Evaluation | undefined): void {
+    if (!evaluation) return
+    this.#own.onValidation(evaluation.loss, this.#c.scores.before?.loss)
     // A finished run that is started again makes no step, and keeps its earlier finding.
     if (this.#hasStepped) this.#judgeOverfitting()
   }

@@ -9,6 +9,7 @@ import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
+import type { ServiceStart, SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
 import { withLastCheckpointDeadline } from '../../training/recording/last-checkpoint.ts'
@@ -28,7 +29,7 @@ interface RestorePointsComponents extends SwarmMemberComponents {
 }
 
 /** Saves the best common model beside the last, and goes back to an earlier one when the organizer orders that. */
-export class RestorePoints {
+export class RestorePoints implements SiteService {
   /** Set at the end. It is no part of the report, which is the same at all sites. */
   advice: Pick<StateEvent, 'detail' | 'best'> = {}
   /** Training must not go on before this has resolved. */
@@ -41,7 +42,7 @@ export class RestorePoints {
   #reserved: { rollbacks: number; done?: Promise<void> }
   #unwatch: (() => void) | undefined
   readonly #stopped = new AbortController()
-  #interrupted: AbortSignal | undefined
+  #stopSignal: AbortSignal | undefined
 
   constructor(components: RestorePointsComponents, run: RunSpecification) {
     const { roster, pace, history } = components.progress
@@ -61,8 +62,8 @@ export class RestorePoints {
     return this.#ordered > this.#c.progress.history.rollbacks
   }
 
-  /** Call it once the site holds the swarm's parameters. */
-  async start(interrupted: AbortSignal): Promise<void> {
+  async start({ signal, hasRolledBack }: ServiceStart): Promise<void> {
+    if (hasRolledBack) this.onRollback()
     const { checkpoints, transport, trainer, scorecard } = this.#c
     const best = await checkpoints.kept?.read('best').catch(this.#onDamage)
     const { validation: losses, scored } = best?.progress ?? {}
@@ -72,8 +73,8 @@ export class RestorePoints {
       this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
     if (scorecard.kept?.model !== scored?.model) scorecard.kept = undefined
     release(best?.parameters)
-    this.#interrupted = interrupted
-    interrupted.addEventListener('abort', () => void this.#scoring.stop())
+    this.#stopSignal = signal
+    signal.addEventListener('abort', () => void this.#scoring.stop())
     if (this.#savesBest && trainer.score) await this.#scoring.start()
     this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
     await this.#obey().catch(this.#onDamage)
@@ -92,7 +93,6 @@ export class RestorePoints {
     return this.#savesBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
   }
 
-  /** After the last step. */
   onFinished(): void {
     this.#scoring.onFinished()
   }
@@ -162,7 +162,6 @@ export class RestorePoints {
     await this.#reserved.done
   }
 
-  /** The site has taken the ordered model. */
   onRollback(): void {
     const { siteState } = this.#c.checkpoints.kept ?? {}
     if (siteState)
@@ -177,7 +176,7 @@ export class RestorePoints {
 
   get #savesBest(): boolean {
     const { checkpoints, member } = this.#c
-    return checkpoints.kept !== undefined && !member.part && !member.experts && !member.mixture
+    return checkpoints.kept !== undefined && member.hosting.form === 'whole'
   }
 
   readonly #onDamage = (error: unknown): undefined => void warn(this.#c.telemetry, 'checkpoint-damaged', error)
@@ -206,7 +205,7 @@ export class RestorePoints {
   async #saveInTime(candidate: Candidate, standing: Standing): Promise<void> {
     const saving = this.#save(candidate, standing)
     await abortable(saving, this.#stopped.signal).catch(() =>
-      withLastCheckpointDeadline(this.#c, { isFinal: !this.#interrupted?.aborted }, () => saving),
+      withLastCheckpointDeadline(this.#c, { isFinal: !this.#stopSignal?.aborted }, () => saving),
     )
   }
 

@@ -53,7 +53,7 @@ export class CopySender {
   #isDue(name: string): boolean {
     const { clock, parts, member } = this.#c
     const [steps, sent] = [parts.own(name)?.steps, this.#sent.get(name)]
-    if (!steps || !member.isReady || member.membership.hosts(name).length > 0) return false
+    if (!steps || !member.life.isReady || member.membership.hosts(name).length > 0) return false
     if (!sent || !member.membership.get(sent.holder)) return true
     return steps >= DUE.growth * sent.steps || (steps !== sent.steps && clock.now() - sent.at >= DUE.ms)
   }

@@ -35,7 +35,8 @@ export interface CollectionComponents extends SwarmMemberComponents {
   storePart?: PartStore | undefined
 }
 
-type CollectionInit = FinishInit & Pick<SwarmMemberInit, 'specification' | 'resumed'>
+type CollectionInit = FinishInit &
+  Pick<SwarmMemberInit, 'specification' | 'resumed'> & { layouts: ReadonlyMap<string, ParameterLayout> }
 
 /** Brings the stages, slices or experts of a model together at the end of a run, one at a time, so the whole model need not fit in memory. */
 export class PartCollection {
@@ -55,7 +56,7 @@ export class PartCollection {
     this.#c = components
     this.#member = member
     this.#init = init
-    this.#parts = (components.storePart && member.parts?.layouts) || new Map()
+    this.#parts = components.storePart ? init.layouts : new Map()
     const names = [...this.#parts.keys()]
     const { collect = member.hosts.includes(names[0] ?? '') } = init
     this.#wanted = new Set(collect ? names.filter(name => !member.hosts.includes(name)) : [])

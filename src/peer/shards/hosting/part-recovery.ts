@@ -49,7 +49,7 @@ export class PartRecovery {
     const before = new Map(names.map(name => [name, parts.own(name)]))
     await this.#setAside(names.filter(name => (before.get(name)?.version ?? Infinity) < parts.known(name).version))
     const trunkSteps = member.progress.step + parts.trunkLead
-    const taken = member.experts || names.every(isShared) ? await follow() : []
+    const taken = member.hosting.experts || names.every(isShared) ? await follow() : []
     const newTrunkSteps = Math.max(trunkSteps, member.progress.step)
     const states = new Map(names.map(name => [name, taken.includes(name) ? this.#ofHosts(name) : before.get(name)]))
     try {
@@ -97,7 +97,7 @@ export class PartRecovery {
     if (step !== member.progress.step) await trainer.restore({ ...(await trainer.save()), step })
     member.moveTo(step)
     for (const [name, state] of states) if (state) parts.hold(name, state)
-    if (member.experts) parts.trunkLead = Math.max(0, trunkSteps - step)
+    if (member.hosting.experts) parts.trunkLead = Math.max(0, trunkSteps - step)
   }
 
   #ofHosts(name: string): PartState {
@@ -179,7 +179,7 @@ export class PartRecovery {
   async #take(name: string, peer: PeerId, signal: AbortSignal): Promise<number | undefined> {
     const { parts, member, trainer, transport } = this.#c
     const copy = await (peer === transport.id
-      ? member.kept?.read(name)
+      ? member.hosting.kept?.read(name)
       : fetchPart(this.#c, parts.layouts.get(name)!, [peer], signal).catch(() => signal.throwIfAborted()))
     if (!copy) return undefined
     const { parameters, step } = await trainer.save()

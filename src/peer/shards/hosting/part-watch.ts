@@ -33,7 +33,7 @@ export class PartWatch {
     try {
       for (;;) {
         await clock.sleep(500 * interval, signal)
-        if (!member.isReady) continue
+        if (!member.life.isReady) continue
         const lost = this.#unhosted().filter(isGone)
         await this.#surveyIfDue(
           parts.names.filter(name => lost.includes(name) || parts.orders(name) > 0),

@@ -1,99 +1,151 @@
+import type { ShardResult } from '../../../core/run-report.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { nextReason, untilPause } from '../../training/limits/pauses.ts'
+import { partLayouts } from '../../../run/checkpoint/part-layouts.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import { assemble } from '../../ending/assemble.ts'
+import type { FinishInit } from '../../ending/finish.ts'
+import { handOver } from '../../starting/joining/hand-over.ts'
+import type { SwarmMember, SwarmMemberInit } from '../../swarm-member.ts'
+import { type Hosting, WholeModel } from '../hosting.ts'
 import { CopySender } from './copy-sender.ts'
+import { KeptParts } from './kept-parts.ts'
+import { type CollectionComponents, PartCollection } from './part-collection.ts'
 import { type Arrival, PartRecovery, type RecoveryComponents } from './part-recovery.ts'
+import { PartVersions } from './part-versions.ts'
 import { PartWatch } from './part-watch.ts'
-import { Trunk } from './trunk.ts'
 
-/** What a peer does beside training, so that no stage, slice or sequence-routed expert is lost or set back. */
-export class SplitModel {
-  readonly #c: RecoveryComponents
-  readonly #watch: PartWatch
-  /** Only where peers train freely. Elsewhere all experts follow one schedule, and end together. */
-  readonly #trunk: Trunk | undefined
+export interface HostingComponents
+  extends CollectionComponents,
+    Pick<RecoveryComponents, 'member' | 'progress' | 'setAside'> {
+  /** Called once every member has had time to be heard, so that the host of a later stage can tell whether the run is over. */
+  onHeardAll(): void
+}
+
+export interface HostingInit extends SwarmMemberInit, FinishInit, Pick<Arrival, 'joins'> {
+  /** See `PeerInit`. */
+  moves?: ((part: number) => boolean) | undefined
+}
+
+/** What stages, slices and pinned experts have in common: no peer need hold all of them, and none may be lost or set back. */
+export abstract class SplitModel extends WholeModel {
+  readonly versions: PartVersions
+  readonly kept: KeptParts
+  protected readonly c: HostingComponents &
+    RecoveryComponents &
+    Pick<SwarmMember, 'membership' | 'reputation' | 'layout' | 'nameOf'>
+  protected readonly init: HostingInit
+  protected readonly partWatch: PartWatch
   readonly #recovery: PartRecovery
-  readonly #joins: boolean
+  readonly #collection: PartCollection
   /** Until when this peer counts as back from an absence. Only then does another host's step count make it give up its part. */
   #backUntil = -Infinity
 
-  constructor(components: RecoveryComponents, arrival: Arrival) {
-    const {
-      member,
-      progress: { plan },
-    } = components
-    this.#c = components
-    this.#joins = arrival.joins ?? false
-    this.#watch = new PartWatch(components)
-    this.#recovery = new PartRecovery(components, this.#watch, arrival)
-    member.membership.watch(({ change }) => {
-      const isBack = change === 'joined' && member.membership.peers().length === 1 && member.progress.step > 0
-      if (isBack) this.#backUntil = components.clock.now() + 2000 * components.specification.heartbeat.timeout
+  constructor(form: Hosting['form'], components: HostingComponents, init: HostingInit) {
+    super(form)
+    const { member, trainer, clock } = components
+    const { membership, reputation, layout, nameOf } = member
+    const { specification, resumed } = init
+    const shared = { ...components, membership, reputation, layout, nameOf, specification, run: runId(specification) }
+    this.versions = new PartVersions(
+      { ...shared, step: () => member.progress.step },
+      {
+        layouts: partLayouts(trainer, specification),
+        held: member.hosts.filter(name => resumed && resumed.hosts?.includes(name) !== false),
+        saved: resumed?.progress?.parts,
+      },
+    )
+    this.c = { ...shared, parts: this.versions }
+    this.init = init
+    this.kept = new KeptParts(this.c)
+    this.partWatch = new PartWatch(this.c)
+    this.#recovery = new PartRecovery(this.c, this.partWatch, init)
+    this.#collection = new PartCollection(this.c, member, { ...init, layouts: this.versions.layouts })
+    membership.watch(({ change }) => {
+      const isBack = change === 'joined' && membership.peers().length === 1 && member.progress.step > 0
+      if (isBack) this.#backUntil = clock.now() + 2000 * specification.heartbeat.timeout
     })
-    this.#trunk =
-      member.experts && member.averages && plan.pace.mode === 'free' && plan.steps
-        ? new Trunk(components, plan.steps)
-        : undefined
   }
 
-  /** See `PartRecovery.run`. */
-  async catchUp(follow: () => Promise<readonly string[]>, signal: AbortSignal): Promise<boolean> {
-    const { member, parts, clock, specification } = this.#c
+  override async open(): Promise<void> {
+    await this.#collection.start()
+    await this.kept.start()
+  }
+
+  override async catchUp(...[follow, signal]: Parameters<Hosting['catchUp']>): Promise<boolean> {
+    const { membership, parts, clock, specification } = this.c
     // Only a member can tell a newcomer whether its part has been trained.
-    const isNew = this.#joins && !parts.names.some(name => parts.own(name)) && this.#hosted.length < parts.names.length
-    while (isNew && member.membership.peers().length === 0)
-      await clock.sleep(500 * specification.heartbeat.interval, signal)
-    const hasParts = await this.#recovery.run(this.#trunk?.isDue ? async () => [] : follow, signal)
-    return (await this.#trunk?.catchUp(signal)) || hasParts
+    const isNew =
+      this.init.joins && !parts.names.some(name => parts.own(name)) && this.#hosted.length < parts.names.length
+    while (isNew && membership.peers().length === 0) await clock.sleep(500 * specification.heartbeat.interval, signal)
+    return await this.#recovery.run(this.followsHosts ? async () => (await follow()) ?? [] : async () => [], signal)
   }
 
-  /** While this peer trains. Rejects with the signal's reason. */
-  async watch(signal: AbortSignal): Promise<void> {
-    const { parts } = this.#c
+  /** Whether catching up takes the shards that other peers host too. */
+  protected get followsHosts(): boolean {
+    return true
+  }
+
+  override watch(signal: AbortSignal): Promise<void>[] {
+    const { parts } = this.c
     // A founder that does not average has asked nobody.
     for (const name of this.#hosted) if (!parts.own(name)) parts.hold(name, { version: 0, steps: 0 })
-    await Promise.all([this.#watch.run(signal), new CopySender(this.#c).run(signal)])
+    return [this.partWatch.run(signal), new CopySender(this.c).run(signal)]
   }
 
-  /** Runs training, but not while an expert has neither host nor copy. Stages and slices wait by themselves. */
-  async train(steps: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const { clock, member, progress } = this.#c
-    if (!member.experts) return await steps(signal)
-    const reason = async () => (this.#watch.isHeld && progress.plan.done < 1 ? 'held' : undefined)
-    while (!signal.aborted && (await untilPause(clock, reason, steps, signal)))
-      await nextReason(clock, reason, 'held', signal).catch(() => {}) // interrupted
-  }
-
-  onStatus(peer: PeerId, status: Status): void {
-    this.#c.parts.onStatus(peer, status, this.#c.member.reputation.isProven(peer))
-    this.#trunk?.onStatus(status)
-    if (this.#c.member.isReady && this.#isStale) this.#c.progress.onLagging('behind')
-  }
-
-  onStep(): void {
-    this.#trunk?.onStep()
-  }
-
-  get #hosted(): string[] {
-    return this.#c.member.hosts.filter(name => this.#c.parts.layouts.has(name))
-  }
-
-  get #isStale(): boolean {
-    const { clock, parts, progress } = this.#c
-    return (
-      clock.now() < this.#backUntil &&
-      !progress.hasFinished &&
-      this.#hosted.some(name => this.#recovery.lagsHosts(name, parts.own(name)))
-    )
+  override onStatus(peer: PeerId, status: Status): void {
+    const { parts, reputation, member, progress } = this.c
+    parts.onStatus(peer, status, reputation.isProven(peer))
+    if (member.life.isReady && this.#isStale) progress.onLagging('behind')
   }
 
   /** After a reset, two hosts of a part average only once they know that they have the same version. */
-  isApart(peer: PeerId): boolean {
-    const { parts, member } = this.#c
+  override isApart(peer: PeerId): boolean {
+    const { parts, membership } = this.c
     const differs = (name: string): boolean =>
       parts.orders(name) > 0 &&
-      member.membership.get(peer)?.shards.includes(name) !== false &&
+      membership.get(peer)?.shards.includes(name) !== false &&
       parts.heldBy(peer, name)?.version !== parts.own(name)?.version
-    return this.#isStale || this.#trunk?.isApart(peer) || this.#hosted.some(differs)
+    return this.#isStale || this.#hosted.some(differs)
+  }
+
+  override lacksHost(): boolean {
+    const { parts, membership, progress } = this.c
+    const { result, roster } = progress
+    const final = [...(result?.shards ?? []), ...roster.sites.flatMap(({ report }) => report?.finalShards ?? [])]
+    const isThere = (name: string): boolean =>
+      membership.hosts(name).length > 0 || final.some(shard => shard.name === name && shard.hash)
+    return parts.names.some(name => !parts.own(name) && !isThere(name))
+  }
+
+  override async assemble(waitMs: number, signal: AbortSignal): Promise<ShardResult[]> {
+    const shards = await assemble(this.c, { ...this.init, waitMs }, signal)
+    this.#collection.expect(shards)
+    return shards
+  }
+
+  override finish(signal: AbortSignal): Promise<void> {
+    return this.#collection.finish(signal)
+  }
+
+  override async handOver(): Promise<void> {
+    const { parts, member } = this.c
+    if (!member.life.isReady) return
+    const held = parts.names.filter(name => parts.own(name) || this.kept.isNeeded(name))
+    const shards = held.map(name => parts.layouts.get(name)!.shards)
+    await handOver(this.c, shards, parts.names)
+  }
+
+  get #hosted(): string[] {
+    return this.c.member.hosts.filter(name => this.versions.layouts.has(name))
+  }
+
+  get #isStale(): boolean {
+    const { clock, parts, member } = this.c
+    return (
+      clock.now() < this.#backUntil &&
+      !member.life.hasFinished &&
+      this.#hosted.some(name => this.#recovery.lagsHosts(name, parts.own(name)))
+    )
   }
 }

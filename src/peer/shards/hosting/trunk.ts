@@ -44,7 +44,7 @@ export class Trunk {
 
   onStatus({ shards }: Status): void {
     const { parts, member, progress } = this.#c
-    if (!member.isReady || progress.hasFinished) return
+    if (!member.life.isReady || member.life.hasFinished) return
     for (const name of shards) if (parts.layouts.has(name)) this.#compare(name)
     if (this.isDue) progress.onLagging('behind')
   }

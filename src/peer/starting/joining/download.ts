@@ -125,7 +125,8 @@ export class Download {
     signal: AbortSignal,
   ): Promise<FetchedState> {
     const { trainer, telemetry } = this.#c
-    const { membership, layout: whole, experts } = this.#c.member
+    const { membership, layout: whole, hosting } = this.#c.member
+    const { experts } = hosting
     const alone = experts?.unshared() ?? []
     // Shards that are not hosted, or not by others, stay as they are.
     const keepsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length

@@ -18,7 +18,7 @@ export async function finishLeftOut(
 ): Promise<Ending> {
   const { telemetry, clock } = components
   const { roster, pacer } = init.progress
-  member.announceFinished()
+  member.life.announceFinished()
   if (init.finalMean === false) return ENDS_ALONE
   await pacer.awaitEnd(signal)
   const others = (): Site[] => roster.followed().filter(site => !isLeftOut(site))

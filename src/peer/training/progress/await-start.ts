@@ -12,16 +12,12 @@ const QUORUM_MS = 60_000
 /** Joiners have to fetch the base first, or to load a model and data of their own. */
 const LONG_QUORUM_MS = 1_800_000
 
-/** Milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
-const HOSTS_MS = 3_600_000
-
 /** Milliseconds between two looks at the quorum of another peer, and for which that holds this one at most. */
 const HELD_MS = { look: 100, most: 86_400_000 }
 
 /** See `PeerInit`. */
 interface StartInit {
   specification: RunSpecification
-  resumed?: { step: number; progress?: unknown } | undefined
   quorum?: number
   currentQuorum?: (() => number) | undefined
   minSites?: number | undefined
@@ -143,29 +139,4 @@ async function awaitOwnQuorum(
   const later = init.currentQuorum ? 'The round admits no further sites' : 'They can still join'
   const missed = `${missing()} of ${quorum()} peers have not joined in time, so this one begins. ${later}; --wait-timeout waits longer`
   if (missing() > 0) warn(telemetry, 'quorum-missed', new Error(missed))
-}
-
-/** A run with experts begins when each has a host: else one that comes late would have seen less text than the others. */
-export async function awaitExperts(
-  { clock, telemetry }: SwarmMemberComponents,
-  member: SwarmMember,
-  init: StartInit & { waiting: CurrentWait },
-  signal: AbortSignal,
-): Promise<void> {
-  const { membership, progress } = member
-  // An extended run begins with the earlier one's step, but without its progress.
-  const first = init.resumed && !init.resumed.progress ? init.resumed.step : 0
-  const begins = () => progress.step === first && membership.peers().every(({ step }) => step <= first)
-  const end = clock.now() + HOSTS_MS
-  for (let said = ''; begins() && clock.now() < end; ) {
-    const orphans = member.experts?.orphans() ?? []
-    if (orphans.length === 0) break
-    const missing = orphans.join(', ')
-    init.waiting.set({ reason: 'quorum', sites: [], more: orphans.length, waitedMs: clock.now() - end + HOSTS_MS })
-    const message = `Waiting for a host of ${missing}: start more peers, or host more here with --host`
-    if (missing !== said) warn(telemetry, 'expert-missing', new Error(message))
-    said = missing
-    await clock.sleep(init.specification.heartbeat.interval * 500, signal)
-  }
-  init.waiting.set(undefined)
 }

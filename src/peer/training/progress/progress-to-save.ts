@@ -24,7 +24,7 @@ export function progressToSave(
   isAlone: boolean | undefined,
 ): SavedProgress | undefined {
   const { history, models, result } = progress
-  const parts = member.parts?.save()
+  const parts = member.hosting.versions?.save()
   const plan = planToSave(progress, member.isLeftOut)
   const saved = parts ? { sites: [], result, ...plan, parts } : plan
   return (models.areCompared && (saved || !isAlone)) || history.rollbacks > 0

@@ -11,7 +11,7 @@ const SPENT = 'the budget is spent'
 export interface RunLengthComponents {
   trainer: PeerTrainer
   plan: SitePlan
-  /** Of a peer that protects its data. */
+  /** Set under differential privacy. */
   privacy?: PrivacyBudget | undefined
 }
 
@@ -51,6 +51,10 @@ export class RunLength {
     return this.#privacy?.isSpent ? Math.min(last, this.#member.progress.step) : last
   }
 
+  get isReached(): boolean {
+    return this.#member.progress.step >= this.lastStep()
+  }
+
   /** Whether the peer is done because its data would not stay private, and not because the run is over. */
   get endsEarly(): boolean {
     return this.#member.progress.step === this.lastStep() && this.lastStep() < this.#lastOfRun()
@@ -58,7 +62,7 @@ export class RunLength {
 
   #lastOfRun(): number {
     if (this.#trainer.finished) return Infinity
-    if (this.#member.part?.hasText === false) return Infinity // until those with text are done
+    if (!this.#member.hasText) return Infinity // until those with text are done
     const { time, tokens = 0 } = this.#length
     const { step } = this.#member.progress
     const { steps, isPastDeadline } = this.#plan
@@ -72,12 +76,12 @@ export class RunLength {
   followSwarm(): { swarmTokens?: number } {
     const { time, tokens } = this.#length
     const plan = this.#plan
-    const { part, progress } = this.#member
-    const servesOthers = part?.hasText === false
-    if (servesOthers && part.isOver()) this.#spent.abort(SPENT)
-    if (plan.isPastDeadline && !servesOthers) this.#spent.abort(SPENT)
+    const { hosting, progress } = this.#member
+    const { servedSites } = hosting
+    if (servedSites?.isOver()) this.#spent.abort(SPENT)
+    if (plan.isPastDeadline && !servedSites) this.#spent.abort(SPENT)
     if (tokens === undefined) {
-      if (servesOthers) this.#trainer.leadSchedule?.(part.step - progress.step, plan.steps)
+      if (servedSites) this.#trainer.leadSchedule?.(servedSites.step - progress.step, plan.steps)
       else if (time !== undefined)
         this.#trainer.leadSchedule?.(Math.floor(plan.done * STEPS_OF_TIME) - progress.step, undefined, plan.damping)
       else if (plan.pace.mode === 'paced') this.#trainer.leadSchedule?.(0, plan.steps)

@@ -58,9 +58,6 @@ interface ProgressComponents extends SwarmMemberComponents, Omit<DisclosureCompo
 /**
  * A site's place in its run. It holds the site's own `plan`, the `roster` of the others, and the `history` of whose steps are in the
  * model. It sends this site's reports, and hands those of the others to the parts that act on them.
- *
- * A site is `joining` until it holds the swarm's parameters, then `training`, and `finished` after its last step. While it joins, and
- * while it is away to replace its model, its reports state no progress, so nobody takes its pace or model.
  */
 export class RunProgress {
   readonly plan: SitePlan
@@ -106,8 +103,6 @@ export class RunProgress {
   /** A site must not be able to fill this one's log. */
   readonly #divergences: Quota
   readonly #training = new AbortController()
-  #phase: 'joining' | 'training' | 'finished' = 'joining'
-  #isAway = false
   #isFollowingSoon = false
   #diverged: SiteReport['diverged']
   #reported = { done: 0, step: 0 }
@@ -195,7 +190,7 @@ export class RunProgress {
     if (pace.sites !== 'replaceable')
       this.#majority = new Majority({ ...components, roster, history }, 1000 * run.heartbeat.interval)
     const onStopAgreed = (): void => {
-      if (this.#phase === 'training') this.earlyEnd.stop('vote')
+      if (this.#member.life.isUnderWay) this.earlyEnd.stop('vote')
     }
     this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure, onStopAgreed }, init)
     this.#scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
@@ -230,13 +225,14 @@ export class RunProgress {
     this.#policy = PACE_POLICIES[plan.pace.mode](parts)
     membership.watch(({ change, peer }) => change === 'joined' || roster.onAbsent(peer))
     membership.watch(() => this.#follow())
+    member.life.watch(phase => phase === 'finished' && this.onFinished())
   }
 
   onStatus(peer: PeerId, status: Status): void {
     const { startedAt } = this.roster.get(peer)?.status ?? status
     if (this.roster.onStatus(peer, status)) this.#follow()
     this.models.onStatus(peer, status, startedAt !== status.startedAt)
-    if (this.#phase !== 'joining' && !this.#isAway) this.#updateMajority(peer)
+    if (this.#member.life.hasModel) this.#updateMajority(peer)
   }
 
   #updateMajority(heard: PeerId): void {
@@ -258,25 +254,17 @@ export class RunProgress {
     }
   }
 
-  get hasFinished(): boolean {
-    return this.#phase === 'finished'
-  }
-
   /** @returns the step at which a model of this share of the run is trained on; `step` where sites train freely */
   moveTo({ done, step }: { done: number; step: number }): number {
-    if (this.hasFinished) return this.#member.progress.step
+    if (this.#member.life.hasFinished) return this.#member.progress.step
     return this.pace.mode === 'free' ? step : this.plan.moveTo(done)
   }
 
-  /** Reports no progress while its model is replaced. */
-  async whileAway<T>(replace: () => Promise<T>): Promise<T> {
-    this.#isAway = true
-    const replaced = await replace()
-    this.#isAway = false
+  /** Called when the site has a model again, after a pause or a replacement. */
+  onRejoined(): void {
     if (this.pace.mode === 'deadline' && !this.plan.cut.aborted) this.history.done = this.plan.done
     this.#lag.onRejoined()
     this.#publish()
-    return replaced
   }
 
   async tellDivergence(diverged: NonNullable<SiteReport['diverged']>, signal: AbortSignal): Promise<void> {
@@ -292,7 +280,6 @@ export class RunProgress {
   onJoined(): void {
     const { plan } = this
     const { resumed } = this.#init
-    this.#phase = 'training'
     this.#publish()
     this.isLate = !resumed && this.pace.sites !== 'replaceable' && isForgotten(0, plan.done)
     if (this.isLate)
@@ -361,7 +348,7 @@ export class RunProgress {
 
   /** Called with each validation loss that other sites may know. */
   onValidation({ step, loss }: { step: number; loss: number }): void {
-    if (this.#phase === 'finished') return
+    if (this.#member.life.hasFinished) return
     this.#validation = { step, loss }
     this.#considerStopping()
     this.#publish()
@@ -369,12 +356,11 @@ export class RunProgress {
 
   endByOrder(): void {
     this.pacer.hurry()
-    if (this.#phase !== 'finished') this.earlyEnd.stop('order')
+    if (!this.#member.life.hasFinished) this.earlyEnd.stop('order')
   }
 
   /** After its last step, and again when the wait for the others is over. */
   onFinished(): void {
-    this.#phase = 'finished'
     this.#training.abort('finished')
     this.comparison.onFinished()
     if (this.roster.isLarge) this.#follow()
@@ -399,14 +385,13 @@ export class RunProgress {
 
   #report(): SiteReport {
     const { steps, examples, weight } = this.plan
-    const progress =
-      this.#phase === 'joining' || this.#isAway
-        ? undefined
-        : {
-            step: this.#member.progress.step,
-            ...this.#policy.progress(),
-            ...this.common.stepping,
-          }
+    const progress = !this.#member.life.hasModel
+      ? undefined
+      : {
+          step: this.#member.progress.step,
+          ...this.#policy.progress(),
+          ...this.common.stepping,
+        }
     const { start, outcome: result } = this
     const { stoppedAt, isOrdered } = this.earlyEnd
     return {
@@ -424,7 +409,7 @@ export class RunProgress {
       wait: this.waiting.value,
       delivery: this.deliveries.own,
       ...this.roster.absences(),
-      parts: this.#member.parts?.claims(),
+      parts: this.#member.hosting.versions?.claims(),
       finalShards: this.finalShards,
       ...(this.roster.isLarge && { doneWithin: this.doneWithin }),
       result,
@@ -439,7 +424,7 @@ export class RunProgress {
     if (diverged && known && known.report?.diverged?.step !== diverged.step && this.#divergences.admits(peer))
       warn(this.#c.telemetry, 'site-diverged', divergenceText(roster.named(peer).name, diverged))
     roster.onReport(peer, report)
-    this.#member.parts?.onClaims(peer, report.parts)
+    this.#member.hosting.versions?.onClaims(peer, report.parts)
     if (isNewPlan) this.#fitPlan()
     this.models.onReport(peer, report)
     // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
@@ -450,14 +435,14 @@ export class RunProgress {
     this.deliveries.onReport(peer)
     if (report.departures) this.#c.onDepartures(peer, report.departures)
     this.#considerStopping()
-    if (this.#phase === 'training' && !this.#isAway) this.#policy.onReport?.()
+    if (this.#member.life.isUnderWay && this.#member.life.hasModel) this.#policy.onReport?.()
   }
 
   #fitPlan(): void {
     const { plan, roster } = this
     // Once a site has finished, a longer run would leave it behind.
     const isFixed = this.pace.mode === 'free' && !this.pace.servesSites
-    if (isFixed || this.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    if (isFixed || this.#member.life.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
     const { steps = 1 } = plan
     plan.fit(roster.withData.flatMap(site => site.report?.plan.examples ?? []))
     this.history.done *= steps / (plan.steps ?? 1)
@@ -465,7 +450,7 @@ export class RunProgress {
   }
 
   #considerStopping(): void {
-    if (this.#phase === 'training') this.earlyEnd.consider(this.#member.isLeftOut ? undefined : this.#validation)
+    if (this.#member.life.isUnderWay) this.earlyEnd.consider(this.#member.isLeftOut ? undefined : this.#validation)
   }
 
   #follow(): void {
@@ -484,7 +469,7 @@ export class RunProgress {
 
   #followNow(): void {
     const { pace, roster } = this
-    const isEnding = this.hasFinished && roster.isLarge
+    const isEnding = this.#member.life.hasFinished && roster.isLarge
     if (pace.mode !== 'free' || pace.servesSites || this.earlyEnd.watchesLosses || this.plan.isOwnLoop || isEnding)
       this.reports.follow(roster.followed().map(({ peer }) => peer))
   }
@@ -496,7 +481,7 @@ export class RunProgress {
     this.log.onWait(site, isNetwork ? 0 : ms)
     // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
-    if (this.#phase !== 'finished' && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
+    if (!this.#member.life.hasFinished && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
       void this.mixing.exchangeAll()
   }
 }

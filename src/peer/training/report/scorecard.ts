@@ -7,6 +7,7 @@ import type { Baseline, ReportStore } from '../../../run/records/report-files.ts
 import { METRIC_NAME, MOST_METRICS, MOST_POINTS, measured, scoreSchema } from '../../../run/records/report-schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 import { type FinishInit, lingerMs } from '../../ending/finish.ts'
+import type { FinishedStep, SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import type { DisclosureInit } from '../disclosure/disclosure.ts'
 import { guaranteeOf } from '../disclosure/guarantee.ts'
@@ -39,7 +40,7 @@ export interface ScorecardInit extends SwarmMemberInit, DisclosureInit, Pick<Fin
 export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
 
 /** One site's row of the report: how the starting and the final model do on its own validation data. */
-export class Scorecard {
+export class Scorecard implements SiteService {
   readonly scores: SiteScores
   /** Once the run is over. */
   report: RunReport | undefined
@@ -92,7 +93,7 @@ export class Scorecard {
     const { plan } = this.#progress
     if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
     // A part of a model has no loss before its peer has joined.
-    if (this.#member.parts || (this.#init.introducer && this.#init.specification.parent)) return
+    if (this.#member.hosting.versions || (this.#init.introducer && this.#init.specification.parent)) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
     else this.#progress.start = model
@@ -130,11 +131,10 @@ export class Scorecard {
     scores.before = withGenerated(scores.before, before)
   }
 
-  /** @param counts whether its gradient went into the model */
-  onStep(counts = true): void {
+  onStep({ isInModel }: FinishedStep): void {
     const [{ scores }, { weight }] = [this, this.#member.averaging.averager]
-    if (counts) scores.steps!++
-    if (counts && weight !== undefined)
+    if (isInModel) scores.steps!++
+    if (isInModel && weight !== undefined)
       scores.weight = weight + ((scores.weight ?? weight) - weight) * (1 - 1 / scores.steps!)
     this.#notePrivacy()
   }

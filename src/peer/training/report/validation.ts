@@ -4,6 +4,7 @@ import { SingleFlight } from '../../../core/single-flight.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
 import type { CommonModel } from '../../common-model/common-model.ts'
+import type { FinishedStep, SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { SitePlan } from '../progress/site-plan.ts'
 
@@ -22,6 +23,8 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | '
   member: SwarmMember
   plan: SitePlan
   common: CommonModel
+  /** @returns a result for the starting parameters, which then replaces the first validation */
+  first(): TimedEvaluation | undefined
   /** Called when one falls due during training. @returns its result, if the parameters are being measured anyway */
   onDue?(signal: AbortSignal): Promise<Evaluation | undefined> | undefined
   /** @param evaluation undefined if it failed */
@@ -29,7 +32,7 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | '
 }
 
 /** Decides when a peer measures its validation loss, and does so in the background. */
-export class Validation {
+export class Validation implements SiteService {
   readonly #c: ValidationComponents
   readonly #run: RunSpecification
   readonly #flight = new SingleFlight((isDue?: boolean) => this.#evaluate(isDue))
@@ -45,18 +48,21 @@ export class Validation {
     this.#run = run
   }
 
-  /** Validates now, unless that is under way. @param known a result for the present parameters, which is then used instead */
-  start(signal: AbortSignal, known?: TimedEvaluation): void {
-    this.#known = known
-    this.#signal = signal
-    this.#flight.start()
+  /** A pause may have brought other parameters, so each is followed by a validation too. */
+  onTraining(signal: AbortSignal): void {
+    this.#validate(signal, this.#signal ? undefined : this.#c.first())
+  }
+
+  /** A trainer that has failed may never answer. */
+  async stop(hasFailed: boolean): Promise<void> {
+    if (!hasFailed) await this.idle()
   }
 
   idle(): Promise<void> {
     return this.#flight.idle()
   }
 
-  onStep(step: number): void {
+  onStep({ step }: Pick<FinishedStep, 'step'>): void {
     if (!this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
@@ -69,9 +75,16 @@ export class Validation {
   async measure(signal: AbortSignal): Promise<number | null> {
     await this.idle()
     if (signal.aborted) return null
-    this.start(signal)
+    this.#validate(signal)
     await this.idle()
     return this.#loss
+  }
+
+  /** Validates now, unless that is under way. @param known a result for the present parameters, which is then used instead */
+  #validate(signal: AbortSignal, known?: TimedEvaluation): void {
+    this.#known = known
+    this.#signal = signal
+    this.#flight.start()
   }
 
   /** Experiments compare external runs by these losses, and a site's model is at its worst just before a round. */

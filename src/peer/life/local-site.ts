@@ -1,0 +1,163 @@
+import type { Evaluation } from '../../compute/trainer/trainer.ts'
+import type { Status } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { CommonModel } from '../common-model/common-model.ts'
+import { familyOf } from '../common-model/family.ts'
+import { lingerMs } from '../ending/finish.ts'
+import { Keepers } from '../ending/keeping/keepers.ts'
+import { Steering } from '../ending/steering/steering.ts'
+import type { PeerComponents, PeerInit } from '../peer-options.ts'
+import { Recovery } from '../recovery/recovery.ts'
+import { Incidents } from '../recovery/rollback/incidents.ts'
+import { RestorePoints } from '../recovery/rollback/restore-points.ts'
+import type { AveragingSite } from '../shards/hosting/hosted-averaging.ts'
+import type { Hosting } from '../shards/hosting.ts'
+import { openHosting } from '../shards/open-hosting.ts'
+import { VersionWatch } from '../starting/connection/version-watch.ts'
+import { SwarmMember } from '../swarm-member.ts'
+import { contributionOf } from '../training/progress/contribution.ts'
+import { RunLength } from '../training/progress/run-length.ts'
+import { RunProgress } from '../training/progress/run-progress.ts'
+import { stragglerPolicy } from '../training/progress/straggler-policy.ts'
+import { CheckpointWriter } from '../training/recording/checkpoint-writer.ts'
+import { Scorecard } from '../training/report/scorecard.ts'
+import { Validation } from '../training/report/validation.ts'
+import { Checkpointing } from './checkpointing.ts'
+import { LifeCycle } from './life-cycle.ts'
+import { combineServices, type SiteService } from './services.ts'
+import { StepRecorder } from './step-recorder.ts'
+
+/** Builds the objects that one training site consists of, and connects them. `Peer.run` decides when each of them acts. */
+export class LocalSite {
+  readonly components: PeerComponents
+  readonly init: PeerInit
+  readonly life: LifeCycle
+  readonly versions: VersionWatch
+  readonly member: SwarmMember
+  readonly common: CommonModel
+  readonly progress: RunProgress
+  readonly runLength: RunLength
+  readonly scorecard: Scorecard
+  readonly validation: Validation
+  readonly keepers: Keepers
+  readonly checkpointing: Checkpointing
+  readonly hosting: Hosting
+  readonly recovery: Recovery
+  readonly restorePoints: RestorePoints
+  readonly recorder: StepRecorder
+  readonly services: Required<SiteService>
+
+  constructor(components: PeerComponents, init: PeerInit) {
+    const { specification } = init
+    this.components = components
+    this.init = init
+    this.life = new LifeCycle(components.telemetry)
+    this.versions = new VersionWatch({ ...components, members: () => member.established() }, init)
+    const watched = { ...components, transport: this.versions.transport }
+    const family = familyOf(init)
+    const member: SwarmMember = new SwarmMember(
+      {
+        ...watched,
+        ...family,
+        life: this.life,
+        site: this.#averagingSite(),
+        hosting: () => this.hosting,
+        onStatus: (peer, status) => this.#onStatus(peer, status),
+      },
+      init,
+    )
+    this.member = member
+    this.common = family.openModel({
+      ...watched,
+      member,
+      site: () => ({ progress: this.progress, recovery: this.recovery }),
+    })
+    this.progress = new RunProgress(
+      {
+        ...components,
+        common: this.common,
+        onLagging: cause => this.recovery.onLagging(cause),
+        onDepartures: (...told) => void steering.onDepartures(...told),
+        endingMs: () => this.scorecard.endingMs(),
+      },
+      member,
+      init,
+      lingerMs(init),
+    )
+    const { common, progress } = this
+    this.runLength = new RunLength({ ...components, plan: progress.plan }, member, specification)
+    this.scorecard = new Scorecard(components, member, progress, init)
+    this.keepers = new Keepers(components, member, progress, specification)
+
+    const { scorecard, runLength } = this
+    const site = { ...watched, member, common, progress, scorecard, runLength }
+    this.validation = new Validation(
+      {
+        ...site,
+        plan: progress.plan,
+        first: () => scorecard.first,
+        onResult: evaluation => this.#onValidation(evaluation),
+        onDue: signal => this.restorePoints.onValidationDue(signal),
+      },
+      specification,
+    )
+    const writer = new CheckpointWriter(site)
+    const restorePoints = (): RestorePoints => this.restorePoints
+    this.checkpointing = new Checkpointing({ ...site, writer, restorePoints }, specification.checkpoint.every)
+    const { setAside, background: checkpoint } = this.checkpointing
+    this.hosting = openHosting({ ...watched, member, progress, setAside, onHeardAll: () => this.#followSwarm() }, init)
+    this.recovery = new Recovery({ ...site, checkpoint, setAside, onRollback: () => this.services.onRollback() }, init)
+    const incidents = new Incidents({ ...site, concerns: progress.comparison.concerns, scores: scorecard.scores })
+    this.restorePoints = new RestorePoints({ ...site, recovery: this.recovery, incidents }, specification)
+    const steering: Steering = new Steering({ ...site, writer }, specification)
+    this.recorder = new StepRecorder(site)
+    this.services = combineServices([
+      this.recorder,
+      scorecard,
+      this.validation,
+      this.checkpointing,
+      incidents,
+      steering,
+      this.restorePoints,
+    ])
+  }
+
+  /** Averaging is built first, so it reaches the later objects only through these functions. */
+  #averagingSite(): AveragingSite {
+    const { specification, moments = 'both' } = this.init
+    // Shards that a site does not host get its own gradients, so its model equals no other.
+    const isWhole = (): boolean => this.member.shards.length === this.components.trainer.layout.shards.length
+    return {
+      contribution: contributionOf(specification, moments, () => this.progress.plan),
+      stragglers: stragglerPolicy(specification, lingerMs(this.init), () => this.progress),
+      nameOf: peer => this.progress.roster.named(peer).name,
+      isApart: peer => this.progress.models.isApart(peer) || this.hosting.isApart(peer),
+      admits: async peer => (await this.common.admits(peer)) && !this.hosting.isApart(peer),
+      isHeld: () => this.progress.comparison.isHeld(),
+      isAlike: () => this.progress.comparison.isAlike,
+      checksum: () => (isWhole() ? this.common.claim().checksum : undefined),
+      onOtherModel: peer => this.progress.models.forget(peer),
+      onReceived: (...received) => this.progress.models.onReceived(...received),
+      onExchanged: exchange => this.progress.mixing.onExchanged(exchange),
+      onWait: (...wait) => this.progress.waits.add(...wait),
+    }
+  }
+
+  #onStatus(peer: PeerId, status: Status): void {
+    this.components.onStatus?.(peer, status)
+    this.progress.onStatus(peer, status)
+    this.hosting.onStatus(peer, status)
+    this.services.onStatus(peer, status)
+    if (status.state === 'serving' && this.init.finalMean !== false) this.keepers.onKeeper(peer)
+    this.#followSwarm()
+  }
+
+  #followSwarm(): void {
+    if (this.life.hasEntered('training') || this.life.hasEntered('paused')) this.runLength.followSwarm()
+  }
+
+  #onValidation(evaluation: Evaluation | undefined): void {
+    this.services.onValidation(evaluation)
+    if (evaluation && this.progress.disclosure.allows('validation')) this.progress.onValidation(evaluation)
+  }
+}

@@ -1,0 +1,57 @@
+import type { StepReport } from '../../compute/trainer/trainer.ts'
+import { median } from '../../core/median.ts'
+import type { PeerComponents } from '../peer-options.ts'
+import type { SwarmMember } from '../swarm-member.ts'
+import { ProgressMeter } from '../training/progress/progress-meter.ts'
+import type { RunLength } from '../training/progress/run-length.ts'
+import type { RunProgress } from '../training/progress/run-progress.ts'
+import type { SiteService } from './services.ts'
+
+interface RecorderComponents extends PeerComponents {
+  member: SwarmMember
+  progress: RunProgress
+  runLength: RunLength
+}
+
+/** Counts a finished step, and puts it into the event log and the next heartbeat. */
+export class StepRecorder implements SiteService {
+  readonly #c: RecorderComponents
+  #meter = new ProgressMeter()
+  #hasPausedSinceStep = false
+
+  constructor(components: RecorderComponents) {
+    this.#c = components
+    components.member.life.watch(phase => {
+      this.#hasPausedSinceStep ||= phase === 'paused'
+    })
+  }
+
+  /** @returns the report without the time of a pause, which is not a slow step */
+  record(measured: StepReport): StepReport {
+    const { member, progress, runLength, trainer, privacy, telemetry } = this.#c
+    const report = this.#hasPausedSinceStep ? { ...measured, wallMs: measured.stepMs } : measured
+    this.#hasPausedSinceStep = false
+    const { step } = report
+    // The tokens that this peer serves are counted by the peer whose text they are.
+    const own = member.hasText ? (report.tokens ?? trainer.description.tokensPerStep) : 0
+    const tokens = member.progress.tokens + own
+    member.progress = { step, tokens }
+    this.#meter.add(report)
+    privacy?.onStep()
+    const revealed = privacy && { privacy: { spent: privacy.epsilon, of: privacy.plan.epsilon } }
+    const waited = progress.waits.take()
+    telemetry.record({ type: 'step', ...report, ...waited, tokens, ...runLength.followSwarm(), ...revealed })
+    member.membership.update({
+      step,
+      tokens,
+      loss: progress.disclosure.allows('training') ? this.#meter.loss : null,
+      staleness: median(member.averaging.averager.counters.staleness),
+      tokensPerSecond: (own * 1000) / this.#meter.wallMs,
+    })
+    return report
+  }
+
+  onRollback(): void {
+    this.#meter = new ProgressMeter()
+  }
+}

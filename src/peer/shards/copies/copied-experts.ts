@@ -1,0 +1,87 @@
+import { trainsExperts } from '../../../compute/trainer/trainer.ts'
+import { MurmurError } from '../../../core/errors.ts'
+import { isExpert, trainedShards } from '../../../core/expert-layout.ts'
+import type { ShardResult } from '../../../core/run-report.ts'
+import { withReplaceableHandlers } from '../../../network/replaceable-handlers.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import { assemble } from '../../ending/assemble.ts'
+import type { HostingComponents, HostingInit } from '../hosting/split-model.ts'
+import { WholeModel } from '../hosting.ts'
+import { MixtureHosting } from './mixture-hosting.ts'
+
+/** Hosts a token-routed mixture: the peer trains some experts, and holds copies of the others. */
+export class CopiedExperts extends WholeModel {
+  readonly #c: HostingComponents
+  readonly #init: HostingInit
+  readonly #copyEvery: number
+  #mixture: MixtureHosting
+
+  constructor(components: HostingComponents, init: HostingInit, copyEvery: number) {
+    super('mixture')
+    // After a pause, a new `MixtureHosting` answers in place of the former.
+    this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
+    this.#init = init
+    this.#copyEvery = copyEvery
+    this.#mixture = this.#createMixture()
+  }
+
+  override async onJoined(wasBehind: boolean, signal: AbortSignal): Promise<void> {
+    if (this.#c.member.life.phase === 'resuming') this.#mixture = this.#createMixture()
+    await this.#mixture.start(wasBehind, signal)
+  }
+
+  override onStep(step: number): void {
+    this.#mixture.onStep(step)
+  }
+
+  override settle(): Promise<void> {
+    return this.#mixture.settle()
+  }
+
+  override renewCopies(signal: AbortSignal): Promise<void> {
+    return this.#mixture.renew(signal)
+  }
+
+  override async assemble(waitMs: number, signal: AbortSignal): Promise<ShardResult[]> {
+    await this.#mixture.stop()
+    return await assemble({ ...this.#c, mixture: this.#mixture }, { ...this.#init, waitMs }, signal)
+  }
+
+  override async handOver(): Promise<void> {
+    await this.#mixture.stop()
+    if (this.#c.member.life.isReady) await this.#mixture.handOver()
+  }
+
+  #createMixture(): MixtureHosting {
+    const { specification, keeps: pinned = [] } = this.#init
+    const { trainer, random, member } = this.#c
+    if (!trainsExperts(trainer))
+      throw new MurmurError({ code: 'USAGE', message: 'Expected a trainer that can train experts' })
+    const { interval, timeout } = specification.heartbeat
+    return new MixtureHosting(
+      {
+        ...this.#c,
+        parameters: trainer,
+        layout: trainer.layout,
+        run: runId(specification),
+        membership: member.membership,
+        random: random.fork('copies'),
+        step: () => member.progress.step,
+        trained: () => member.hosts.filter(isExpert),
+        train: async experts => {
+          const shards = trainedShards(trainer.layout, experts)
+          // The trainer changes first, because that takes a while, in which others would find no averager to answer them.
+          await trainer.train(shards)
+          await member.host(shards)
+        },
+      },
+      {
+        copyEvery: this.#copyEvery,
+        feedback: trainer.description.feedback ?? false,
+        interval: interval * 1000,
+        timeout: timeout * 1000,
+        pinned,
+      },
+    )
+  }
+}

@@ -1,0 +1,18 @@
+import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
+import { CopiedExperts } from './copies/copied-experts.ts'
+import { CutModel } from './hosting/cut-model.ts'
+import { PinnedExperts } from './hosting/pinned-experts.ts'
+import type { HostingComponents, HostingInit } from './hosting/split-model.ts'
+import { type Hosting, WholeModel } from './hosting.ts'
+
+/** Chooses the implementation for the way in which the run's model is split. @throws MurmurError `USAGE` */
+export function openHosting(components: HostingComponents, init: HostingInit): Hosting {
+  const { model } = init.specification
+  const experts = expertsOf(model)
+  const { copyEvery = 0 } = mixtureOf(model) ?? {}
+  if (components.trainer.stage ?? components.trainer.slice) return new CutModel(components, init)
+  // A peer that nobody can reach trains all experts itself.
+  if (experts !== undefined)
+    return init.alone ? new WholeModel('experts') : new PinnedExperts(components, init, experts)
+  return copyEvery > 0 && !init.alone ? new CopiedExperts(components, init, copyEvery) : new WholeModel('whole')
+}
