@@ -46,7 +46,7 @@ export {
 } from './peer/launch.ts'
 // A peer from parts.
 export { createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
-export type { Listening } from './peer/run-peer.ts'
+export type { Listening } from './peer/run-role.ts'
 export type { NetworkInit } from './peer/starting/connection/open-transport.ts'
 // For a training loop of your own: docs/reference/external-trainers.md.
 export { externalSpecification } from './peer/starting/external/external-specification.ts'

@@ -1,7 +1,7 @@
 import { MurmurError } from '../core/errors.ts'
 import type { Recorded } from '../core/telemetry.ts'
 import { type LaunchInit, startPeer, trainAlone } from '../peer/launch.ts'
-import type { Listening } from '../peer/run-peer.ts'
+import type { Listening } from '../peer/run-role.ts'
 import type { NetworkInit } from '../peer/starting/connection/open-transport.ts'
 import type { FirstWeights } from '../peer/starting/setup/first-weights.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'

@@ -1,6 +1,6 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
-import type { TrainingStart } from '../peer/run-peer.ts'
+import type { TrainingStart } from '../peer/run-role.ts'
 import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
 import { stepsOfEpochs } from '../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'

@@ -1,36 +1,24 @@
-import { hostname } from 'node:os'
-import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { trainingBytes } from '../compute/trainer/memory-limit.ts'
-import { createOwnRouter } from '../compute/trainer/open-run.ts'
-import type { PeerTrainer, Trainer } from '../compute/trainer/trainer.ts'
+import type { PeerTrainer } from '../compute/trainer/trainer.ts'
 import { systemClock } from '../core/clock.ts'
 import { requireCombinable } from '../core/combinations/conflicts.ts'
 import { MurmurError } from '../core/errors.ts'
 import { trainedShards } from '../core/expert-layout.ts'
 import { memoryLimit } from '../core/free-memory.ts'
-import { peerNameOf, requirePeerName } from '../core/peer-name.ts'
 import { processorTime } from '../core/processor-time.ts'
 import { random } from '../core/random.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
-import type { Ticket } from '../network/access/ticket.ts'
 import type { Status } from '../network/membership/status.ts'
 import { countServed } from '../network/protocol-bytes.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
-import type { PeerId, Transport } from '../network/transport.ts'
-import type { AuditLogComponents } from '../run/audit/audit-log.ts'
-import { versionNear } from '../run/checkpoint/checkpoint.ts'
-import { copyStore, keepFormerParts, partStore } from '../run/checkpoint/collected-parts.ts'
+import type { PeerId } from '../network/transport.ts'
+import { copyStore, partStore } from '../run/checkpoint/collected-parts.ts'
 import { checkpointStore } from '../run/checkpoint/directory-store.ts'
 import { warnOfAbsentSites } from '../run/checkpoint/earlier-sites.ts'
-import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
-import { openPrivacy, spentInEarlierRounds } from '../run/checkpoint/privacy-file.ts'
-import type { RunDirectory } from '../run/checkpoint/run-directory.ts'
-import { keepTokenizer, type TokenizerSource } from '../run/model/run-tokenizer.ts'
-import { type TrainerMachine, type TrainerRole, trainerConfig } from '../run/model/trainer-settings.ts'
-import { noteDetails } from '../run/own-data/note-details.ts'
+import { openPrivacy } from '../run/checkpoint/privacy-file.ts'
+import { keepTokenizer } from '../run/model/run-tokenizer.ts'
 import { ownMemory, recordMemory } from '../run/records/memory-samples.ts'
-import type { RecordSink } from '../run/records/recorder.ts'
 import { openReportStore } from '../run/records/report-files.ts'
 import { namedExperts } from '../run/specification/named-experts.ts'
 import { runFeatures } from '../run/specification/run-features.ts'
@@ -39,31 +27,23 @@ import type { RunSpecification } from '../run/specification/schema.ts'
 import { rulesOf } from './common-model/rules.ts'
 import { keepRun } from './ending/keeping/keep-run.ts'
 import { refuseIfLeft, whenLeft } from './ending/steering/left-file.ts'
-import { createPeer, type PeerInit } from './peer.ts'
+import { createPeer } from './peer.ts'
 import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
 import { isEnrolled } from './rounds/enrolment.ts'
-import type { TransferAudit } from './rounds/transfer-audit.ts'
+import { type RunPeerInit, type RunRole, siteName } from './run-role.ts'
 import { adviseForm } from './shards/hosting/advise-form.ts'
 import { withSparseState } from './starting/connection/sparse-state.ts'
-import type { ExternalTrainer } from './starting/external/external-trainer.ts'
-import { openExternal, serveAdapterList } from './starting/external/open-external.ts'
 import { spareTime } from './starting/external/spare-time.ts'
 import { ExpertAssignments } from './starting/joining/assign-experts.ts'
 import { serveFile } from './starting/joining/file-protocol.ts'
 import { ownInvitations } from './starting/joining/own-invitations.ts'
 import { serveJoiners } from './starting/joining/serve-joiners.ts'
 import { MODEL_PROTOCOL } from './starting/model-transfer/model-protocol.ts'
-import { openRunModels } from './starting/model-transfer/run-models.ts'
-import { loadWeights, resume } from './starting/setup/first-state.ts'
-import type { FirstWeights } from './starting/setup/first-weights.ts'
-import { openTrainer } from './starting/setup/open-trainer.ts'
-import { claimPartition } from './starting/setup/run-partition.ts'
-import type { SwarmMemberInit } from './swarm-member.ts'
+import { startBuiltIn, startExternal } from './starting/setup/start-trainer.ts'
 import { CostMeter } from './training/cost/cost-meter.ts'
-import type { EnergyInit } from './training/cost/energy-meter.ts'
 import { withTrainingCost } from './training/cost/training-cost.ts'
 import { type GuaranteeSources, guaranteeOf } from './training/disclosure/guarantee.ts'
-import { type LimitsInit, openLimits } from './training/limits/open-limits.ts'
+import { openLimits } from './training/limits/open-limits.ts'
 import { PrivacyBudget } from './training/progress/privacy-budget.ts'
 import { openRecords } from './training/recording/open-records.ts'
 import { StatusSamples } from './training/recording/status-samples.ts'
@@ -72,115 +52,6 @@ import { withPaths } from './training/recording/with-paths.ts'
 import { openTensorBoard } from './training/report/tensorboard.ts'
 import { ComputingSpeed } from './training/resources/computing-speed.ts'
 import { confined } from './training/secure/boundary.ts'
-
-/** A peer's part in a run, found out before it starts. */
-export interface RunRole
-  extends Omit<TrainerRole, 'tokenizer' | 'models' | 'partition'>,
-    Pick<SwarmMemberInit, 'keeps' | 'averager'> {
-  directory: RunDirectory
-  /** @default the one that the fewest peers train on */
-  partition?: number | undefined
-  /** Started. */
-  transport: Transport
-  /** What lets others into a private run. */
-  ticket?: Ticket
-  /** With the key of its identity. @default it has none */
-  sign?: AuditLogComponents['sign']
-  tokenizerSource: TokenizerSource
-  introducer?: PeerId
-  /** The address in the invitation that it came with. */
-  invitedAt?: string
-  /** Further addresses that lead to the swarm, for its invitations. */
-  introducers?: readonly string[]
-  weights?: FirstWeights
-  /** For the user, if the site's data has changed since it began this run. */
-  dataWarning?: string | undefined
-  /** For the founder, if another setting has displaced the default algorithm. */
-  averagingWarning?: string | undefined
-  /** The earlier run that it continues for the first time. */
-  continues?: Continuation
-  /** The newest run that continues this one with other settings. */
-  continuedBy?: Successor
-  /** No other peer can reach it. */
-  alone?: boolean
-  /** Others are there already, as far as it knows. */
-  joins?: boolean
-  /** It keeps the model and trains nothing. @default false */
-  isKeeper?: boolean
-  /** Parts of the model for which it may leave its own, where they need it more. @default none */
-  movesTo?: readonly number[]
-  /** An enrolled site's other writer of the audit log. */
-  audit?: TransferAudit | undefined
-  /** Called once the peer's events are recorded and shown. */
-  onRecording?(telemetry: Telemetry): void
-}
-
-export interface RunPeerInit
-  extends TrainerMachine,
-    LimitsInit,
-    Pick<EnergyInit, 'watts'>,
-    Pick<SwarmMemberInit, 'hosts' | 'region'>,
-    Pick<
-      PeerInit,
-      | 'linger'
-      | 'finalMean'
-      | 'collect'
-      | 'quorum'
-      | 'currentQuorum'
-      | 'minSites'
-      | 'waitTimeout'
-      | 'moments'
-      | 'shareMetrics'
-    > {
-  /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
-  name?: string
-  /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
-  external?: ExternalTrainer | undefined
-  /** A folder for TensorBoard's event file. @default none is written */
-  tensorboard?: string | undefined
-  /** Get every event, as the event log does. */
-  sinks: readonly RecordSink[]
-  /** Called with every status that another peer published. */
-  onStatus?(peer: PeerId, status: Status): void
-  /** Awaited once the peer can be reached and before its first event. */
-  onListening?(where: Listening): Promise<void>
-  /** Awaited once the trainer has its data and its state, before it trains. */
-  onReady?(start: TrainingStart): Promise<void>
-}
-
-export interface TrainingStart {
-  /** Index of the partition that the peer trains on. */
-  partition: number
-  /** Fraction of all data in that partition. */
-  dataShare: number
-  /** Local steps in the checkpoint that the peer resumes from; undefined if it has none. */
-  resumedStep?: number
-  trainer: Trainer
-  /** See `TrainerRole`. */
-  tokenizer?: TokenizerConfig
-  /** For what the peer does besides. */
-  transport: Transport
-  telemetry: Telemetry
-}
-
-export interface Listening {
-  peer: PeerId
-  /** What others call it. */
-  name: string
-  run: string
-  specification: RunSpecification
-  directory: string
-  /** The earlier run that it continues for the first time. */
-  continues?: Continuation
-  /** The newest run that continues this one with other settings. */
-  continuedBy?: Successor
-  /** One for each address, most useful first. */
-  invitations: string[]
-  /** At the organizer of announced rounds: the invitation with which sites enrol. */
-  standing?: string | undefined
-}
-
-export const siteName = ({ name }: Pick<RunPeerInit, 'name'>): string => requirePeerName(name ?? peerNameOf(hostname()))
 
 /**
  * Runs a peer. If another part of the model needs it more than its own, it goes on there: as the same peer, in the same run directory, with
@@ -204,8 +75,8 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const run = runId(specification)
   refuseIfLeft(directory.paths.root, run)
   const name = siteName(init)
-  const kept = await openPrivacy(directory.paths, init.privacy)
-  if (kept && init.external)
+  const privacyState = await openPrivacy(directory.paths, init.privacy)
+  if (privacyState && init.external)
     throw new MurmurError({ code: 'USAGE', message: 'Differential privacy needs the built-in trainer' })
   if (init.cpuShare) requireCombinable({ ...runFeatures(specification), cpuShare: true })
   const limits = await openLimits(init)
@@ -277,12 +148,12 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     ? await startExternal(init.external, peer, telemetry, signal)
     : await startBuiltIn(
         { ...peer, transport: served.transport, tokenizer: tokenizer?.config },
-        { ...init, privacy: kept?.settings },
+        { ...init, privacy: privacyState?.settings },
         { telemetry, resources },
         signal,
       )
   const { privacy: plan } = trainer.description
-  const privacy = plan && kept && new PrivacyBudget(plan, kept.ledger)
+  const privacy = plan && privacyState && new PrivacyBudget(plan, privacyState.ledger)
   started = { trainer, privacy }
   deviceBytes = trainer.description.memory?.deviceBytes
   const checkpoints = checkpointStore(
@@ -338,62 +209,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   return await training.run(over)
 }
 
-interface StartedTrainer extends Pick<SwarmMemberInit, 'resumed'>, Pick<TrainerRole, 'experts'> {
-  trainer: PeerTrainer
-}
-
-async function startBuiltIn(
-  peer: RunRole & Pick<TrainerRole, 'tokenizer'>,
-  init: RunPeerInit & Parameters<typeof trainerConfig>[1],
-  { telemetry, resources }: { telemetry: Telemetry; resources: AsyncDisposableStack },
-  signal: AbortSignal,
-): Promise<StartedTrainer> {
-  const { specification, directory, transport, tokenizer } = peer
-  const partition = await claimPartition({ ...peer, telemetry, quorum: init.quorum }, resources, signal)
-  const known = () => [...(peer.introducer ? [peer.introducer] : []), ...transport.connected()]
-  const places = { transport, candidates: known, paths: directory.paths, telemetry }
-  const role = {
-    ...peer,
-    partition,
-    earlierPrivacy: init.privacy && (await spentInEarlierRounds(directory.paths)),
-    models: await openRunModels({ ...places, part: peer.part }, specification, signal),
-  }
-  const experts = await ownExperts(role, init, signal)
-  const config = trainerConfig({ ...role, experts }, init)
-  const trainer = await openTrainer(config, telemetry, signal)
-  resources.defer(() => trainer.close())
-  await serveAdapterList(peer, trainer)
-  const resumed = await resume(trainer, directory, runId(specification), telemetry)
-  await keepFormerParts(directory.paths, specification, trainer, resumed?.hosts)
-  if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
-  signal.throwIfAborted()
-  const { dataShare, details } = trainer.description
-  const hasTrained = Boolean(resumed?.step || peer.continues)
-  await noteDetails({ directory: directory.paths.root, config, details, hasTrained, isFounder: !peer.joins }, telemetry)
-  await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
-  return { trainer, resumed, experts }
-}
-
-async function startExternal(
-  external: ExternalTrainer,
-  peer: RunRole,
-  telemetry: Telemetry,
-  signal: AbortSignal,
-): Promise<StartedTrainer> {
-  const trainer = await openExternal(external, peer, telemetry, signal)
-  const { progress } = external
-  if (!progress)
-    return { trainer, resumed: await resume(trainer, peer.directory, runId(peer.specification), telemetry) }
-  telemetry.record({
-    type: 'state',
-    state: 'starting',
-    detail: `resuming from step ${progress.step}`,
-    resumed: progress,
-  })
-  const modelVersion = await versionNear(peer.directory.paths.checkpoints, runId(peer.specification), progress.step)
-  return { trainer, resumed: { ...progress, ...(modelVersion && { progress: { sites: [], modelVersion } }) } }
-}
-
 /** Which of some parts of the model fit into what a user allows. */
 function roomFor(
   { stage, slice }: PeerTrainer,
@@ -412,16 +227,4 @@ function assignmentsOf({ specification, transport, experts, trains, keeps }: Run
   const own = experts?.hosted ?? (names && namedExperts(names, count))
   const timeout = specification.heartbeat.timeout * 1000
   return own && new ExpertAssignments(systemClock, { id: transport.id, own, experts: count!, timeout })
-}
-
-/** With a router that knows this peer's own text, if that is a cluster of its own. */
-async function ownExperts(
-  role: TrainerRole,
-  machine: TrainerMachine,
-  signal: AbortSignal,
-): Promise<TrainerRole['experts']> {
-  const { experts } = role
-  if (!experts?.ownText) return experts
-  const own = { router: experts.router, expert: experts.hosted[0]! }
-  return { ...experts, router: await createOwnRouter(trainerConfig(role, machine), own, signal) }
 }

@@ -254,7 +254,7 @@ export class Recovery {
         () => true,
         () => false,
       ))
-    if (!cause) await progress.tellDivergence({ step, recovers }, signal)
+    if (!cause) await progress.divergences.tell({ step, recovers }, signal)
     return recovers
   }
 

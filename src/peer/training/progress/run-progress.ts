@@ -1,10 +1,8 @@
 import type { StepReport } from '../../../compute/trainer/trainer.ts'
-import { discard } from '../../../core/debug-log.ts'
 import type { SumOutcome } from '../../../core/parameters.ts'
 import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { type RunResult, warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
-import { Quota } from '../../../network/quota.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
 import { peerLimit } from '../../../run/specification/peer-limit.ts'
@@ -21,7 +19,9 @@ import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../d
 import { finalWeight } from './contribution.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
+import { Divergences } from './divergences.ts'
 import { EarlyEnd } from './early-end.ts'
+import { Following } from './following.ts'
 import type { LagCause } from './lag.ts'
 import { Lag } from './lag.ts'
 import { Mixing } from './mixing.ts'
@@ -40,10 +40,6 @@ import { WeightWarnings } from './weight-warnings.ts'
 
 /** A parameter and its two moments. */
 const SNAPSHOT_BYTES = 12
-
-const FIRST_REPORTS_MS = 5000
-/** In a large swarm, a site looks for its neighbours only after so many milliseconds, and not for each member that comes. */
-const NEIGHBOURS_MS = 500
 
 interface ProgressComponents extends SwarmMemberComponents, Omit<DisclosureComponents, 'trainer'> {
   common: CommonModel
@@ -76,6 +72,7 @@ export class RunProgress {
   readonly models: PeerModelTracker
   readonly earlyEnd: EarlyEnd
   readonly mixing: Mixing
+  readonly divergences: Divergences
   readonly onLagging: ProgressComponents['onLagging']
   /** How the run ended, in this session or before the checkpoint. */
   result: RunResult | undefined
@@ -100,11 +97,8 @@ export class RunProgress {
   readonly #majority: Majority | undefined
   readonly log: ProgressLog
   readonly #weights: WeightWarnings
-  /** A site must not be able to fill this one's log. */
-  readonly #divergences: Quota
+  readonly #following: Following
   readonly #training = new AbortController()
-  #isFollowingSoon = false
-  #diverged: SiteReport['diverged']
   #reported = { done: 0, step: 0 }
 
   constructor(
@@ -152,7 +146,6 @@ export class RunProgress {
       if (!roster.isLarge) this.reports.publish()
     }
     this.waiting = new CurrentWait({ ...components, membership, onChange })
-    this.#divergences = new Quota(components.clock, { most: 5, ms: 600_000 })
     this.result = saved?.result
     const onEnded = (): void => {
       this.#publish()
@@ -179,6 +172,8 @@ export class RunProgress {
       saved,
     )
     const { history, reports, pace } = this
+    this.#following = new Following({ ...components, roster, reports, needsReports: () => this.#needsReports() })
+    this.divergences = new Divergences({ ...components, member, roster, reports, pace })
     this.#lag = new Lag({ member, common, plan, roster, history }, run)
     const onBehind = (): void => {
       if (!member.isLeftOut) onLagging('behind')
@@ -224,13 +219,13 @@ export class RunProgress {
     const parts = { plan, roster, member, common, pacer: this.pacer, mixing: this.mixing }
     this.#policy = PACE_POLICIES[plan.pace.mode](parts)
     membership.watch(({ change, peer }) => change === 'joined' || roster.onAbsent(peer))
-    membership.watch(() => this.#follow())
+    membership.watch(() => this.#following.update())
     member.life.watch(phase => phase === 'finished' && this.onFinished())
   }
 
   onStatus(peer: PeerId, status: Status): void {
     const { startedAt } = this.roster.get(peer)?.status ?? status
-    if (this.roster.onStatus(peer, status)) this.#follow()
+    if (this.roster.onStatus(peer, status)) this.#following.update()
     this.models.onStatus(peer, status, startedAt !== status.startedAt)
     if (this.#member.life.hasModel) this.#updateMajority(peer)
   }
@@ -241,17 +236,8 @@ export class RunProgress {
 
   /** Waits a moment for the first reports of the sites that are present. */
   async awaitFirstReports(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#c
-    const end = clock.now() + FIRST_REPORTS_MS
     this.roster.forgetNeighbours()
-    while (
-      this.pace.mode !== 'free' &&
-      this.roster.followed().some(({ report }) => !report?.progress) &&
-      clock.now() < end
-    ) {
-      await this.roster.changed.wait(Math.ceil(end - clock.now()), signal)
-      signal.throwIfAborted()
-    }
+    if (this.pace.mode !== 'free') await this.#following.awaitFirstReports(signal)
   }
 
   /** @returns the step at which a model of this share of the run is trained on; `step` where sites train freely */
@@ -265,15 +251,6 @@ export class RunProgress {
     if (this.pace.mode === 'deadline' && !this.plan.cut.aborted) this.history.done = this.plan.done
     this.#lag.onRejoined()
     this.#publish()
-  }
-
-  async tellDivergence(diverged: NonNullable<SiteReport['diverged']>, signal: AbortSignal): Promise<void> {
-    this.#diverged = diverged
-    if (diverged.recovers) warn(this.#c.telemetry, 'site-diverged', divergenceText('This site', diverged))
-    if (this.roster.isLarge) return await this.reports.broadcast()
-    const told = this.pace.sites === 'replaceable' ? [] : this.#member.established()
-    const telling = Promise.all(told.map(peer => this.reports.exchangeReports(peer, signal)))
-    if (!diverged.recovers) await telling
   }
 
   /** Called when the site holds the swarm's parameters. */
@@ -363,7 +340,7 @@ export class RunProgress {
   onFinished(): void {
     this.#training.abort('finished')
     this.comparison.onFinished()
-    if (this.roster.isLarge) this.#follow()
+    if (this.roster.isLarge) this.#following.update()
     this.#publish()
     if (this.pace.mode !== 'free') this.log.note({ now: true })
   }
@@ -401,7 +378,7 @@ export class RunProgress {
       start,
       gradientNorm: this.#scaler.claim,
       vitals: this.comparison.vitals,
-      diverged: this.#diverged,
+      diverged: this.divergences.own,
       reloadedAt: this.reloadedAt,
       validation: this.#member.isLeftOut ? undefined : this.#validation,
       stoppedAt,
@@ -419,10 +396,8 @@ export class RunProgress {
   #onReport(peer: PeerId, report: SiteReport): void {
     const { roster } = this
     const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
-    const { diverged } = report
     const known = roster.get(peer)
-    if (diverged && known && known.report?.diverged?.step !== diverged.step && this.#divergences.admits(peer))
-      warn(this.#c.telemetry, 'site-diverged', divergenceText(roster.named(peer).name, diverged))
+    this.divergences.onReport(peer, report)
     roster.onReport(peer, report)
     this.#member.hosting.versions?.onClaims(peer, report.parts)
     if (isNewPlan) this.#fitPlan()
@@ -453,25 +428,10 @@ export class RunProgress {
     if (this.#member.life.isUnderWay) this.earlyEnd.consider(this.#member.isLeftOut ? undefined : this.#validation)
   }
 
-  #follow(): void {
-    if (!this.roster.isLarge) this.#followNow()
-    else if (!this.#isFollowingSoon) void this.#followSoon().catch(discard('following sites')) // this peer has ended
-  }
-
-  async #followSoon(): Promise<void> {
-    this.#isFollowingSoon = true
-    await this.reports.hearBroadcasts()
-    await this.#c.clock.sleep(NEIGHBOURS_MS, undefined, { ref: false })
-    this.#isFollowingSoon = false
-    this.roster.forgetNeighbours()
-    this.#followNow()
-  }
-
-  #followNow(): void {
+  #needsReports(): boolean {
     const { pace, roster } = this
     const isEnding = this.#member.life.hasFinished && roster.isLarge
-    if (pace.mode !== 'free' || pace.servesSites || this.earlyEnd.watchesLosses || this.plan.isOwnLoop || isEnding)
-      this.reports.follow(roster.followed().map(({ peer }) => peer))
+    return pace.mode !== 'free' || pace.servesSites || this.earlyEnd.watchesLosses || this.plan.isOwnLoop || isEnding
   }
 
   #onWait(site: Site, ms: number, waitedMs: number): void {
@@ -485,6 +445,3 @@ export class RunProgress {
       void this.mixing.exchangeAll()
   }
 }
-
-const divergenceText = (name: string, { step, recovers }: NonNullable<SiteReport['diverged']>): string =>
-  `${name} met NaN or infinity near its step ${step}, and ${recovers ? 'goes on from the common model' : 'has stopped'}. Check its data, learning rate and precision`

@@ -1,0 +1,87 @@
+import { createOwnRouter } from '../../../compute/trainer/open-run.ts'
+import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
+import type { Telemetry } from '../../../core/telemetry.ts'
+import { versionNear } from '../../../run/checkpoint/checkpoint.ts'
+import { keepFormerParts } from '../../../run/checkpoint/collected-parts.ts'
+import { spentInEarlierRounds } from '../../../run/checkpoint/privacy-file.ts'
+import { type TrainerMachine, type TrainerRole, trainerConfig } from '../../../run/model/trainer-settings.ts'
+import { noteDetails } from '../../../run/own-data/note-details.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import type { RunPeerInit, RunRole } from '../../run-role.ts'
+import type { SwarmMemberInit } from '../../swarm-member.ts'
+import type { ExternalTrainer } from '../external/external-trainer.ts'
+import { openExternal, serveAdapterList } from '../external/open-external.ts'
+import { openRunModels } from '../model-transfer/run-models.ts'
+import { loadWeights, resume } from './first-state.ts'
+import { openTrainer } from './open-trainer.ts'
+import { claimPartition } from './run-partition.ts'
+
+interface StartedTrainer extends Pick<SwarmMemberInit, 'resumed'>, Pick<TrainerRole, 'experts'> {
+  trainer: PeerTrainer
+}
+
+/** Opens the built-in trainer with its data and base, and gives it the checkpoint or the first weights. */
+export async function startBuiltIn(
+  peer: RunRole & Pick<TrainerRole, 'tokenizer'>,
+  init: RunPeerInit & Parameters<typeof trainerConfig>[1],
+  { telemetry, resources }: { telemetry: Telemetry; resources: AsyncDisposableStack },
+  signal: AbortSignal,
+): Promise<StartedTrainer> {
+  const { specification, directory, transport, tokenizer } = peer
+  const partition = await claimPartition({ ...peer, telemetry, quorum: init.quorum }, resources, signal)
+  const known = () => [...(peer.introducer ? [peer.introducer] : []), ...transport.connected()]
+  const places = { transport, candidates: known, paths: directory.paths, telemetry }
+  const role = {
+    ...peer,
+    partition,
+    earlierPrivacy: init.privacy && (await spentInEarlierRounds(directory.paths)),
+    models: await openRunModels({ ...places, part: peer.part }, specification, signal),
+  }
+  const experts = await ownExperts(role, init, signal)
+  const config = trainerConfig({ ...role, experts }, init)
+  const trainer = await openTrainer(config, telemetry, signal)
+  resources.defer(() => trainer.close())
+  await serveAdapterList(peer, trainer)
+  const resumed = await resume(trainer, directory, runId(specification), telemetry)
+  await keepFormerParts(directory.paths, specification, trainer, resumed?.hosts)
+  if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
+  signal.throwIfAborted()
+  const { dataShare, details } = trainer.description
+  const hasTrained = Boolean(resumed?.step || peer.continues)
+  await noteDetails({ directory: directory.paths.root, config, details, hasTrained, isFounder: !peer.joins }, telemetry)
+  await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
+  return { trainer, resumed, experts }
+}
+
+/** Connects a user's own loop, which may bring the progress of its own checkpoint. */
+export async function startExternal(
+  external: ExternalTrainer,
+  peer: RunRole,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<StartedTrainer> {
+  const trainer = await openExternal(external, peer, telemetry, signal)
+  const { progress } = external
+  if (!progress)
+    return { trainer, resumed: await resume(trainer, peer.directory, runId(peer.specification), telemetry) }
+  telemetry.record({
+    type: 'state',
+    state: 'starting',
+    detail: `resuming from step ${progress.step}`,
+    resumed: progress,
+  })
+  const modelVersion = await versionNear(peer.directory.paths.checkpoints, runId(peer.specification), progress.step)
+  return { trainer, resumed: { ...progress, ...(modelVersion && { progress: { sites: [], modelVersion } }) } }
+}
+
+/** With a router that knows this peer's own text, if that is a cluster of its own. */
+async function ownExperts(
+  role: TrainerRole,
+  machine: TrainerMachine,
+  signal: AbortSignal,
+): Promise<TrainerRole['experts']> {
+  const { experts } = role
+  if (!experts?.ownText) return experts
+  const own = { router: experts.router, expert: experts.hosted[0]! }
+  return { ...experts, router: await createOwnRouter(trainerConfig(role, machine), own, signal) }
+}
