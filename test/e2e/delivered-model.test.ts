@@ -106,10 +106,11 @@ test.serial("the card of a private run's best model has its guarantee, and not i
   const examples = (completion: string) =>
     fileWith('data.jsonl', jsonl(Array.from({ length: 40 }, (_, i) => ({ prompt: `${i} cat`, completion }))))
   const [run, folder] = [folderWith({}), join(folderWith({}), 'model')]
-  // The validation data contradicts the training data, so its loss rises.
-  const data = ['--data', examples('xxxx'), '--validation', examples('qrst'), '--set', 'evaluation.every=5']
-  const training = ['--steps', '40', '--learning-rate', '0.05', '--privacy', 'epsilon=1000']
-  await murmur('train', '--base', await tinyModelFolder(t), ...data, ...training, '-d', run, ...CPU)
+  // The model learns the letters first and then their order, which the validation data contradicts.
+  // The loss must rise by far more than the noise moves it, since that has no seed. Long answers leave the choice to the loss.
+  const data = ['--data', examples('qxz'.repeat(15)), '--validation', examples('zxq'.repeat(15)), '--set', 'evaluation.every=2']
+  const training = ['--steps', '20', '--learning-rate', '0.02', '--privacy', 'epsilon=1000']
+  await murmur('train', '--base', await tinyModelFolder(t, { headScale: 3 }), ...data, ...training, '-d', run, ...CPU)
   t.regex((await murmur('export', run, '--huggingface', folder)).stderr, USING)
   const card = await readFile(join(folder, 'README.md'), 'utf8')
   t.regex(card, /lowest validation loss\. .*Reported by 1 of 1 sites.*epsilon \d+.*No site shared results/s)

@@ -40,6 +40,8 @@ interface FolderInit {
   layers?: number
   /** `<stop>` and `<pad>` share a row of the head, like tokens that pretraining never saw. */
   isStopUnlearned?: boolean
+  /** Multiplies the head, so that a fine-tune, which leaves it frozen, can become confident. */
+  headScale?: number
   /** Applied to each weight. */
   round?(value: number): number
 }
@@ -47,7 +49,7 @@ interface FolderInit {
 /** A Hugging Face folder of a random Llama chat model, removed after the test. */
 export async function tinyModelFolder(
   t: ExecutionContext,
-  { tokenizer = sentencePieceJson(), round = Math.fround, isStopUnlearned, layers = 2 }: FolderInit = {},
+  { tokenizer = sentencePieceJson(), round = Math.fround, isStopUnlearned, layers = 2, headScale = 1 }: FolderInit = {},
 ): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'murmur-model-'))
   t.teardown(() => rm(path, { recursive: true }))
@@ -55,6 +57,8 @@ export async function tinyModelFolder(
   const model = createModel.settings.parse({ kind: 'llama', ...sizes, rotaryBase: 10_000, epsilon: 1e-5, tied: false })
   const { memory } = await randomLanguageModel(model, STOP + 1)
   if (isStopUnlearned) tensorOf(memory, 'lm_head.weight').copyWithin(STOP * sizes.width, specialIds.pad * sizes.width)
+  const head = tensorOf(memory, 'lm_head.weight')
+  head.set(head.map(value => headScale * value))
   const state = { tensors: memory.layout.tensors, parameters: memory.parameters.map(round) }
   await writeHuggingFace(path, { model, state, tokenizer: Buffer.from(JSON.stringify(tokenizer)) })
   const files = {
