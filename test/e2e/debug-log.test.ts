@@ -16,6 +16,7 @@ test('DEBUG=murmur:* shows what a real peer does, but not its ticket, name or pa
   t.is(code, 0)
   t.regex(err, /murmur:request #\d+ state to 12D3\w+ ends: ok/)
   t.regex(err, /murmur:state state {"state":"training"}/)
+  t.regex(err, /murmur:state phase {"from":"waiting","to":"training"}/)
   t.regex(err, /murmur:traffic site: sent [1-9]/)
   // The terminal's ordinary messages show the invitation.
   const log = err.match(/^.* murmur:[a-z].*$/gm)!.join('\n')

@@ -15,7 +15,7 @@ import type { Recovery } from '../recovery/recovery.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
 import type { RunProgress } from '../training/progress/run-progress.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
-import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin, Supplement } from './common-model.ts'
+import type { Adopted, CandidateSource, FamilyModel, Fetched, FrozenModel, Origin, Supplement } from './common-model.ts'
 import { rulesOf } from './rules.ts'
 
 export interface FamilyComponents extends SwarmMemberComponents {
@@ -34,7 +34,7 @@ export interface FamilyInit extends SwarmMemberInit, FinishInit {
  * The common model where sites average their parameters, by gossip or in rounds: each site's own, which averaging holds close to the
  * others'. They become equal in the final mean. The other families extend this class where they differ.
  */
-export class AveragedModel implements CommonModel {
+export class AveragedModel implements FamilyModel {
   readonly hasRounds: boolean
   readonly hasSeparateCopy: boolean = false
   readonly isReplicated: boolean = false
@@ -62,10 +62,6 @@ export class AveragedModel implements CommonModel {
     return adopt({ ...this.c, progress: this.progress }, model)
   }
 
-  get roundLead(): number {
-    return this.hasRounds && !this.sharesSteps ? rulesOf(this.init.specification).period : 0
-  }
-
   get delivery(): Delivery | undefined {
     return undefined
   }
@@ -82,7 +78,7 @@ export class AveragedModel implements CommonModel {
     if (saved) outer.resume(saved, saved.step === step)
   }
 
-  get shown(): CommonModel['shown'] {
+  get shown(): FamilyModel['shown'] {
     return this.c.trainer
   }
 
@@ -90,7 +86,7 @@ export class AveragedModel implements CommonModel {
     return false
   }
 
-  async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<CommonModel['lend']> {
+  async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<FamilyModel['lend']> {
     return { step: await copyShown() }
   }
 
@@ -100,7 +96,7 @@ export class AveragedModel implements CommonModel {
     return own ?? (await currentModel(this.c.trainer))
   }
 
-  toCheckpoint({ parameters, logs }: FrozenModel): ReturnType<CommonModel['toCheckpoint']> {
+  toCheckpoint({ parameters, logs }: FrozenModel): ReturnType<FamilyModel['toCheckpoint']> {
     return { parameters, progress: logs && { version: logs } }
   }
 
@@ -118,7 +114,7 @@ export class AveragedModel implements CommonModel {
     return 0
   }
 
-  async copyCandidate(..._: Parameters<CommonModel['copyCandidate']>): Promise<Origin | undefined> {
+  async copyCandidate(..._: Parameters<FamilyModel['copyCandidate']>): Promise<Origin | undefined> {
     return undefined
   }
 
@@ -136,7 +132,7 @@ export class AveragedModel implements CommonModel {
     return !isUnknown && !models.isApart(peer)
   }
 
-  get fork(): CommonModel['fork'] {
+  get fork(): FamilyModel['fork'] {
     return undefined
   }
 
@@ -163,7 +159,7 @@ export class AveragedModel implements CommonModel {
     return this.progress.permit(signal)
   }
 
-  train(...steps: Parameters<CommonModel['train']>): Promise<void> {
+  train(...steps: Parameters<FamilyModel['train']>): Promise<void> {
     return this.c.trainer.run(...steps)
   }
 

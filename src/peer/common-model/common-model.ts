@@ -66,9 +66,7 @@ export interface CandidateSource {
 /**
  * The model that the sites of a run agree on. Under gossip and rounds it is each trainer's parameters, under `sparse` a replica
  * beside them, and under masks the last secure mean. Each family of algorithms implements this interface once, over its `Averager`.
- * Joining, checkpoints, scoring, recovery and the ending use only this interface, so they work alike for all.
- *
- * A site calls `open` and `onJoined` once. It then repeats `permit`, `train` and `synchronize`, and ends with `endSteps` and `finish`.
+ * Joining, checkpoints, pacing and recovery use only this interface, so they work alike for all.
  */
 export interface CommonModel extends ModelLender {
   /** Whether sites wait for each other in rounds, which give all the same steps. */
@@ -81,8 +79,6 @@ export interface CommonModel extends ModelLender {
   readonly isMasked: boolean
   /** Whether every step needs all sites' gradients. */
   readonly sharesSteps: boolean
-  /** Steps by which rounds let a site get ahead of the others. */
-  readonly roundLead: number
   /** How much of this site's change has reached the model, where that can be less than all. */
   readonly delivery: Delivery | undefined
 
@@ -90,15 +86,13 @@ export interface CommonModel extends ModelLender {
 
   /** Takes up the checkpoint, before any other peer can ask for the model. */
   open(): Promise<void>
-  /** Called when the site holds the swarm's parameters. */
-  onJoined(): Promise<void>
   /** The parameters that other members may read, and whether there are none yet. */
   readonly shown: Pick<ParameterHost, 'snapshot' | 'scratch'>
   readonly isEmpty: boolean
   /** @throws MurmurError `RUN_MISMATCH` if a joiner's plan does not fit the other sites' */
   requireFittingPlan(): void
 
-  // Checkpoints and scoring
+  // Checkpoints
 
   /** @param own the trainer's state, if the caller has taken it. The result may be that very object */
   freeze(own?: ModelState): Promise<FrozenModel>
@@ -106,11 +100,6 @@ export interface CommonModel extends ModelLender {
   toCheckpoint(frozen: FrozenModel): { parameters: LongSource; progress?: Partial<SavedProgress> | undefined }
   /** Adds the algorithm's own state to a checkpoint. @param write writes the model, and returns its step */
   saveWith(write: () => Promise<number>): Promise<void>
-  candidateSource(otherSites: number): CandidateSource
-  /** Makes all sites hold a recent model. @returns the bytes that this took; undefined if the site has replaced its model meanwhile */
-  prepareCandidate(signal: AbortSignal): Promise<number | undefined>
-  /** Copies the model that is named, or the latest. @returns its name; undefined if this site has only its own parameters */
-  copyCandidate(into: LongVector, name: Origin, signal: AbortSignal): Promise<Origin | undefined>
 
   // Comparing
 
@@ -134,30 +123,47 @@ export interface CommonModel extends ModelLender {
   fetchSupplement(fetched: Fetched, signal: AbortSignal): Promise<Supplement>
   adoptFetched(fetched: Fetched, signal: AbortSignal): Promise<void>
 
-  // Training
+  // Pacing
 
-  /** Called before the first step, and again after each pause or replacement. */
-  beginSteps(signal: AbortSignal): Promise<void>
-  /** Waits for other sites. @returns the last step that this site may make before it asks again */
-  permit(signal: AbortSignal): Promise<number>
   /** If sending lags training by more than these steps: resolves when it has caught up. Absent where exchanges show the lag. */
   overdue?(steps: number, signal: AbortSignal): Promise<void> | undefined
-  train(until: number, onStep: (report: StepReport) => void, signal: AbortSignal): Promise<void>
   /** What this site's reports say about its step under way. */
   readonly stepping: SiteReport['progress']
   /** Whether a site with this report has begun a step that needs this one. */
   isAwaitedBy(report: SiteReport | undefined): boolean
+}
+
+/**
+ * How a family of algorithms trains. Only the site's life calls these methods: `onJoined` once, then `permit`, `train` and
+ * `synchronize` again and again, and last `endSteps` and `finish`.
+ */
+export interface TrainingSteps {
+  /** Called when the site holds the swarm's parameters. */
+  onJoined(): Promise<void>
+  /** Called before the first step, and again after each pause or replacement. */
+  beginSteps(signal: AbortSignal): Promise<void>
+  /** Waits for other sites. @returns the last step that this site may make before it asks again */
+  permit(signal: AbortSignal): Promise<number>
+  train(until: number, onStep: (report: StepReport) => void, signal: AbortSignal): Promise<void>
   /** The first step, beyond `step`, that ends with a round; Infinity if none does. */
   nextRound(step: number): number
   synchronize(step: number, signal: AbortSignal): Promise<void>
-
-  // Ending
-
   /** Marks the site as finished, and lets the last step end at all sites. */
   endSteps(signal: AbortSignal): Promise<void>
   /** Waits for the other sites, and leaves the final model in the trainer. Rejects with the signal's reason. */
   finish(actions: EndingActions, signal: AbortSignal): Promise<Ending>
 }
+
+/** Where a family of algorithms gets the candidates for the best model, which all sites score. */
+export interface Candidates {
+  candidateSource(otherSites: number): CandidateSource
+  /** Makes all sites hold a recent model. @returns the bytes that this took; undefined if the site has replaced its model meanwhile */
+  prepareCandidate(signal: AbortSignal): Promise<number | undefined>
+  /** Copies the model that is named, or the latest. @returns its name; undefined if this site has only its own parameters */
+  copyCandidate(into: LongVector, name: Origin, signal: AbortSignal): Promise<Origin | undefined>
+}
+
+export type FamilyModel = CommonModel & TrainingSteps & Candidates
 
 /** The hash by which results and reports name the model. */
 export async function hashOf(model: Pick<CommonModel, 'freeze'>, clock: Clock): Promise<string> {

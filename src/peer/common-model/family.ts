@@ -5,7 +5,7 @@ import { CommonMean } from '../../exchange/secure/common-mean.ts'
 import { SecureAverager } from '../../exchange/secure/secure-averager.ts'
 import type { FamilyComponents, FamilyInit } from './averaged-model.ts'
 import { AveragedModel } from './averaged-model.ts'
-import type { CommonModel } from './common-model.ts'
+import type { FamilyModel } from './common-model.ts'
 import { GradientModel } from './gradient-model.ts'
 import { MaskedGradientModel } from './masked-gradient-model.ts'
 import { MaskedMeanModel } from './masked-mean-model.ts'
@@ -16,7 +16,7 @@ import { rulesOf } from './rules.ts'
 export interface Family {
   createAverager: AveragerFactory
   /** Call it once the member has its first averager. @throws MurmurError `USAGE` */
-  openModel(components: FamilyComponents): CommonModel
+  openModel(components: FamilyComponents): FamilyModel
 }
 
 /** Chooses by what the averager can do, and not by its name, so that a user's own `Averager` finds its family too. */

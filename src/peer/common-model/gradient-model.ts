@@ -10,7 +10,7 @@ import { loadOptimizer, saveOptimizer } from '../recovery/optimizer-state.ts'
 import { fetchFile, serveFile } from '../starting/joining/file-protocol.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
 import { AveragedModel } from './averaged-model.ts'
-import type { Adopted, CommonModel, Fetched, Supplement } from './common-model.ts'
+import type { Adopted, FamilyModel, Fetched, Supplement } from './common-model.ts'
 import { hashOf } from './common-model.ts'
 import { Lockstep } from './lockstep.ts'
 
@@ -53,7 +53,7 @@ export class GradientModel extends AveragedModel {
   }
 
   /** The checksum is null if a step ran during the copy. */
-  override async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<CommonModel['lend']> {
+  override async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<FamilyModel['lend']> {
     const atRest = (): number | null | undefined => (this.#isStepping ? null : this.claim().checksum)
     const [before, step] = [atRest(), await copyShown()]
     return { step, checksum: atRest() === before ? before : null }
@@ -132,7 +132,7 @@ export class GradientModel extends AveragedModel {
     return step + 1
   }
 
-  override async train(...steps: Parameters<CommonModel['train']>): Promise<void> {
+  override async train(...steps: Parameters<FamilyModel['train']>): Promise<void> {
     this.#steppingFrom = this.claim().checksum
     try {
       await this.c.trainer.run(...steps, (...gradient) => this.reduce(...gradient))

@@ -21,7 +21,7 @@ export async function endRun(local: LocalSite, signal: AbortSignal): Promise<voi
   if (hosting.form === 'cut' && !member.averages) life.announceFinished()
   const isTogether = member.averages && !keepers.hasFinal
   const finish = (): Promise<Ending> =>
-    member.isLeftOut ? finishLeftOut(components, member, init, signal) : progress.common.finish(init, signal)
+    member.isLeftOut ? finishLeftOut(components, member, init, signal) : local.common.finish(init, signal)
   const ending = isTogether ? await finish() : ENDS_ALONE
   await member.averaging.stop()
   recovery.close()

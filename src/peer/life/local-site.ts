@@ -1,7 +1,7 @@
 import type { Evaluation } from '../../compute/trainer/trainer.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { CommonModel } from '../common-model/common-model.ts'
+import type { FamilyModel } from '../common-model/common-model.ts'
 import { familyOf } from '../common-model/family.ts'
 import { lingerMs } from '../ending/finish.ts'
 import { Keepers } from '../ending/keeping/keepers.ts'
@@ -34,7 +34,7 @@ export class LocalSite {
   readonly life: LifeCycle
   readonly versions: VersionWatch
   readonly member: SwarmMember
-  readonly common: CommonModel
+  readonly common: FamilyModel
   readonly progress: RunProgress
   readonly runLength: RunLength
   readonly scorecard: Scorecard
@@ -108,7 +108,10 @@ export class LocalSite {
     this.hosting = openHosting({ ...watched, member, progress, setAside, onHeardAll: () => this.#followSwarm() }, init)
     this.recovery = new Recovery({ ...site, checkpoint, setAside, onRollback: () => this.services.onRollback() }, init)
     const incidents = new Incidents({ ...site, concerns: progress.comparison.concerns, scores: scorecard.scores })
-    this.restorePoints = new RestorePoints({ ...site, recovery: this.recovery, incidents }, specification)
+    this.restorePoints = new RestorePoints(
+      { ...site, recovery: this.recovery, incidents, candidates: common },
+      specification,
+    )
     const steering: Steering = new Steering({ ...site, writer }, specification)
     this.recorder = new StepRecorder(site)
     this.services = combineServices([

@@ -13,6 +13,7 @@ import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { Candidates } from '../../common-model/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import { isLeftOut } from '../../training/comparison/vitals.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
@@ -52,6 +53,7 @@ export interface Candidate {
 
 interface ScoringComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
+  candidates: Candidates
   member: SwarmMember
   progress: RunProgress
   scores: SiteScores
@@ -126,7 +128,7 @@ export class JointScoring {
     if (!this.#isFree || !this.#budget.haveAllTime || progress.plan.done >= 1 || progress.common.isEmpty)
       return undefined
     const others = this.#others()
-    const { isOwn, copies } = progress.common.candidateSource(others.length)
+    const { isOwn, copies } = this.#c.candidates.candidateSource(others.length)
     if (others.length >= MOST_AUTHORS || (copies > 0 && 4 * trainer.layout.length * copies > this.#budget.bytes)) {
       this.wasTooCostly = true
       return undefined
@@ -148,7 +150,7 @@ export class JointScoring {
 
   /** @returns false if this site has replaced its model meanwhile */
   async #prepare(): Promise<boolean> {
-    const bytes = await this.#c.progress.common.prepareCandidate(this.#trained.signal)
+    const bytes = await this.#c.candidates.prepareCandidate(this.#trained.signal)
     if (bytes) this.#budget.spendBytes(bytes)
     return bytes !== undefined
   }
@@ -190,7 +192,7 @@ export class JointScoring {
   ): Promise<void> {
     const { member, progress, clock } = this.#c
     const [{ step }, { version }] = [known ?? member.progress, progress.history]
-    const origin = known ? {} : await progress.common.copyCandidate(parameters, {}, this.#stopped.signal)
+    const origin = known ? {} : await this.#c.candidates.copyCandidate(parameters, {}, this.#stopped.signal)
     const model = await hashLong(parameters, clock)
     const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin }
     const poll = this.#poll(others, offer, parameters)
@@ -231,7 +233,7 @@ export class JointScoring {
     const { member, progress, clock, trainer, transport } = this.#c
     const [{ step }, { version }, { model }] = [member.progress, progress.history, offer]
     this.#passed = 0
-    const origin = await progress.common.copyCandidate(values, offer, signal)
+    const origin = await this.#c.candidates.copyCandidate(values, offer, signal)
     const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'
     // The loss of parameters that one member has chosen could tell it about this site's data.
     if (progress.common.isMasked && holds !== 'all') return

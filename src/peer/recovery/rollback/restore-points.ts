@@ -9,6 +9,7 @@ import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
+import type { Candidates } from '../../common-model/common-model.ts'
 import type { ServiceStart, SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
@@ -21,6 +22,7 @@ import { type Candidate, JointScoring } from './joint-scoring.ts'
 
 interface RestorePointsComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
+  candidates: Candidates
   incidents: Incidents
   member: SwarmMember
   progress: RunProgress

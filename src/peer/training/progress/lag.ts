@@ -41,7 +41,7 @@ export class Lag {
     const { heartbeat, time } = this.#run
     const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
     // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
-    const period = common.roundLead
+    const period = common.hasRounds && !common.sharesSteps ? rulesOf(this.#run).period : 0
     const unheard = plan.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
     const share = Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (time ?? 1)
     return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)

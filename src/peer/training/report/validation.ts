@@ -3,7 +3,7 @@ import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import { SingleFlight } from '../../../core/single-flight.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
-import type { CommonModel } from '../../common-model/common-model.ts'
+import type { TrainingSteps } from '../../common-model/common-model.ts'
 import type { FinishedStep, SiteService } from '../../life/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { SitePlan } from '../progress/site-plan.ts'
@@ -22,7 +22,7 @@ export interface TimedEvaluation {
 interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
   member: SwarmMember
   plan: SitePlan
-  common: CommonModel
+  common: Pick<TrainingSteps, 'nextRound'>
   /** @returns a result for the starting parameters, which then replaces the first validation */
   first(): TimedEvaluation | undefined
   /** Called when one falls due during training. @returns its result, if the parameters are being measured anyway */
