@@ -16,16 +16,22 @@ export async function withDeadline<T>(
   parent?.throwIfAborted()
   const deadline = new AbortController()
   const finished = new AbortController()
-  const { signal } = deadline
+  // The rejection makes the deadline hold also for a task that ignores its signal.
+  const expired = Promise.withResolvers<never>()
+  expired.promise.catch(() => {}) // The task may have ended first.
+  const expire = (reason: unknown): void => {
+    deadline.abort(reason)
+    expired.reject(reason)
+  }
   // Not `AbortSignal.any`: Node would keep its signal, and whatever the task left listening to it, until the parent fires.
-  const follow = () => deadline.abort(parent?.reason)
+  const follow = () => expire(parent?.reason)
   parent?.addEventListener('abort', follow, { once: true })
   clock.sleep(ms, finished.signal).then(
-    () => deadline.abort(new MurmurError({ code: 'TIMED_OUT', message: `Timed out after ${ms} ms: ${what}` })),
+    () => expire(new MurmurError({ code: 'TIMED_OUT', message: `Timed out after ${ms} ms: ${what}` })),
     () => {}, // the task finished first
   )
   try {
-    return await Promise.race([task(signal), rejection(signal, finished.signal)])
+    return await Promise.race([task(deadline.signal), expired.promise])
   } finally {
     parent?.removeEventListener('abort', follow)
     finished.abort(FINISHED)
@@ -57,10 +63,3 @@ export async function settledDeadline<T>(
 
 /** An explicit reason: the exception that `abort` creates by default costs more than the rest of a deadline. */
 const FINISHED = 'finished'
-
-/** Rejects with the signal's reason, so that the deadline also holds for a task that ignores its signal. */
-function rejection(signal: AbortSignal, finished: AbortSignal): Promise<never> {
-  return new Promise((_, reject) => {
-    signal.addEventListener('abort', () => reject(signal.reason), { once: true, signal: finished })
-  })
-}

@@ -2,12 +2,15 @@ import type * as z from 'zod'
 import { MurmurError } from '../core/errors.ts'
 import type { Channel } from './transport.ts'
 
+const encoder = new TextEncoder()
+const decoder = new TextDecoder('utf-8', { fatal: true })
+
 /**
  * Control messages as JSON. What arrives is untrusted: the channel bounds its size (`MAX_MESSAGE_BYTES`), a schema its
  * content. A protocol's version is part of its name; the first message of a stream may carry a finer one.
  */
 export async function sendMessage(channel: Channel, content: object, signal: AbortSignal): Promise<void> {
-  await channel.send(new TextEncoder().encode(JSON.stringify(content)), signal)
+  await channel.send(encoder.encode(JSON.stringify(content)), signal)
 }
 
 /** Characters of a schema's complaint, which names unknown keys as the peer sent them. */
@@ -56,7 +59,7 @@ function isOneOf<M extends { type: string }, T extends M['type']>(
 /** Undefined, which no schema takes, for what is no JSON in UTF-8. */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
+    return JSON.parse(decoder.decode(bytes))
   } catch {
     return undefined
   }

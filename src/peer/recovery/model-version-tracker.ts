@@ -75,7 +75,11 @@ export class ModelVersionTracker {
   get version(): ModelVersion {
     const done = this.#c.plan.pace.mode === 'free' ? undefined : this.done
     const work = this.#c.roster.isLarge && { work: this.#work }
-    return { rollbacks: this.rollbacks, done, position: this.#position, ...work, sites: structuredClone(this.#sites) }
+    // `structuredClone` is several times slower, and every comparison of two sites takes copies.
+    const sites = { ...this.#sites }
+    for (const [peer, entry] of Object.entries(sites))
+      sites[peer] = entry.gap ? { ...entry, gap: { ...entry.gap } } : { ...entry }
+    return { rollbacks: this.rollbacks, done, position: this.#position, ...work, sites }
   }
 
   /** Its own steps that any other model lacks, whatever its version says. */
