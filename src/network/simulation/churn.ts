@@ -11,6 +11,8 @@ export const churnSchema = z.strictObject({
   down: z.number().gt(0),
   /** Share of the peers that come and go, the last ones of the list; the others stay. @default 1 */
   share: z.number().min(0).max(1).default(1),
+  /** Second at which the last peer first dies, for exactly `down` seconds, whatever `share` is. @default by chance */
+  firstDeath: z.number().gt(0).optional(),
 })
 
 export type ChurnInit = z.input<typeof churnSchema>
@@ -34,16 +36,21 @@ export function churnSchedule(
   until: number,
   random: Random,
 ): readonly ChurnEvent[] {
-  const { up, down, share } = parseInit(churnSchema, init, 'churn')
+  const { up, down, share, firstDeath } = parseInit(churnSchema, init, 'churn')
   const events: ChurnEvent[] = []
+  const doomed = firstDeath === undefined ? undefined : peers.at(-1)
+  const diesAt = 1000 * (firstDeath ?? 0)
+  const returnsAt = diesAt + 1000 * down
+  if (doomed)
+    events.push({ at: diesAt, peer: doomed, change: 'kill' }, { at: returnsAt, peer: doomed, change: 'restart' })
   for (const peer of peers.slice(peers.length - Math.round(share * peers.length))) {
     const stream = random.fork(peer)
     const lasting = (meanSeconds: number) => -1000 * meanSeconds * Math.log(1 - stream.next())
-    for (let at = lasting(up); at < until; at += lasting(up)) {
+    for (let at = (peer === doomed ? returnsAt : 0) + lasting(up); at < until; at += lasting(up)) {
       events.push({ at, peer, change: 'kill' })
       at += lasting(down)
-      if (at < until) events.push({ at, peer, change: 'restart' })
+      events.push({ at, peer, change: 'restart' })
     }
   }
-  return events.sort((a, b) => a.at - b.at)
+  return events.filter(({ at }) => at < until).sort((a, b) => a.at - b.at)
 }
