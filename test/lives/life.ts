@@ -7,6 +7,8 @@ const ALGORITHMS = ['pairwise', 'sparse', 'all-reduce', 'secure'] as const
 interface Site {
   /** Seconds of a step. */
   step: number
+  /** Milliseconds that its link adds to every message. @default 5 */
+  latency?: number | undefined
   /** Mb/s. */
   up?: number | undefined
   down?: number | undefined
@@ -69,6 +71,8 @@ export interface Life {
   /** See `tensorsOf` and `lossOf`. */
   ballast?: number
   overfitsAt?: number
+  /** Whether the run has the default heartbeats, whose interval grows with the swarm. */
+  heartbeatGrows?: boolean
   /** Such a run makes all its steps. */
   split?: Split
   sites: Record<string, Site>
@@ -101,13 +105,14 @@ const fewestSites = ({ algorithm, isMasked }: Pick<Life, 'algorithm' | 'isMasked
 
 const pick = <T>(stream: Random, items: readonly T[]): T => items[stream.integer(items.length)]!
 
-/** Faults that are drawn one by one hardly ever add up to the last four. */
+/** Faults that are drawn one by one hardly ever add up to the later families. */
 const FAMILIES = [
   [13, drawMixed],
   [2, drawFastMinority],
   [1, drawLoneRuin],
   [1, drawSlowDownload],
   [3, drawSplit],
+  [5, drawLarge],
 ] as const
 
 export function drawLife(seed: number): Life {
@@ -117,6 +122,8 @@ export function drawLife(seed: number): Life {
     FAMILIES.flatMap(([weight, draw]) => Array.from({ length: weight }, () => draw)),
   )(stream, seed)
 }
+
+export const drawLargeLife = (seed: number): Life => drawLarge(random(`large life ${seed}`), seed)
 
 const sitesOf = (ids: string, site: (id: string, index: number) => Site): Life['sites'] =>
   Object.fromEntries([...ids].map((id, index) => [id, site(id, index)]))
@@ -205,6 +212,60 @@ function drawSplit(stream: Random, seed: number): Life {
   return { ...PLAIN, seed, algorithm: 'pairwise', split, length: 300, sites, faults }
 }
 
+/** Above 17 sites, gossip works with neighbours, sums go by halving, and heartbeats become rare. */
+function drawLarge(stream: Random, seed: number): Life {
+  const kind = pick(stream, [
+    'pairwise',
+    'pairwise',
+    'pairwise',
+    'pairwise',
+    'all-reduce',
+    'all-reduce',
+    'sparse',
+    'secure',
+  ] as const)
+  const isMasked = kind === 'secure' && stream.integer(2) === 0
+  // Where every site sends to every other, a life costs the square of its size, so it has fewer sites and steps.
+  const isDense = kind === 'sparse' || kind === 'secure'
+  const ids = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMN'].slice(
+    0,
+    18 + stream.integer(isDense ? 4 : pick(stream, [8, 23])),
+  )
+  const step = isMasked ? 16 : isDense || kind === 'all-reduce' ? 8 : 4
+  const story = pick(stream, ['calm', 'apart', 'apart', 'mixed', 'mixed'] as const)
+  const side = stream
+    .shuffle([...ids])
+    .slice(0, 4 + stream.integer(Math.floor(ids.length / 2) - 3))
+    .join('')
+  const fast = story === 'apart' ? pick(stream, ['', side, ids.filter(id => !side.includes(id)).join('')]) : ''
+  const [at, validates] = [25 + stream.integer(20), stream.integer(2) === 0]
+  const faults: Record<typeof story, Fault[]> = {
+    calm: [],
+    apart: [{ kind: 'partition', sites: side, at, to: at + LINGER + pick(stream, [60, 100]) }],
+    mixed: stream
+      .shuffle(drawFaults(stream, ids, true))
+      .slice(0, 2)
+      .sort((a, b) => a.at - b.at),
+  }
+  return {
+    ...PLAIN,
+    seed,
+    algorithm: isMasked ? 'all-reduce' : kind,
+    ...(isMasked && { isMasked }),
+    heartbeatGrows: true,
+    // A calm run ends with its last step, and most others by the organizer's order.
+    length: story === 'calm' ? 48 / step : pick(stream, [400 / step, 200, 100_000]),
+    sites: sitesOf(ids.join(''), id => ({
+      step: fast.includes(id) ? step / 3 : step * pick(stream, [0.75, 1]),
+      validates,
+      latency: pick(stream, [2, 5, 20, 80]),
+      up: pick(stream, [2, 20, 100]),
+      down: pick(stream, [10, 100]),
+    })),
+    faults: faults[story],
+  }
+}
+
 function drawMixed(stream: Random, seed: number): Life {
   const algorithm = ALGORITHMS[seed % ALGORITHMS.length]!
   const count = stream.integer(40)
@@ -290,7 +351,9 @@ export function* simplerLives(life: Life): Generator<Life> {
   if (Object.values(sites).some(site => site.up || site.step < step))
     yield {
       ...life,
-      sites: Object.fromEntries(ids.map(id => [id, { ...sites[id], step, up: undefined, down: undefined }])),
+      sites: Object.fromEntries(
+        ids.map(id => [id, { ...sites[id], step, up: undefined, down: undefined, latency: undefined }]),
+      ),
     }
   if (life.hasSmallStore) yield { ...life, hasSmallStore: false }
   if (life.hasDeadline) yield { ...life, hasDeadline: false }

@@ -81,8 +81,7 @@ function specificationOf(life: Life): RunSpecification {
     ...(life.sites.a!.examples && { 'sites.weights': 'examples' }),
     'evaluation.every': 20,
     'checkpoint.every': checkpointEvery,
-    'heartbeat.interval': HEARTBEAT,
-    'heartbeat.timeout': 20,
+    ...(!life.heartbeatGrows && { 'heartbeat.interval': HEARTBEAT, 'heartbeat.timeout': 20 }),
   }
   return externalSpecification({ tensors: tensorsOf(ballast) }, settings)
 }
@@ -132,6 +131,7 @@ export class Play {
     this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0) + (workload ? 10 : life.split ? 2 : 0) * life.length
     const links = {
       ...createLinks({ kind: 'uniform', latency: 10 }, Object.keys(sites), random(seed)),
+      latency: (from: string, to: string) => (sites[from]!.latency ?? 5) + (sites[to]!.latency ?? 5),
       bandwidth: (id: string) => ({ up: 125 * (sites[id]!.up ?? 100), down: 125 * (sites[id]!.down ?? 100) }),
     }
     this.#links = new DisturbedLinks(this.#time, links)
