@@ -163,7 +163,7 @@ function missingOthers(
   refusals: Refusals,
 ): MissingSite[] {
   return roster.withData.flatMap(site => {
-    const lack = site.hasParticipated ? history.lackOf(site.peer) : undefined
+    const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
     const refused = isRefused ? 'not-averaged' : undefined
     const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : refused

@@ -23,7 +23,11 @@ export function verdictOf(views: Views, watchers = Infinity): Lack[] {
     const voters = [...views.keys()].filter(by => by !== peer).sort()
     const accusers = voters.filter(by => said(by, peer))
     // A tie clears a holder, which has in effect voted for itself.
-    if (2 * accusers.length < Math.min(watchers, voters.length) + Number(views.has(peer))) return []
+    const convicts = (votes: number, of: number): boolean =>
+      2 * votes >= Math.min(of, voters.length) + Number(views.has(peer))
+    // Every site notices a holder's absence, so a few accusers are only the other side of a partition.
+    const watching = accusers.filter(by => !views.has(peer) || said(by, peer) !== 'absent')
+    if (!convicts(accusers.length, Infinity) && !convicts(watching.length, watchers)) return []
     if (accusers.some(by => said(by, peer) === 'absent' && said(peer, by) === 'absent'))
       return { peer, reason: 'apart' }
     const [most] = [...Map.groupBy(accusers, by => said(by, peer)!)].sort(([, a], [, b]) => b.length - a.length)

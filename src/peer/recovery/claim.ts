@@ -74,10 +74,15 @@ const dilutes = ({ version: a }: Claim, { version: b }: Claim): boolean =>
   outranks(b, a) && workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)
 
 /** Whether `a` holds the model with which a majority went on without `b`. Not if its sites only repeat steps that `b` has of them. */
-function hasLeftBehind(a: readonly Holder[], b: readonly Holder[]): boolean {
+export function hasLeftBehind(a: readonly Holder[], b: readonly Holder[]): boolean {
   const [ours, theirs] = [a[0]!.version, b[0]!.version]
   const known = b.filter(({ peer }) => peer in ours.sites)
-  const stale = a.filter(({ peer, version }) => stepsOf(theirs, peer) - stepsOf(version, peer) > UNCOUNTED)
+  // In a large swarm, a site may meet the majority's model only at neighbours that have given up their own steps for it.
+  const hasGivenWay = ({ peer, version }: Holder): boolean =>
+    version.work !== undefined && version.sites[peer]?.gap?.reason === 'absent'
+  const stale = a.filter(
+    each => !hasGivenWay(each) && stepsOf(theirs, each.peer) - stepsOf(each.version, each.peer) > UNCOUNTED,
+  )
   return (
     ours.rollbacks === theirs.rollbacks &&
     2 * stale.length < a.length &&
@@ -107,5 +112,11 @@ export function prevailing(groups: readonly (readonly Holder[])[]): Holder[] {
   // Two models that are being trained overtake each other all the time.
   const lead = (a: Holder[], b: Holder[]): number =>
     Math.abs(done(a) - done(b)) > Math.max(a[0]!.tolerance, b[0]!.tolerance) ? done(a) - done(b) : 0
-  return unbeaten.sort((a, b) => b.length - a.length || lead(b, a) || (first(a) < first(b) ? -1 : 1))[0] ?? []
+  // In a large swarm the groups are samples, whose sizes differ from site to site.
+  const isSample = all.every(([holder]) => holder!.version.work !== undefined)
+  return (
+    unbeaten.sort(
+      (a, b) => (isSample && lead(b, a)) || b.length - a.length || lead(b, a) || (first(a) < first(b) ? -1 : 1),
+    )[0] ?? []
+  )
 }

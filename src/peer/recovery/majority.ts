@@ -2,6 +2,9 @@ import type { Clock } from '../../core/clock.ts'
 import type { Roster, Site } from '../training/progress/roster.ts'
 import type { ModelVersionTracker } from './model-version-tracker.ts'
 
+/** Milliseconds in which the prevailing model spreads from neighbour to neighbour after a partition. */
+const REJOINING_MS = 600_000
+
 interface MajorityComponents {
   clock: Clock
   roster: Roster
@@ -17,6 +20,7 @@ export class Majority {
   readonly #heartbeatMs: number
   /** When this site noticed each absence. */
   #missedAt = new Map<Site, number>()
+  #returnedAt = new Map<Site, number>()
 
   constructor(components: MajorityComponents, heartbeatMs: number) {
     this.#c = components
@@ -26,9 +30,8 @@ export class Majority {
   /** Call it after each heartbeat, while this site holds a model. */
   update(): void {
     const { clock, roster, history } = this.#c
-    const voters = roster
-      .watched()
-      .filter(({ peer, hasParticipated, gone }) => hasParticipated && !gone && !history.isLeftBehind(peer))
+    if (roster.isLarge) this.#readmit()
+    const voters = roster.participants().filter(({ peer, gone }) => !gone && !history.isLeftBehind(peer))
     // One that is still awaited after this site's restart may be bringing a newer model.
     const absent = voters.filter(site => !roster.isPresent(site) && (site.status || site.isExcused))
     this.#missedAt = new Map(absent.map(site => [site, this.#missedAt.get(site) ?? clock.now()]))
@@ -37,5 +40,16 @@ export class Majority {
       const together = voters.filter(site => site.seenAt > missedAt + this.#heartbeatMs && !roster.isApart(site))
       if (2 * (together.length + 1) > voters.length + 1) history.setLeftBehind(peer, true)
     }
+  }
+
+  /** A site counts again once it is level with this one. In a large swarm only its neighbours find that out, so the others go by time. */
+  #readmit(): void {
+    const { clock, roster, history } = this.#c
+    const back = roster.sites.filter(
+      site => history.isLeftBehind(site.peer) && roster.isPresent(site) && !roster.isApart(site),
+    )
+    this.#returnedAt = new Map(back.map(site => [site, this.#returnedAt.get(site) ?? clock.now()]))
+    for (const [{ peer }, at] of this.#returnedAt)
+      if (clock.now() - at > REJOINING_MS) history.setLeftBehind(peer, false)
   }
 }

@@ -106,10 +106,13 @@ export class ModelVersionTracker {
     this.#work += training * (plan.pace.mode === 'free' ? 1 : Math.max(0, done - this.done))
     this.done = done
     const to = this.#position
-    for (const site of plan.pace.sites === 'replaceable'
-      ? []
-      : roster.watched().filter(({ hasParticipated }) => hasParticipated)) {
+    const watched = new Set(roster.watched())
+    for (const site of plan.pace.sites === 'replaceable' ? [] : roster.participants()) {
+      const isWatched = site.hasParticipated && watched.has(site)
+      if (!isWatched && (roster.isPresent(site) || site.hasFinished)) continue
       const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
+      // The steps of a distant site have come through others, and only its last heartbeat has counted them.
+      if (!isWatched && !entry.gap) this.credit(site.peer, site.status?.step ?? 0)
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
       const { gap } = entry
@@ -151,8 +154,12 @@ export class ModelVersionTracker {
     this.rollbacks = version.rollbacks
     this.done = done
     this.#work = workOf(version)
-    // The holder in a large swarm has other neighbours, so this site goes on with what it knows of its own.
-    this.#sites = { ...(version.work !== undefined && !isRollback && this.#sites), ...structuredClone(version.sites) }
+    // The holder in a large swarm has other neighbours, so this site goes on counting the steps of its own. The holder knows who was absent.
+    const counted = Object.entries(version.work !== undefined && !isRollback ? this.#sites : {})
+    this.#sites = {
+      ...Object.fromEntries(counted.map(([peer, { steps }]) => [peer, { steps }])),
+      ...structuredClone(version.sites),
+    }
     this.setLeftBehind(this.#c.self, false)
     const scaled = (at: number): number => this.#position * Math.min(1, at / (version.position || 1))
     for (const entry of Object.values(this.#sites))

@@ -11,7 +11,16 @@ import { isLeftOut } from '../training/comparison/vitals.ts'
 import type { Roster } from '../training/progress/roster.ts'
 import type { SiteReport } from '../training/progress/site-report.ts'
 import type { SiteReports } from '../training/progress/site-reports.ts'
-import { areLevel, type Claim, DILUTING, type Holder, MOST_REFUSED, prevailing, UNCOUNTED } from './claim.ts'
+import {
+  areLevel,
+  type Claim,
+  DILUTING,
+  type Holder,
+  hasLeftBehind,
+  MOST_REFUSED,
+  prevailing,
+  UNCOUNTED,
+} from './claim.ts'
 import type { ModelVersionTracker } from './model-version-tracker.ts'
 
 /** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
@@ -264,6 +273,9 @@ export class PeerModelTracker {
     const { transport, clock, history } = this.#c
     const isRival = (holder: Holder): boolean => holder !== lone && holder.version.rollbacks === lone.version.rollbacks
     const rivals = groups.flat().filter(isRival)
+    // After a partition of a large swarm, all neighbours of a site with the majority's model may be of the other side.
+    if (lone.peer === transport.id && this.#c.roster.isLarge && rivals.length > 0 && hasLeftBehind([lone], rivals))
+      return true
     if (lone.peer !== transport.id && groups.some(group => group.filter(isRival).length > 1)) {
       if (!hasModel) return false
       const isStranger = !this.#init.resumed && !(lone.peer in history.version.sites)

@@ -176,9 +176,15 @@ export class Roster {
     return this.#neighbours(site => this.isPresent(site))
   }
 
-  /** The sites that this one waits for and accounts for, present or not. */
+  /** The sites that this one waits for, present or not. */
   watched(): readonly Site[] {
     return this.isLarge ? this.#neighbourhood().watched : this.withData
+  }
+
+  /** The sites whose absence this one records. In a large swarm it knows most only by their heartbeats, but its neighbours alone would not show which side of a partition is the larger. */
+  participants(): Site[] {
+    const { isLarge } = this
+    return this.withData.filter(site => site.hasParticipated || (isLarge && site.status !== undefined))
   }
 
   /** Whether this site deals only with its neighbours. */
