@@ -1,7 +1,7 @@
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
 import { savedProgress } from '../../src/run/checkpoint/saved-progress.ts'
-import { has, isCalm, secondsAway, steadyMajority } from './faults.ts'
+import { absences, endsBy, has, isCalm, secondsAway, steadyMajority } from './faults.ts'
 import { calmAt, type Fault, HEARTBEAT, LINGER, transferSeconds } from './life.ts'
 import { type Mark, weightIn } from './marking-loop.ts'
 import { damageOf, gainOf, lossOf } from './model.ts'
@@ -16,6 +16,9 @@ const LEAD = 32
 
 /** Steps by which sites may differ and still count as level. */
 const LEVEL = 70
+
+/** Seconds in which most sites notice that one is away. */
+const NOTICED = 20
 
 const stepsOf = (marks: readonly Mark[]): number => marks.reduce((sum, { steps }) => sum + steps, 0)
 const holds = (model: Float32Array, mark: Mark): boolean => weightIn(model, mark) > 0.002
@@ -41,6 +44,36 @@ const CHECKS: Record<string, Check> = {
       if (!/disk is full|NaN|No peer could send/.test(message)) yield `${site} failed: ${message}`
     for (const id of play.remaining)
       if (endsTogether(play) && play.all('result', id).length === 0) yield `${id} has no result`
+  },
+
+  *'ends in time'(play) {
+    const bound = endsBy(play.life, play.orderAt)
+    for (const id of play.remaining) {
+      const { at = Infinity } = play.all('result', id).at(-1) ?? {}
+      // A site that first comes after the end finds nobody who could send it the model.
+      if (at > bound && (endsTogether(play) || id in play.checkpoints))
+        yield `${id} has not ended by ${Math.round(bound)} s`
+    }
+  },
+
+  *'true verdict'(play) {
+    if (!endsTogether(play)) return
+    const namedBy = (id: string): string =>
+      (play.all('result', id).at(-1)?.missing ?? []).map(({ peer }) => peer).join('')
+    const steady = steadyMajority(play.life)
+    const [witness] = steady
+    if (!witness) return
+    const named = namedBy(witness)
+    for (const id of steady) {
+      if (namedBy(id) !== named) yield `${id} misses (${namedBy(id)}), and ${witness} (${named})`
+      if (named.includes(id)) yield `${id} is called missing, though it was always with the majority`
+    }
+    const steps = (from: number, to = Infinity): number =>
+      play.all('step', witness).filter(({ at }) => at > from && at < to).length
+    for (const id of play.life.hasDeadline ? [] : Object.keys(play.life.sites))
+      for (const { at, to } of absences(play.life, id, witness))
+        if (steps(at + NOTICED, to) > Math.max(UNDER_WAY, 0.65 * steps(at)) && !named.includes(id))
+          yield `${id} is not called missing, though it missed ${steps(at, to)} of the last ${steps(at)} steps`
   },
 
   "no site's values are exposed": ({ secrecy }) => secrecy.breaches,

@@ -1,4 +1,4 @@
-import { type Fault, type Life, STAGGER } from './life.ts'
+import { calmAt, type Fault, LINGER, type Life, STAGGER, transferSeconds } from './life.ts'
 
 // What follows from a life's faults alone, whatever the product says.
 
@@ -9,7 +9,7 @@ export const isCalm = ({ faults }: Life): boolean =>
   faults.every(({ kind }) => kind === 'firewall' || kind === 'full-disk')
 
 /** The stretches in which a site is down, or out of another's reach. */
-function absences(life: Life, site: string, from: string): { at: number; to: number }[] {
+export function absences(life: Life, site: string, from: string): { at: number; to: number }[] {
   return life.faults.flatMap(({ kind, sites, at, to }) => {
     const [isHit, isOtherHit] = [sites.includes(site), sites.includes(from)]
     if (kind === 'partition') return isHit !== isOtherHit ? { at, to } : []
@@ -27,6 +27,21 @@ export function secondsAway(life: Life, site: string, end: number, returning: nu
   const missedBy = (other: string): number =>
     absences(life, site, other).reduce((sum, { at, to }) => sum + Math.max(0, Math.min(end, to + returning) - at), 0)
   return Math.max(...Object.keys(life.sites).map(other => (other === site ? 0 : missedBy(other))))
+}
+
+/** Seconds for the sites to meet, for the messages of one step, and for the final mean and the results. */
+const OVERHEAD = { start: 20, step: 2, ending: 30 }
+
+/** The second by which every site must have its result. Only a site that never returns, or comes after the end, may cost a wait. */
+export function endsBy(life: Life, orderAt: number): number {
+  const step = Math.max(...Object.values(life.sites).map(site => site.step)) + OVERHEAD.step + 4 * transferSeconds(life)
+  const training = life.hasDeadline ? life.length : life.length * step
+  const lastStep = isCalm(life) ? OVERHEAD.start + training : calmAt(life) + LINGER + training
+  const shortest = life.hasDeadline
+    ? life.length
+    : life.length * Math.min(...Object.values(life.sites).map(site => site.step))
+  const mayWait = has(life, 'leave') || (!isCalm(life) && shortest < calmAt(life) + OVERHEAD.ending)
+  return Math.min(orderAt, lastStep) + 2 * step + OVERHEAD.ending + (mayWait ? LINGER : 0)
 }
 
 /** The sites that are together and unharmed from the start to the end, if they are more than half. */

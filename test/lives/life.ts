@@ -212,26 +212,26 @@ function drawSplit(stream: Random, seed: number): Life {
   return { ...PLAIN, seed, algorithm: 'pairwise', split, length: 300, sites, faults }
 }
 
+/** A large life costs by its seconds, so its faults come in the first minute. */
+function sooner(fault: Fault): Fault {
+  const at = Math.min(fault.at, 20 + Math.floor(fault.at / 4))
+  return { ...fault, at, to: at + fault.to - fault.at }
+}
+
 /** Above 17 sites, gossip works with neighbours, sums go by halving, and heartbeats become rare. */
 function drawLarge(stream: Random, seed: number): Life {
-  const kind = pick(stream, [
-    'pairwise',
-    'pairwise',
-    'pairwise',
-    'pairwise',
-    'all-reduce',
-    'all-reduce',
-    'sparse',
-    'secure',
-  ] as const)
+  const kind = pick(
+    stream,
+    stream.integer(8) ? (['pairwise', 'pairwise', 'all-reduce'] as const) : (['sparse', 'secure', 'secure'] as const),
+  )
   const isMasked = kind === 'secure' && stream.integer(2) === 0
   // Where every site sends to every other, a life costs the square of its size, so it has fewer sites and steps.
   const isDense = kind === 'sparse' || kind === 'secure'
   const ids = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMN'].slice(
     0,
-    18 + stream.integer(isDense ? 4 : pick(stream, [8, 23])),
+    18 + stream.integer(isDense ? 4 : pick(stream, [4, 8, 23])),
   )
-  const step = isMasked ? 16 : isDense || kind === 'all-reduce' ? 8 : 4
+  const step = isMasked || kind === 'all-reduce' ? 16 : isDense ? 8 : 5
   const story = pick(stream, ['calm', 'apart', 'apart', 'mixed', 'mixed'] as const)
   const side = stream
     .shuffle([...ids])
@@ -245,6 +245,7 @@ function drawLarge(stream: Random, seed: number): Life {
     mixed: stream
       .shuffle(drawFaults(stream, ids, true))
       .slice(0, 2)
+      .map(sooner)
       .sort((a, b) => a.at - b.at),
   }
   return {
@@ -254,7 +255,7 @@ function drawLarge(stream: Random, seed: number): Life {
     ...(isMasked && { isMasked }),
     heartbeatGrows: true,
     // A calm run ends with its last step, and most others by the organizer's order.
-    length: story === 'calm' ? 48 / step : pick(stream, [400 / step, 200, 100_000]),
+    length: story === 'calm' ? Math.floor(48 / step) : pick(stream, [320 / step, 100, 100_000]),
     sites: sitesOf(ids.join(''), id => ({
       step: fast.includes(id) ? step / 3 : step * pick(stream, [0.75, 1]),
       validates,

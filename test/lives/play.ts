@@ -127,7 +127,9 @@ export class Play {
     // A site that leaves while it is down or cut off tells nobody.
     const lingers = life.faults.some(({ kind }) => kind === 'leave')
     // A site that returns to a secure run waits for the next round.
-    const recovery = Math.max(50, (algorithm === 'secure' ? 15 : 6) * this.slowestStep) + 10 * transferSeconds(life)
+    const recovery =
+      Math.max(50, (algorithm === 'secure' ? 15 : life.heartbeatGrows ? 4 : 6) * this.slowestStep) +
+      10 * transferSeconds(life)
     this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0) + (workload ? 10 : life.split ? 2 : 0) * life.length
     const links = {
       ...createLinks({ kind: 'uniform', latency: 10 }, Object.keys(sites), random(seed)),
