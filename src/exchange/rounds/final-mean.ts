@@ -69,6 +69,11 @@ export class FinalMean {
     this.#rounds.stop()
   }
 
+  /** See `Rounds.drain`. */
+  async drain(signal: AbortSignal): Promise<void> {
+    await this.#rounds.drain(signal)
+  }
+
   /** Before `take`: sees to it that this peer shares no mean with these. */
   async exclude(peers: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#rounds.exclude(peers, signal)

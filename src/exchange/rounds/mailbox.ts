@@ -57,6 +57,8 @@ export class Mailbox {
   transferMs = 0
   /** Of values that were asked for, counted as they arrive. */
   bytesTaken = 0
+  /** When a message that was asked for, or a piece of one, last arrived. */
+  arrivedAt = -Infinity
   /** Peers to which `announceProgress` is still sending. */
   readonly #reassured = new Set<PeerId>()
   #countedUntil = 0
@@ -201,7 +203,9 @@ export class Mailbox {
     try {
       await receiveBody(channel, header, request, signal, bytes => {
         this.bytesTaken += bytes
+        this.arrivedAt = clock.now()
       })
+      if (request) this.arrivedAt = clock.now()
       this.transferMs += clock.now() - Math.max(began, this.#countedUntil)
       this.#countedUntil = clock.now()
       request?.settled.resolve(header.notes)

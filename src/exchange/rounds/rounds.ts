@@ -336,7 +336,6 @@ export class Rounds {
     const { clock, transport, recheck } = this.#components
     const begun = clock.now()
     let progress = { done: waits.done, at: begun }
-    let arrival = { bytes: this.#mailbox.bytesTaken, at: -Infinity }
     let patience = LATE_MS
     let isAnnounced = false
     while (!over.signal.aborted) {
@@ -366,9 +365,8 @@ export class Rounds {
         this.#stall.hold(ms)
       else waits.pass(Math.min(MEMBERSHIP_POLL_MS, this.#stall.pass(ms)))
       this.#complain(this.#patience())
-      if (this.#mailbox.bytesTaken > arrival.bytes) arrival = { bytes: this.#mailbox.bytesTaken, at: clock.now() }
-      const isMoving =
-        arrival.at >= begun && (clock.now() - Math.max(arrival.at, progress.at) < LATE_MS || this.#stall.isMoving)
+      const { arrivedAt } = this.#mailbox
+      const isMoving = arrivedAt >= begun && (clock.now() - arrivedAt < LATE_MS || this.#stall.isMoving)
       if (this.#isSuperseded(others, waits, isMoving)) over.abort(new Superseded())
     }
   }

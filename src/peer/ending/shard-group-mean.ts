@@ -62,6 +62,7 @@ export class ShardGroupMean {
     const size = rootMeanSquare(values)
     let taken = await this.#mean.take(values, signal, weight)
     if (taken.outcome === 'timed-out') taken = await this.#mean.take(values, signal, weight)
+    await this.#mean.drain(signal)
     if (taken.outcome !== 'ok') return { ...taken, members: [] }
     for (const [offset, part] of this.#parts(values)) await writeRange(parameters, offset, part)
     return size > 0 && taken.distance > furthest * size ? { ...taken, outcome: 'too-far' } : taken
