@@ -59,8 +59,8 @@ export class Mailbox {
   bytesTaken = 0
   /** When a message that was asked for, or a piece of one, last arrived. */
   arrivedAt = -Infinity
-  /** Peers to which `announceProgress` is still sending. */
-  readonly #reassured = new Set<PeerId>()
+  /** Peers to which `#announceOnce` is still sending. */
+  readonly #announcing = new Set<PeerId>()
   #countedUntil = 0
   readonly #components: OutgoingStreamsComponents
   readonly #init: MailboxInit
@@ -167,10 +167,18 @@ export class Mailbox {
 
   /** Tells them that values are arriving here. Earlier releases take it for `announceRound`. */
   announceProgress(peers: readonly PeerId[]): void {
-    for (const peer of peers.filter(each => !this.#reassured.has(each))) {
-      this.#reassured.add(peer)
-      void this.#announce(peer, this.#round, [1]).then(() => this.#reassured.delete(peer))
-    }
+    for (const peer of peers) this.#announceOnce(peer, [1])
+  }
+
+  /** A peer that has gone on answers this with its own round, after all that it has sent in this one. */
+  askRound(peer: PeerId): void {
+    this.#announceOnce(peer, [])
+  }
+
+  #announceOnce(peer: PeerId, notes: readonly number[]): void {
+    if (this.#announcing.has(peer)) return
+    this.#announcing.add(peer)
+    void this.#announce(peer, this.#round, notes).then(() => this.#announcing.delete(peer))
   }
 
   async #announce(peer: PeerId, round: number, notes: readonly number[]): Promise<void> {
@@ -195,6 +203,7 @@ export class Mailbox {
       if (from === channel.peer && subject.round < header.round) settled.reject(new LaterRound(from, header.round))
     }
     if (header.part === '' && header.notes.length > 0) this.#init.onProgress?.(channel.peer)
+    else if (header.part === '' && header.round < this.#round) this.#announceOnce(channel.peer, [])
     if (header.part === '') return await sendAnswer(channel, {}, signal)
     const request = await this.#requestFor(channel.peer, header, signal)
     if (!request) await sendAnswer(channel, { overtaken: this.#round }, signal)

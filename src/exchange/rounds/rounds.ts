@@ -337,6 +337,7 @@ export class Rounds {
     const begun = clock.now()
     let progress = { done: waits.done, at: begun }
     let patience = LATE_MS
+    let askedAt = begun
     let isAnnounced = false
     while (!over.signal.aborted) {
       const slept = clock.now()
@@ -348,6 +349,12 @@ export class Rounds {
         // Absent ones too: others may have heard from them again.
         if (!isLocal) this.#rollCall.ask(this.#components.others(), this.#stopping.signal)
         patience = 2 * (clock.now() - begun)
+      }
+      // A member that gives an attempt up tells only those to which it has sent. In a sum by halving, others wait for it too.
+      if (group.members.length - 1 > SMALL_SWARM && clock.now() - Math.max(progress.at, askedAt) >= LATE_MS) {
+        const { peer } = waits.longest() ?? {}
+        if (peer && !over.signal.aborted) this.#mailbox.askRound(peer)
+        askedAt = clock.now()
       }
       if (this.#stall.hasMoved(this.#mailbox.bytesTaken) && clock.now() - begun > this.#patience() / 4)
         this.#mailbox.announceProgress(this.#others())
