@@ -196,7 +196,9 @@ export class Membership {
 
   /** Changes the next status. A new state or new shards are published at once. */
   update(changes: Partial<Statement>): void {
-    if (this.#own.update(changes)) this.#beatWithin(0)
+    // The others begin when this peer does, and the next heartbeat of a large swarm may be minutes away.
+    const begins = this.#isLarge && 'quorum' in changes && !changes.quorum && this.#own.current.quorum !== undefined
+    if (this.#own.update(changes) || begins) this.#beatWithin(0)
   }
 
   /** Reports an exchange that this peer initiated, in its next status. Keeps only the newest. */

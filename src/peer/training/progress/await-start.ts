@@ -108,6 +108,19 @@ async function awaitOthersQuorum(
   }
 }
 
+/**
+ * A peer that dies early completes the quorum only for those that heard it. They begin, and their rounds would exclude the rest as stalled.
+ * @returns a function that says whether a member has begun which was waiting for at least this quorum
+ */
+function beginningWatch({ membership }: SwarmMember, quorum: number): () => boolean {
+  const sessions = new Map<string, number>()
+  return () => {
+    const training = membership.peers().filter(({ state }) => state === 'training')
+    for (const each of training) if ((each.quorum ?? 0) >= quorum) sessions.set(each.peer, each.startedAt)
+    return training.some(each => each.quorum === undefined && sessions.get(each.peer) === each.startedAt)
+  }
+}
+
 async function awaitOwnQuorum(
   { clock, telemetry, trainer, baseBytesSent }: SwarmMemberComponents,
   member: SwarmMember,
@@ -115,7 +128,8 @@ async function awaitOwnQuorum(
   signal: AbortSignal,
 ): Promise<void> {
   const { currentQuorum: quorum = () => init.quorum ?? 1, specification, waitTimeout } = init
-  const missing = () => (init.isOver() ? 0 : quorum() - countPresent(member))
+  const hasBegun = init.currentQuorum || waitTimeout !== undefined ? () => false : beginningWatch(member, quorum())
+  const missing = () => (init.isOver() || hasBegun() ? 0 : quorum() - countPresent(member))
   const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
   let end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
   // A joiner's transfer fails by itself when it stalls. This bounds a peer that only claims to be joining.
