@@ -222,17 +222,19 @@ function sooner(fault: Fault): Fault {
 function drawLarge(stream: Random, seed: number): Life {
   const kind = pick(
     stream,
-    stream.integer(8) ? (['pairwise', 'pairwise', 'all-reduce'] as const) : (['sparse', 'secure', 'secure'] as const),
+    stream.integer(12)
+      ? (['pairwise', 'pairwise', 'pairwise', 'all-reduce'] as const)
+      : (['sparse', 'secure', 'secure'] as const),
   )
   const isMasked = kind === 'secure' && stream.integer(2) === 0
   // Where every site sends to every other, a life costs the square of its size, so it has fewer sites and steps.
   const isDense = kind === 'sparse' || kind === 'secure'
   const ids = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMN'].slice(
     0,
-    18 + stream.integer(isDense ? 4 : pick(stream, [4, 8, 23])),
+    18 + stream.integer(isDense ? 4 : pick(stream, [3, 3, 8, 23])),
   )
   const step = isMasked || kind === 'all-reduce' ? 16 : isDense ? 8 : 5
-  const story = pick(stream, ['calm', 'apart', 'apart', 'mixed', 'mixed'] as const)
+  const story = pick(stream, ['calm', 'apart', 'mixed'] as const)
   const side = stream
     .shuffle([...ids])
     .slice(0, 4 + stream.integer(Math.floor(ids.length / 2) - 3))
