@@ -40,7 +40,7 @@ const data = await writeDrawnDigits(processFolder())
 export async function trainSites(
   sites: Record<string, VirtualSite>,
   settings: object = {},
-  latency = 10,
+  latency: number | [least: number, most: number] = 10,
   megabits = 100,
 ) {
   const ids = Object.keys(sites)
@@ -63,7 +63,11 @@ export async function trainSites(
   const [time, stream] = [new VirtualTime(), random('sites')]
   const links = new DisturbedLinks(
     time,
-    createLinks({ kind: 'uniform', latency, up: megabits, down: megabits }, ids, stream.fork('links')),
+    createLinks(
+      Array.isArray(latency) ? { kind: 'wan', latency } : { kind: 'uniform', latency, up: megabits, down: megabits },
+      ids,
+      stream.fork('links'),
+    ),
   )
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })
   const events: (TelemetryEvent & { by: string; at: number })[] = []

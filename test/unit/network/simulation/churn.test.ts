@@ -40,3 +40,11 @@ test('a share of the peers stays for ever', t => {
     message: /`churn\.up`.*got 0/,
   })
 })
+
+test('the first death hits the last peer, whatever the share', t => {
+  for (const share of [0, 0.5])
+    t.deepEqual(churnSchedule({ up: 1, down: 20, share, firstDeath: 0.5 }, ['a', 'b'], 1e5, random('a')).slice(0, 2), [
+      { at: 500, peer: 'b', change: 'kill' },
+      { at: 20_500, peer: 'b', change: 'restart' },
+    ])
+})

@@ -7,7 +7,7 @@ import type { SitePlan } from '../../../../../src/peer/training/progress/site-pl
 import type { SiteReport } from '../../../../../src/peer/training/progress/site-report.ts'
 
 /** Seconds for which x, at step 50 of 100, waits. y is present and says this, and z is away. */
-async function waited(report: Partial<SiteReport>): Promise<number> {
+async function waited(report: Partial<SiteReport>, awaySeconds = 0): Promise<number> {
   const clock = new VirtualTime()
   const known = [{ peer: 'z', name: 'z', done: 0.4, hasFinished: false, isExcused: false }]
   const roster = new Roster(
@@ -27,8 +27,8 @@ async function waited(report: Partial<SiteReport>): Promise<number> {
     { clock, plan, roster, self: 'x', telemetry: { record() {} }, waiting: { set() {} }, onWait() {} },
     { patienceMs: { away: 5000, present: 10_000 }, isSynchronous: false },
   )
-  await clock.run(pacer.permit(50, plan.cut))
-  return Math.round(clock.now() / 1000)
+  await clock.run(clock.sleep(1000 * awaySeconds).then(() => pacer.permit(50, plan.cut)))
+  return Math.round(clock.now() / 1000) - awaySeconds
 }
 
 /** How many steps a site may make beyond another's last report, which is of the share `at / stepsPerRun`. */
@@ -60,4 +60,9 @@ test('a site that waits for a third one is not slow, for a bounded time', async 
 test('nobody waits for a site that most others have given up', async t => {
   const progress = { done: 0.5 }
   t.deepEqual([await waited({ progress }), await waited({ progress, dropped: ['z'] })], [5, 0])
+})
+
+test('an absence counts from its start, and not from when it holds this site up', async t => {
+  const level = { progress: { done: 0.5 } }
+  t.deepEqual([await waited(level, 3), await waited(level, 8)], [2, 0])
 })

@@ -1,0 +1,27 @@
+import test from 'ava'
+import { findingsOf } from '../lives/checks.ts'
+import { drawLargeLife, LINGER } from '../lives/life.ts'
+import { Play } from '../lives/play.ts'
+import { explain } from '../lives/shrink.ts'
+
+for (const life of [0, 1, 3, 5, 7].map(drawLargeLife))
+  test.serial(`large life ${life.seed}: ${Object.keys(life.sites).length} sites under ${life.algorithm}`, async t => {
+    t.is(await explain(life, { shrinks: false }), undefined)
+  })
+
+test.serial('each side of a partition of 40 sites waits once, and the verdict names only the smaller', async t => {
+  const [few, most] = ['abcdefghijkl', 'mnopqrstuvwxyzABCDEFGHIJKLMN']
+  const played = await new Play({
+    ...{ seed: 0, algorithm: 'pairwise', length: 40, heartbeatGrows: true },
+    ...{ hasDeadline: false, checkpointEvery: 10, hasSmallStore: false },
+    sites: Object.fromEntries([...few, ...most].map((id, i) => [id, { step: 4 + (i % 5) / 2 }])),
+    faults: [{ kind: 'partition', sites: few, at: 30, to: 230 }],
+  }).run()
+  t.deepEqual(findingsOf(played), {})
+  const waits = played.all('waiting').filter(({ wait }) => wait?.reason === 'away')
+  t.true(waits.at(-1)!.at < 30 + LINGER + 15, `${waits.at(-1)!.at} s`)
+  t.deepEqual(
+    played.all('result', 'a')[0]!.missing.map(({ peer }) => peer),
+    [...few],
+  )
+})
