@@ -73,7 +73,7 @@ export default {
     arrow(
       'api-is-types',
       { path: '^src/dashboard/api/' },
-      { path: '^src/(?!core/(telemetry|exchange-counts)\\.ts$|dashboard/api/)' },
+      { path: '^src/(?!core/(telemetry|exchange-counts|data-unit)\\.ts$|dashboard/api/)' },
       '',
     ),
     arrow(
@@ -149,7 +149,12 @@ export default {
       'The page knows the shapes of the API and its two libraries.',
     ),
     arrow('no-node-in-a-page', { path: PAGES }, { dependencyTypes: ['core'] }, 'A browser has no node: modules.'),
-    arrow('pages-by-themselves', { path: '^src/', pathNot: PAGES }, { path: PAGES }, ''),
+    arrow(
+      'pages-by-themselves',
+      { path: '^src/', pathNot: PAGES },
+      { path: PAGES, pathNot: '^src/(browser/format|dashboard/page/figures)\\.ts$' },
+      'Terminals share only figures and their formats with the pages.',
+    ),
     arrow('no-test-in-src', { path: '^(src|bootstrap)/' }, { path: '^(test|experiments)/' }, ''),
     // That package's exports name a declaration file which is not installed; Node and tsc resolve it.
     arrow('resolvable', {}, { couldNotResolve: true, pathNot: '^@borgar/zip$' }, ''),
