@@ -122,7 +122,7 @@ test.serial('`compare` states its cost, resumes, measures each arm once, and rea
   }
   t.regex(
     await page(lab),
-    /Finished on .* after .*to the final one: exact match 0% → 100%.*Did joining pay for lab.*personal - alone/s,
+    /to the final one: exact match 0% → 100%.*Finished on .* after .*Did joining pay for lab.*personal - alone/s,
   )
   // Alone, the other site never learns what the system message asks for.
   t.regex(

@@ -8,7 +8,7 @@ import { shardNotes } from '../../run/records/result-text.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { ARM_LEGEND } from '../compare/arm-comparison.ts'
 import { formatDuration } from '../format.ts'
-import { pageTable, plainPage, tag } from './plain-page.ts'
+import { pageTable, plainPage, prose, tag } from './plain-page.ts'
 import { reportFigures } from './report-figures.ts'
 import { type AloneSection, caveatsOf, notComparedText } from './report-text.ts'
 import { runFacts } from './run-facts.ts'
@@ -54,24 +54,25 @@ export function reportPage(
   const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
   const overall = overallText(report)
   const site = arms?.site ?? times?.site ?? 'this site'
-  const verdict = arms
-    ? `At ${site}: ${arms.advice}`
-    : (demo ?? notComparedText(report, specification, '<run directory>'))
+  const verdict = arms ? `At ${site}: ${arms.advice}` : demo
+  const notCompared = verdict ? undefined : notComparedText(report, specification)
   const faults = shardNotes(report.shards)
   const body = [
+    ...[...faults, overall ?? [], verdict ?? []].flat().map(result => element('p', {}, prose('strong', result))),
     ...(times
       ? [tag('p', `Finished on ${new Date(times.ended).toUTCString()}, after ${formatDuration(times.ms)}.`)]
       : []),
-    ...faults.map(fault => element('p', {}, tag('strong', fault))),
-    ...(verdict ? [element('p', {}, tag('strong', verdict))] : []),
-    ...(overall ? [tag('p', overall)] : []),
     tag('p', titles.flatMap(each => COLUMNS.get(each) ?? []).join(' '), { class: 'faint' }),
     ...(overview ? [...distributionSection(overview.distribution), tag('h2', 'Sites that stand out')] : []),
     pageTable(titles, rows),
-    ...[...notes.filter(note => !faults.includes(note)), ...caveatsOf(report)].map(note => tag('p', note)),
+    ...[
+      ...notes.filter(note => !faults.includes(note)),
+      ...caveatsOf(report),
+      ...(notCompared ? [notCompared] : []),
+    ].map(note => prose('p', note)),
     ...(arms ? armSection(arms, site) : []),
     ...reportFigures(report),
-    ...(partners ? [tag('h2', 'Topology'), tag('p', partners)] : []),
+    ...(partners ? [tag('h2', 'Topology'), prose('p', partners)] : []),
     ...(overview
       ? [
           tag('h2', 'All sites'),
@@ -91,12 +92,12 @@ export function reportPage(
 }
 
 const factList = (facts: readonly (readonly [string, string])[]): string =>
-  element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + tag('dd', value)))
+  element('dl', {}, ...facts.map(([name, value]) => tag('dt', name) + prose('dd', value)))
 
 const distributionSection = ({ titles, rows, notes }: ReportTable): string[] => [
   tag('h2', 'Distribution over the sites'),
   element('div', { class: 'distribution' }, pageTable(titles, rows)),
-  ...notes.map(note => tag('p', note)),
+  ...notes.map(note => prose('p', note)),
 ]
 
 const shardSection = (shards: NonNullable<RunReport['shards']>): string[] => [
@@ -117,5 +118,5 @@ const armSection = (arms: AloneSection, site: string): string[] => [
   tag('h2', `Did joining pay for ${site}?`),
   tag('p', ARM_LEGEND, { class: 'faint' }),
   ...arms.tables.flatMap(({ heading, titles, rows }) => [tag('p', heading), pageTable(titles, rows)]),
-  ...arms.notes.map(note => tag('p', note)),
+  ...arms.notes.map(note => prose('p', note)),
 ]

@@ -49,17 +49,22 @@ export function aloneText({ advice, tables, notes }: AloneSection): string {
   return ['', ...lines, ...[...notes, advice].map(printable)].join('\n')
 }
 
-/** With the command that would compare it. Undefined for a run of one site. */
+/**
+ * Says which command would compare the run with training alone. Undefined for a run of one site.
+ * @param directory absent for a page, which is sent on and must not tell where this machine has the run or the program
+ */
 export function notComparedText(
   { sites }: RunReport,
   run: RunSpecification | undefined,
-  directory: string,
+  directory?: string,
 ): string | undefined {
   if (sites.length < 2) return undefined
-  const murmur = commandName()
-  let how = `${murmur} train with the same data and settings, then ${murmur} evaluate on both directories`
-  if (run?.base) how = `${murmur} compare "${directory}"`
+  const isPage = directory === undefined
+  const [murmur, path] = isPage ? ['murmur', '<run directory>'] : [commandName(), directory]
+  const code = (command: string): string => (isPage ? `\`${command}\`` : command)
+  let how = `${code(`${murmur} train`)} with the same data and settings, then ${code(`${murmur} evaluate`)} on both directories`
+  if (run?.base) how = code(`${murmur} compare "${path}"`)
   if (run?.model.kind === 'external')
-    how = `murmur_mesh.compare(build, train, scores, ${JSON.stringify(directory)}, steps)`
+    how = code(`murmur_mesh.compare(build, train, scores, ${JSON.stringify(path)}, steps)`)
   return `${NOT_COMPARED} To find out: ${printable(how)}`
 }

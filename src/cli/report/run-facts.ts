@@ -16,7 +16,11 @@ export function runFacts(run: RunSpecification): [name: string, value: string][]
   const update = adapter && optimizer.kind === 'muon' ? 'adamw' : optimizer.kind
   const facts = {
     'Base model': base && baseName(base.file),
-    Method: adapter || (model.kind === 'external' ? "the sites' own training loops" : `all weights of a ${model.kind}`),
+    Method:
+      adapter ||
+      (model.kind === 'external'
+        ? "the sites' own training loops"
+        : `all weights of ${model.kind === 'mlp' ? 'an' : 'a'} ${model.kind}`),
     ...(model.kind !== 'external' && {
       Optimizer: `${update}, learning rate ${optimizer.learningRate}, ${schedule.kind} schedule`,
       'Batch size': `${batch}`,
