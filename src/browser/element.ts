@@ -25,6 +25,17 @@ export function setText(target: Element, text: string): void {
   if (target.textContent !== text) target.textContent = text
 }
 
+/** Messages mark commands with backticks, which a page shows as code. All of the message stays text. */
+export function withCode(message: string): (Node | string)[] {
+  return message.split(/`([^`]+)`/).map((text, i) => (i % 2 === 1 ? element('code', {}, text) : text))
+}
+
+/** Like `setText`, for a message that may mark commands. */
+export function setMessage(target: Element, message: string): void {
+  const next = element('span', {}, ...withCode(message))
+  if (target.textContent !== next.textContent) target.replaceChildren(...next.childNodes)
+}
+
 /** The element of the page with that id; the page is wrong if there is none. */
 export function byId<E extends Element>(id: string, kind: abstract new () => E): E {
   const found = document.getElementById(id)

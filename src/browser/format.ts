@@ -1,4 +1,4 @@
-/** How numbers are written on the page. What is unknown is a dash. */
+/** How numbers are written on the pages, and where a terminal shows the same figures. What is unknown is a dash. */
 
 export const NONE = '–'
 
@@ -35,7 +35,16 @@ export function bytes(value: Maybe): string {
 }
 
 export function loss(value: Maybe): string {
-  return isNumber(value) ? value.toFixed(3) : NONE
+  return isNumber(value) ? value.toFixed(4) : NONE
+}
+
+/** A task's own metric may have any scale, so it gets four significant digits. */
+export function score(value: Maybe): string {
+  return isNumber(value) ? String(Number(value.toPrecision(4))) : NONE
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
 /** Three significant digits: for quantities of any size. */

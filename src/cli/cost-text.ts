@@ -1,12 +1,16 @@
+import type { DataUnit } from '../core/data-unit.ts'
 import type { Cost } from '../core/telemetry.ts'
 import { formatRough } from './format.ts'
 
 /** "per token: 0.120 ms of CPU, 78.1 bytes sent, 0.00360 J (rapl)". Totals where no token is its own, as on a later pipeline stage. */
-export function costText({ cpuSeconds, cpuSecondsPerToken, bytesPerToken, energy }: Cost): string {
+export function costText(
+  { cpuSeconds, cpuSecondsPerToken, bytesPerToken, energy }: Cost,
+  unit: DataUnit = 'token',
+): string {
   const [cpu, joules] =
     cpuSecondsPerToken === null
       ? [`in total: ${formatRough(cpuSeconds)} s`, energy?.joules]
-      : [`per token: ${formatRough(1000 * cpuSecondsPerToken)} ms`, energy?.joulesPerToken]
+      : [`per ${unit}: ${formatRough(1000 * cpuSecondsPerToken)} ms`, energy?.joulesPerToken]
   return [
     `${cpu} of CPU`,
     bytesPerToken && `${formatRough(bytesPerToken)} bytes sent`,

@@ -1,6 +1,8 @@
 import prettyBytes from 'pretty-bytes'
 import prettyMilliseconds from 'pretty-ms'
+import { score } from '../browser/format.ts'
 import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
+import { metricTitle } from '../dashboard/page/figures.ts'
 
 /** Values as text for people. */
 
@@ -34,10 +36,7 @@ export function formatLoss(loss: number): string {
 /** ", accuracy 0.9123": continues a loss; empty without metrics. */
 export function formatMetrics(metrics: Readonly<Record<string, number>> = {}, ofTokens = false): string {
   return Object.entries(metrics)
-    .map(
-      ([name, value]) =>
-        `, ${ofTokens && name === 'accuracy' ? 'token accuracy' : name} ${Number(value.toPrecision(4))}`,
-    )
+    .map(([name, value]) => `, ${metricTitle(name, ofTokens)} ${score(value)}`)
     .join('')
 }
 

@@ -1,4 +1,5 @@
 import { access } from 'node:fs/promises'
+import { type DataUnit, dataUnit } from '../core/data-unit.ts'
 import type { ExchangeCounts } from '../core/exchange-counts.ts'
 import { latestCheckpoint, readCheckpoint } from '../run/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../run/checkpoint/checkpoint-file.ts'
@@ -153,11 +154,12 @@ export function renderInspection(inspection: Inspection, withTensors: boolean): 
   const { path, run, specification, checkpoint, records } = inspection
   const sections = [
     pairs([['path', path], ['run', run], ...specificationPairs(specification)]),
-    checkpoint ? checkpointLines(checkpoint) : ['No checkpoint yet'],
+    checkpoint ? checkpointLines(checkpoint, dataUnit(specification)) : ['No checkpoint yet'],
     records &&
       recordLines(
         records,
         lengthFor(records, specification ?? {}).steps,
+        dataUnit(specification),
         specification && predictsTokens(specification),
       ),
     checkpoint && withTensors && tensorLines(checkpoint.tensors),
@@ -191,7 +193,7 @@ function specificationPairs(specification: RunSpecification | undefined): [strin
     ['tokenizer', data.kind === 'text' ? describeTokenizer(data.tokenizer) : undefined],
     tokens === undefined
       ? ['steps', `${steps} of batch ${batch}`]
-      : ['tokens', `${formatCount(tokens)} of all peers together, batch ${batch}`],
+      : [`${dataUnit(specification)}s`, `${formatCount(tokens)} of all peers together, batch ${batch}`],
     ['averaging', averagingText(averaging)],
   ]
 }
@@ -202,19 +204,24 @@ function averagingText(averaging: RunSpecification['averaging']): string {
   return every === 'auto' ? `${algorithm}, at an adaptive interval` : `${algorithm} every ${every} steps`
 }
 
-function checkpointLines(checkpoint: CheckpointInspection): string[] {
+function checkpointLines(checkpoint: CheckpointInspection, unit: DataUnit): string[] {
   const { path, step, tokens, parameters, tensors, optimizer, hosts } = checkpoint
   return pairs([
     ['checkpoint', path],
     ['step', String(step)],
-    ['tokens', formatCount(tokens)],
+    [`${unit}s`, formatCount(tokens)],
     ['parameters', `${parameters} in ${tensors.length} tensors`],
     ['shards', hosts?.join(', ')],
     ['optimizer', optimizer.length > 0 ? optimizer.join(', ') : 'no state'],
   ])
 }
 
-function recordLines(records: RecordsInspection, steps: number | undefined, ofTokens = false): string[] {
+function recordLines(
+  records: RecordsInspection,
+  steps: number | undefined,
+  unit: DataUnit,
+  ofTokens = false,
+): string[] {
   const { exchanges, staleness, validationLoss: validation, tokensPerSecond: rate, trainingShare: share } = records
   const failed = Object.entries(exchanges.failed).map(([reason, n]) => `${n} ${reason}`)
   return pairs([
@@ -227,7 +234,7 @@ function recordLines(records: RecordsInspection, steps: number | undefined, ofTo
       validation &&
         `${formatLoss(validation.last)}, from ${formatLoss(validation.first)}${formatMetrics(records.metrics, ofTokens)}`,
     ],
-    ['speed', rate === undefined ? undefined : `${formatCount(rate)} tokens/s`],
+    ['speed', rate === undefined ? undefined : `${formatCount(rate)} ${unit}s/s`],
     ['training', share === undefined ? undefined : `${formatPercent(share)} of the time after warm-up`],
     ['exchanges', `${exchanges.ok}/${exchanges.tried} succeeded${failed.length > 0 ? ` (${failed.join(', ')})` : ''}`],
     ['staleness', exchanges.ok > 0 ? `p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max}` : undefined],

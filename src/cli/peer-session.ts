@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { dataUnit } from '../core/data-unit.ts'
 import { MurmurError } from '../core/errors.ts'
 import { isExpert } from '../core/expert-layout.ts'
 import type { LaunchInit } from '../peer/launch.ts'
@@ -259,7 +260,7 @@ async function outcomeText(
       exchanges.tried > 0 &&
         `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
       time.text,
-      cost && costText(cost),
+      cost && costText(cost, dataUnit(specification)),
       ...(summary.result ? resultLines(summary.result) : []),
       checkpoint && `checkpoint ${checkpoint.path}`,
       bestText(summary, specification, directory),
@@ -297,7 +298,7 @@ function validationText({ first, last }: NonNullable<PeerSummary['validation']>,
 function lengthText(summary: PeerSummary, specification: RunSpecification): string {
   const { steps, tokens } = lengthFor(summary, specification)
   const made = stepsDone(summary)
-  const own = `${formatCount(summary.tokens)} tokens`
+  const own = `${formatCount(summary.tokens)} ${dataUnit(specification)}s`
   if (servesOthers(summary)) return `${made} steps on the text of other peers`
   if (steps !== undefined) {
     const note =

@@ -1,9 +1,10 @@
-import test from 'ava'
+import test, { type ExecutionContext } from 'ava'
 import type { Browser, Page } from 'playwright-core'
 import { Dashboard } from '../../src/dashboard/server/dashboard.ts'
 import { findChromium, launchChromium, type WatchedPage, watchedPage } from '../support/browser.ts'
 import { inBrowser } from '../support/in-browser.ts'
 import { watchedSwarm } from '../support/large-swarm.ts'
+import { imageRun, pipelineRun } from '../support/recorded-runs.ts'
 import { type StandInDashboard, standInDashboard } from '../support/stand-in-dashboard.ts'
 import { type SyntheticSwarmInit, syntheticSwarm } from '../support/synthetic-swarm.ts'
 import { until } from '../support/until.ts'
@@ -322,10 +323,12 @@ inBrowser('all curves are in sight at 1280 by 800, with many kinds of failed exc
 })
 
 inBrowser('a figure of zero is zero in its curve too', async t => {
-  const { page, faults } = await stage(t, { lostAt: { 0: START, 1: START, 2: START, 3: START } })
+  const { page, faults } = await stage(t, {
+    lostAt: { 0: START + 9000, 1: START + 9000, 2: START + 9000, 3: START + 9000 },
+  })
   await page.locator('#curves .uplot').first().waitFor()
   await page.locator('[data-figure="tokensPerSecond"]', { hasText: /^0$/ }).waitFor()
-  await page.locator('#curves h2', { hasText: /^Tokens per second0$/ }).waitFor()
+  await page.locator('#curves h2', { hasText: /^Tokens\/s0$/ }).waitFor()
   t.deepEqual(faults, [])
 })
 
@@ -365,14 +368,47 @@ inBrowser("a peer's name never becomes markup", async t => {
   t.deepEqual(faults, [])
 })
 
-inBrowser('a large swarm opens on its distribution, whose outliers can be selected', async t => {
-  const { clock, source } = watchedSwarm(100, 130)
+/** Opens the page of a real dashboard server. */
+async function served(
+  t: ExecutionContext,
+  { clock, source }: Pick<ReturnType<typeof imageRun>, 'clock' | 'source'>,
+  viewport = { width: 1280, height: 800 },
+): Promise<WatchedPage> {
   const dashboard = new Dashboard({ clock, source }, { port: 0, version: 'test' })
-  const { page, faults, close } = await watchedPage(browser, (await dashboard.start()).url)
+  const watched = await watchedPage(browser, (await dashboard.start()).url, { viewport })
   t.teardown(async () => {
-    await close()
+    await watched.close()
     await dashboard.stop()
   })
+  return watched
+}
+
+inBrowser("a phone's first screen has the algorithm, the metric, the time left and the slowest peer", async t => {
+  const { page, faults } = await served(t, imageRun(), { width: 360, height: 740 })
+  await page.locator('#curves h2', { hasText: /^Accuracy0.82$/ }).waitFor()
+  t.is(await page.locator('#method:visible').textContent(), 'averaging: pairwise')
+  t.regex(
+    (await page.locator('#vitals div > :visible').allTextContents()).join(' '),
+    /Accuracy\s0.82.*of 100\sTime left\s1 min 0 s.*Slowest\speer-c/s,
+  )
+  const { y, height } = (await sky(page).boundingBox())!
+  t.true(y + height <= 740, 'the graph follows them, and is in sight too')
+  t.deepEqual(await page.getByText(/token/i).allTextContents(), [])
+  t.deepEqual(faults, [])
+})
+
+inBrowser("a pipeline has only the charts that apply, and its host's warning", async t => {
+  const { page, faults } = await served(t, pipelineRun())
+  await page.locator('#curves h2', { hasText: 'Time training' }).waitFor()
+  await page.locator('#curves h2', { hasText: 'Link rate' }).waitFor()
+  const titles = await page.locator('#curves h2:visible').evaluateAll(all => all.map(each => each.firstChild.data))
+  t.deepEqual(titles, ['Loss', 'Busy share', 'Link rate', 'Tokens/s', 'Bytes per token', 'Time training'])
+  t.is(await page.locator('#cause code').textContent(), '<b>murmur plan</b>')
+  t.deepEqual(faults, [])
+})
+
+inBrowser('a large swarm opens on its distribution, whose outliers can be selected', async t => {
+  const { page, faults } = await served(t, watchedSwarm(100, 130))
   await page.locator('#overview button', { hasText: 'site-7' }).click()
   await page.locator('#detail h2', { hasText: 'site-7' }).waitFor()
   t.regex((await page.locator('#legend').textContent())!, /Partial view: 42 heard in 30s/)

@@ -119,6 +119,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
       totalSteps: TOTAL_STEPS,
       totalTokens: null,
       done: Math.min(1, Math.max(0, ...peers.map(each => each.step)) / TOTAL_STEPS),
+      unit: 'token',
       millisecondsLeft: 95_000,
       tokens: sum(each => each.tokens),
       tokensPerSecond: sum(each => each.tokensPerSecond),

@@ -16,7 +16,8 @@ const NAME = 10
  * @param rows most lines, at least 4
  */
 export function renderMatrix({ peers, edges }: SwarmState, columns: number, rows: number): Span[][] {
-  if (edges.length === 0) return []
+  // Stages pass micro-batches on, which are no exchanges.
+  if (edges.every(({ ok, failed }) => ok + failed === 0)) return []
   const counts = new Map<string, number>()
   for (const { a, b, ok } of edges) for (const id of [a, b]) counts.set(id, (counts.get(id) ?? 0) + ok)
   const longest = Math.max(...peers.map(({ name }) => name.length))

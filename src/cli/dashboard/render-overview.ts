@@ -1,8 +1,9 @@
+import { quantity } from '../../browser/format.ts'
 import { areMany, histogramText, QUARTILE_TITLES } from '../../core/spread.ts'
 import type { Distribution, Overview } from '../../dashboard/api/overview.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
 import { namesText } from '../../run/records/result-text.ts'
-import { formatCount, formatRough } from '../format.ts'
+import { formatCount } from '../format.ts'
 import { type Span, span } from '../progress/line.ts'
 import { peerTable } from '../progress/peer-table.ts'
 import { tableWithin } from '../table.ts'
@@ -12,11 +13,11 @@ const LABEL = 12
 const MOST_NAMED = 3
 
 const MEASURES: Record<Distribution['measure'], [title: string, outlier: string, format: (value: number) => string]> = {
-  loss: ['loss', 'high loss', formatRough],
-  validationLoss: ['validation', 'high valid.', formatRough],
-  tokensPerSecond: ['tokens/s', 'slow', formatCount],
+  loss: ['loss', 'high loss', quantity],
+  validationLoss: ['validation', 'high valid.', quantity],
+  tokensPerSecond: ['speed', 'slow', formatCount],
   step: ['step', 'behind', String],
-  consensusDistance: ['consensus', 'far apart', formatRough],
+  consensusDistance: ['consensus', 'far apart', quantity],
   partners: ['partners', 'isolated', String],
 }
 
@@ -36,10 +37,10 @@ export function caveatLines({ caveats, listenMs }: Overview, columns: number): S
 }
 
 /** The distributions, their outliers and the topology. */
-export function overviewLines({ distributions, topology }: Overview, columns: number): Span[][] {
+export function overviewLines({ distributions, topology }: Overview, columns: number, unit: string): Span[][] {
   const rows = distributions.map(({ measure, count, quartiles, bins }) => {
     const [title, , format] = MEASURES[measure]
-    return [title, count, ...quartiles.map(format), histogramText(bins)]
+    return [measure === 'tokensPerSecond' ? `${unit}s/s` : title, count, ...quartiles.map(format), histogramText(bins)]
   })
   const table = tableWithin(columns, [' '.repeat(LABEL - 2), 'peers', ...QUARTILE_TITLES, 'min to max'], rows)
   const outliers = distributions.flatMap(({ measure, outliers: all }) => {

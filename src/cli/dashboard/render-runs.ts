@@ -2,7 +2,7 @@ import type { RunList, RunSummary } from '../../dashboard/api/runs.ts'
 import { formatCount, formatDuration, formatLoss } from '../format.ts'
 import { tableWithin } from '../table.ts'
 
-const TITLES = ['run', 'state', 'steps', 'validation loss', 'started (UTC)', 'took', 'peers', 'tokens', 'name']
+const TITLES = ['run', 'state', 'steps', 'validation loss', 'started (UTC)', 'took', 'peers', 'trained on', 'name']
 
 /** The runs of a directory as a table, the newest first, with as many columns as fit. Pure. */
 export function renderRuns({ runs }: RunList, columns: number): string[] {
@@ -18,7 +18,7 @@ function cells(run: RunSummary): (string | number)[] {
     new Date(run.from).toISOString().slice(0, 16).replace('T', ' '),
     formatDuration(run.to - run.from),
     run.peers,
-    formatCount(run.tokens),
+    `${formatCount(run.tokens)} ${run.unit}s`,
     run.name ?? '-',
   ]
 }

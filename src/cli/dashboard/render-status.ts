@@ -1,13 +1,14 @@
 import type { Curves, Series } from '../../dashboard/api/curves.ts'
 import type { RunInfo } from '../../dashboard/api/run.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
+import { type Bar, type FigureName, methodText, pipelineBars, swarmFigures } from '../../dashboard/page/figures.ts'
 import { namesText } from '../../run/records/result-text.ts'
 import { costText } from '../cost-text.ts'
-import { formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
+import { formatCount, formatDuration, formatPercent } from '../format.ts'
 import type { Paint } from '../paint.ts'
 import { sparkline } from '../progress/chart.ts'
 import { healthLine } from '../progress/health-line.ts'
-import { fitFields, pad, renderLine, type Span, span } from '../progress/line.ts'
+import { fitFields, pad, renderLine, type Span, span, spansWidth } from '../progress/line.ts'
 import { renderMatrix } from './render-matrix.ts'
 import { caveatLines, notablePeers, overviewLines } from './render-overview.ts'
 
@@ -18,7 +19,9 @@ export interface StatusRenderOptions {
   paint: Paint
 }
 
-const LABEL = 11
+const LABEL = 18
+const VALUE = 10
+const NOTE = 21
 const MOST_ALERTS = 5
 
 /** Lines of an exchange matrix of two peers and how many more there are. */
@@ -38,15 +41,18 @@ export function renderStatus(
   { columns, rows, paint }: StatusRenderOptions,
 ): string[] {
   const { overview } = state
+  const method = methodText(run, state.totals)
   const upper: Span[][] = [
     healthLine(state.health, state.time),
     headLine(run, state, columns),
+    ...(method ? [[span(method)]] : []),
     ...failedLines(run),
     ...(overview ? caveatLines(overview, columns) : []),
     ...waitLines(state),
     ...alertLines(state),
-    ...(overview ? overviewLines(overview, columns) : []),
+    ...(overview ? overviewLines(overview, columns, state.totals.unit) : []),
     ...curveLines(state, curves, columns),
+    ...pipelineLines(state),
     ...costLines(state),
     ...pathLines(state),
     [],
@@ -73,7 +79,7 @@ function headLine(
   { totals, time, peers }: SwarmState,
   columns: number,
 ): Span[] {
-  const { live, lost, left, step, totalSteps, tokens } = totals
+  const { live, lost, left, step, totalSteps, tokens, unit } = totals
   const moment = mode === 'live' ? 'live' : `ended ${new Date(time).toISOString().slice(0, 19).replace('T', ' ')} UTC`
   const there = [`${live} live`, lost > 0 && `${lost} lost`, left > 0 && `${left} left`].filter(Boolean)
   return fitFields(
@@ -86,11 +92,11 @@ function headLine(
       peers.length > 0 ? [span(totalSteps === null ? `step ${step}` : `step ${step}/${totalSteps}`)] : undefined,
       totals.totalTokens === null || totals.done === null
         ? undefined
-        : [span(`${Math.floor(100 * totals.done)}% of ${formatCount(totals.totalTokens)} tokens`)],
+        : [span(`${Math.floor(100 * totals.done)}% of ${formatCount(totals.totalTokens)} ${unit}s`)],
       mode === 'live' && totals.millisecondsLeft
         ? [span(`${formatDuration(totals.millisecondsLeft)} left`)]
         : undefined,
-      tokens > 0 ? [span(`${formatCount(tokens)} tokens`)] : undefined,
+      tokens > 0 ? [span(`${formatCount(tokens)} ${unit}s`)] : undefined,
     ],
     columns,
   )
@@ -116,8 +122,8 @@ function failedLines({ sources }: RunInfo): Span[][] {
 }
 
 /** Bytes have a curve of their own. */
-function costLines({ totals: { cost } }: SwarmState): Span[][] {
-  return cost ? [[span('cost'.padEnd(12), 'faint'), span(costText({ ...cost, bytesPerToken: null }))]] : []
+function costLines({ totals: { cost, unit } }: SwarmState): Span[][] {
+  return cost ? [[span('cost'.padEnd(LABEL + 1), 'faint'), span(costText({ ...cost, bytesPerToken: null }, unit))]] : []
 }
 
 function waitLines({ peers, time }: SwarmState): Span[][] {
@@ -152,24 +158,42 @@ function pathLines({ edges, peers }: SwarmState): Span[][] {
   return [[span(pad('paths', LABEL), 'faint'), span(' '), span(counts, 'strong'), span(pairs && `: ${pairs}`)]]
 }
 
-function curveLines({ totals }: SwarmState, { swarm }: Curves, columns: number): Span[][] {
-  const known = (value: number | null, text: (value: number) => string) => (value === null ? '' : text(value))
-  const { exchanges, staleness, bytesPerToken } = totals
-  const rows: [label: string, value: string, series: Series, between?: readonly [low: number, high: number]][] = [
-    ['loss', known(totals.loss, formatLoss), swarm.loss],
-    ['validation', known(totals.validationLoss, formatLoss), swarm.validationLoss],
-    ['tokens/s', totals.tokensPerSecond > 0 ? formatCount(totals.tokensPerSecond) : '', swarm.tokensPerSecond],
-    ['consensus', known(totals.consensusDistance, formatRough), swarm.consensusDistance],
-    ['staleness', exchanges.ok > 0 ? `${staleness.p50}/${staleness.p95}/${staleness.max}` : '', swarm.staleness],
-    ['exchanges', exchanges.tried > 0 ? `${exchanges.ok}/${exchanges.tried}` : '', swarm.exchangeSuccess, SHARE],
-    ['bytes/token', known(bytesPerToken, formatRough), swarm.bytesPerToken],
-    ['training', known(totals.trainingShare, formatPercent), swarm.trainingShare, SHARE],
+function pipelineLines({ peers, edges }: SwarmState): Span[][] {
+  const { busy, links } = pipelineBars(peers, edges)
+  const lines = (title: string, bars: readonly Bar[]): Span[][] =>
+    bars.map(({ name, text }, i) => figureLine(i === 0 ? title : '', text, name))
+  return [...lines('busy share', busy), ...lines('link rate', links)]
+}
+
+function figureLine(title: string, value: string, note: string): Span[] {
+  return [
+    span(`${pad(title, LABEL)} `, 'faint'),
+    span(`${value.padEnd(VALUE)} `, 'strong'),
+    span(`${note.padEnd(NOTE)} `, 'faint'),
   ]
-  return rows.flatMap(([label, value, series, between]) => {
-    if (value === '') return []
+}
+
+function curveLines({ totals }: SwarmState, { swarm, metrics }: Curves, columns: number): Span[][] {
+  const figures = swarmFigures(totals)
+  const rows: [name: FigureName, series: Series, between?: readonly [low: number, high: number]][] = [
+    ['loss', swarm.loss],
+    ['validationLoss', swarm.validationLoss],
+    ['metric', metrics?.find(({ name }) => name === totals.metrics?.[0]?.name)?.values ?? []],
+    ['slowest', []],
+    ['tokensPerSecond', swarm.tokensPerSecond],
+    ['consensusDistance', swarm.consensusDistance],
+    ['staleness', swarm.staleness],
+    ['exchanges', swarm.exchangeSuccess, SHARE],
+    ['bytesPerToken', swarm.bytesPerToken],
+    ['trainingShare', swarm.trainingShare, SHARE],
+  ]
+  return rows.flatMap(([name, series, between]) => {
+    const figure = figures[name]
+    if (!figure) return []
+    const line = figureLine(figure.title, figure.value, figure.note)
     const known = series.filter(each => each !== null)
-    const room = Math.min(WIDEST_CURVE, columns - LABEL - 16)
-    const curve = known.length > 1 && room >= 4 ? [span(sparkline(known, room, between), 'accent')] : []
-    return [[span(pad(label, LABEL), 'faint'), span(' '), span(pad(value, 13), 'strong'), span('  '), ...curve]]
+    const room = Math.min(WIDEST_CURVE, columns - spansWidth(line))
+    if (known.length > 1 && room >= 4) return [[...line, span(sparkline(known, room, between), 'accent')]]
+    return [[...line.slice(0, -1), span(figure.note, 'faint')]]
   })
 }

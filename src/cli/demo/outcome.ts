@@ -1,8 +1,10 @@
+import { percent, quantity } from '../../browser/format.ts'
+import { dataUnit } from '../../core/data-unit.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import { summarizeSwarm } from '../../run/records/swarm-summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { commandName } from '../command.ts'
-import { formatBytes, formatCount, formatDuration, formatLoss, formatPercent, formatRough } from '../format.ts'
+import { formatBytes, formatCount, formatDuration, formatLoss } from '../format.ts'
 import { withoutControls } from '../output.ts'
 import type { SwarmMeasurement } from './measure.ts'
 import { type DemoSamples, TEMPERATURE } from './sample.ts'
@@ -91,23 +93,25 @@ const ROUTES: Partial<Record<RunSpecification['averaging']['algorithm'], string>
 /** @param columns width of the terminal, if it is one */
 export function outcomeText(
   outcome: DemoOutcome,
-  { specification: { averaging }, directory }: { specification: RunSpecification; directory: string },
+  { specification, directory }: { specification: RunSpecification; directory: string },
   columns = 100,
 ): string {
   const { validationLoss, exchanges, staleness, bytesSent, tokensPerSecond, consensusDistance, samples } = outcome
+  const { averaging } = specification
+  const unit = dataUnit(specification)
   const { averaged, perPeer, alone } = validationLoss
   const failed = Object.entries(exchanges.failed).map(([reason, count]) => `, ${count} ${reason}`)
-  const speed = `${formatCount(tokensPerSecond.total)} tokens/s in total, ${formatPercent(outcome.trainingShare)} of the time in training steps`
+  const speed = `${formatCount(tokensPerSecond.total)} ${unit}s/s in total, ${percent(outcome.trainingShare)} of the time in training steps`
   return [
-    `${outcome.peers} ${outcome.peers === 1 ? 'peer' : 'peers'}, ${formatCount(outcome.parameters)} parameters, ${formatCount(outcome.tokens)} tokens in ${formatDuration(outcome.wallSeconds * 1000)}`,
+    `${outcome.peers} ${outcome.peers === 1 ? 'peer' : 'peers'}, ${formatCount(outcome.parameters)} parameters, ${formatCount(outcome.tokens)} ${unit}s in ${formatDuration(outcome.wallSeconds * 1000)}`,
     `validation loss     averaged model ${formatLoss(averaged.start)} -> ${formatLoss(averaged.end)}; peers ${perPeer.map(peer => formatLoss(peer.end)).join(', ')}`,
     ...(alone ? [`                    a peer that trained alone, for as many steps: ${formatLoss(alone.end)}`] : []),
     `averaging           ${[averaging.algorithm, ROUTES[averaging.algorithm]].filter(Boolean).join(': ')}`,
     `exchanges           ${exchanges.ok} of ${exchanges.tried} succeeded${failed.join('')}`,
     `staleness           p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max} steps`,
     ...boundText(outcome, averaging),
-    `consensus distance  ${formatRough(consensusDistance.start)} -> ${formatRough(consensusDistance.end)}`,
-    `traffic             ${formatBytes(bytesSent.perPeer)} sent per peer, ${formatRough(bytesSent.perToken)} bytes per token`,
+    `consensus distance  ${quantity(consensusDistance.start)} -> ${quantity(consensusDistance.end)}`,
+    `traffic             ${formatBytes(bytesSent.perPeer)} sent per peer, ${quantity(bytesSent.perToken)} bytes per ${unit}`,
     `speed               ${tokensPerSecond.total > 0 ? speed : 'not measured: the run was too short'}`,
     ...(samples ? samplesText(samples, columns) : []),
     '',

@@ -1,8 +1,10 @@
+import { quantity } from '../../browser/format.ts'
 import { isExpert } from '../../core/expert-layout.ts'
 import { partOf } from '../../core/part-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
+import { finalStepOf } from '../../dashboard/page/figures.ts'
 import { shareText } from '../../run/records/delivery-text.ts'
-import { formatBytes, formatCount, formatLoss, formatMoment, formatRough } from '../format.ts'
+import { formatBytes, formatCount, formatLoss, formatMoment } from '../format.ts'
 import type { Style } from '../paint.ts'
 import { pad, type Span, span } from './line.ts'
 import { stateText } from './state-text.ts'
@@ -40,15 +42,16 @@ function styleOf({ presence }: PeerState, { title, style }: Column): Style | und
   return presence === 'lost' && title === 'state' ? 'bad' : 'faint'
 }
 
-/** "training", "lost at 12:51", "left" */
-function doing({ presence, state, missingSince }: PeerState, now: number): string {
+/** "training", "lost at 12:51", "finished", "left" */
+function doing({ presence, state, missingSince, step }: PeerState, now: number, finalStep: number): string {
   if (presence === 'lost') return `lost at ${formatMoment(missingSince!, now)}`
-  return presence === 'left' ? 'left' : stateText(state)
+  if (presence === 'left') return step >= finalStep ? 'finished' : 'left'
+  return stateText(state)
 }
 
 function tableColumns({ peers, time, totals }: SwarmState): Column[] {
   const name = Math.min(24, Math.max(4, ...peers.map(peer => peer.name.length)))
-  const states = peers.map(peer => doing(peer, time).length)
+  const states = peers.map(peer => doing(peer, time, finalStepOf(totals)).length)
   const of = totals.totalSteps === null ? '' : `/${totals.totalSteps}`
   const known = (value: number | null, text: (value: number) => string) => (value === null ? '-' : text(value))
   const shards: Column = {
@@ -60,12 +63,12 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
   const shardsFirst = hostDifferentShards(peers)
   return [
     { title: 'peer', width: name, style: 'strong', cell: peer => peer.name },
-    { title: 'state', width: Math.max(8, ...states), cell: peer => doing(peer, time) },
+    { title: 'state', width: Math.max(8, ...states), cell: peer => doing(peer, time, finalStepOf(totals)) },
     ...(shardsFirst ? [shards] : []),
     { title: 'step', width: -Math.max(6, 2 * of.length - 1), cell: ({ step }) => `${step}${of}` },
     { title: 'loss', width: -7, cell: ({ loss }) => known(loss, formatLoss) },
     ...deliveryColumns(peers),
-    { title: 'tokens/s', width: -8, cell: ({ tokensPerSecond }) => known(tokensPerSecond, formatCount) },
+    { title: `${totals.unit}s/s`, width: -8, cell: ({ tokensPerSecond }) => known(tokensPerSecond, formatCount) },
     { title: 'exchanges', width: -11, cell: ({ exchanges: { ok, tried } }) => (tried > 0 ? `${ok}/${tried}` : '-') },
     { title: 'valid.', width: -7, style: 'good', cell: ({ validationLoss }) => known(validationLoss, formatLoss) },
     { title: 'stale', width: -5, cell: ({ staleness }) => known(staleness, String) },
@@ -77,7 +80,7 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     {
       title: 'consensus',
       width: -9,
-      cell: ({ consensusDistance }) => known(consensusDistance, formatRough),
+      cell: ({ consensusDistance }) => known(consensusDistance, quantity),
     },
     { title: 'sent', width: -8, cell: ({ bytesSent }) => (bytesSent > 0 ? formatBytes(bytesSent) : '-') },
     { title: 'memory', width: -8, cell: ({ memory }) => (memory ? formatBytes(memory.resident) : '-') },

@@ -1,3 +1,4 @@
+import { dataUnit } from '../../core/data-unit.ts'
 import { isPart } from '../../core/part-layout.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
@@ -146,7 +147,7 @@ function plainPeerView(line: (text: string) => void, specification: RunSpecifica
   const isNews = (event: Recorded) => event.time - (shown.get(event.by)?.time ?? 0) >= PLAIN_EVERY_MS
   const show = (state: PeerSummary) => {
     shown.set(state.peer, { time: state.lastTime, step: state.step })
-    line(renderPlain(state, specification ?? {}))
+    line(renderPlain(state, specification ?? {}, dataUnit(specification), swarm.recentLoss(state.peer)))
   }
   const readers = new Set<string>()
   const looks = watchVerdict(swarm, text => line(text))

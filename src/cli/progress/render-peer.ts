@@ -1,3 +1,4 @@
+import type { DataUnit } from '../../core/data-unit.ts'
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
 import type { StepEvent } from '../../core/telemetry.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
@@ -30,10 +31,15 @@ export function renderPeer(
   const { health, time, totals } = swarm
   const lines = [
     health.level === 'waiting' ? undefined : healthLine(health, time), // the next line describes it better
-    progressLine(state, { steps: totals.totalSteps ?? undefined, tokens: totals.totalTokens ?? undefined }, columns),
-    lossLine(state, columns),
+    progressLine(
+      state,
+      { steps: totals.totalSteps ?? undefined, tokens: totals.totalTokens ?? undefined },
+      totals.unit,
+      columns,
+    ),
+    lossLine(state, swarm, columns),
     privacyLine(state, columns),
-    speedLine(state, columns),
+    speedLine(state, totals.unit, columns),
     exchangeLine(state, columns),
     copyLine(state, columns),
     partLine(state, columns),
@@ -52,7 +58,7 @@ function label(text: string): Span {
   return span(text.padEnd(LABEL), 'faint')
 }
 
-function progressLine(state: PeerSummary, length: RunLength, columns: number): Span[] {
+function progressLine(state: PeerSummary, length: RunLength, unit: DataUnit, columns: number): Span[] {
   const { step } = state
   const head = span(stateText(state.state).padEnd(LABEL), 'strong')
   const note = waitingText(state) ?? state.detail
@@ -64,17 +70,17 @@ function progressLine(state: PeerSummary, length: RunLength, columns: number): S
   }
   const left = millisecondsLeft(state, length)
   return withBar(head, done, columns, [
-    [span(progressText(state, lengthFor(state, length)))],
+    [span(progressText(state, lengthFor(state, length), unit))],
     left !== undefined && state.state === 'training' ? [span(`${formatDuration(left)} left`)] : undefined,
     detail,
   ])
 }
 
 /** "40/600 steps"; "swarm: 61% of 20.0M tokens" */
-export function progressText(state: PeerSummary, length: RunLength): string {
+export function progressText(state: PeerSummary, length: RunLength, unit: DataUnit): string {
   if (length.tokens === undefined && length.steps === undefined) return `${state.step} steps`
   if (length.tokens === undefined) return `${state.step}/${length.steps} steps`
-  return `swarm: ${Math.floor(100 * (shareDone(state, length) ?? 0))}% of ${formatCount(length.tokens)} tokens`
+  return `swarm: ${Math.floor(100 * (shareDone(state, length) ?? 0))}% of ${formatCount(length.tokens)} ${unit}s`
 }
 
 /** A head, a bar that fills the remaining width, and fields. */
@@ -89,11 +95,12 @@ export function withBar(
   return [head, ...(room >= 6 ? [...bar(fraction, room), span('  ')] : []), ...text]
 }
 
-function lossLine(state: PeerSummary, columns: number): Span[] | undefined {
+function lossLine(state: PeerSummary, { peers }: SwarmState, columns: number): Span[] | undefined {
   const { lastStep, validation } = state
   if (!lastStep && !validation) return undefined
   const fields: Span[][] = []
-  if (lastStep) fields.push([span(formatLoss(lastStep.loss), 'strong')])
+  const recent = peers.find(({ id }) => id === state.peer)?.loss
+  if (lastStep) fields.push([span(formatLoss(recent ?? lastStep.loss), 'strong')])
   if (validation) {
     fields.push([span('validation ', 'faint'), span(formatLoss(validation.last.loss), 'good')])
     const first = formatLoss(validation.first.loss)
@@ -113,17 +120,17 @@ export function privacyText({ spent, of }: NonNullable<StepEvent['privacy']>): s
   return `epsilon ${spent.toFixed(2)} of ${of} spent`
 }
 
-function speedLine(state: PeerSummary, columns: number): Span[] | undefined {
+function speedLine(state: PeerSummary, unit: DataUnit, columns: number): Span[] | undefined {
   const rate = recentTokensPerSecond(state)
   const share = trainingShare(state)
   if (rate === undefined) return undefined
   return fitFields(
     [label('speed')],
     [
-      [span(`${formatCount(rate)} tokens/s`)],
+      [span(`${formatCount(rate)} ${unit}s/s`)],
       share === undefined ? undefined : [span(`${formatPercent(share)} in training steps`, 'faint')],
       ...waitedTexts(state).map(text => [span(text, 'faint')]),
-      [span(`${formatCount(state.tokens)} tokens`, 'faint')],
+      [span(`${formatCount(state.tokens)} ${unit}s`, 'faint')],
     ],
     columns,
   )

@@ -1,3 +1,4 @@
+import type { DataUnit } from '../../core/data-unit.ts'
 import type { FinalMeanEvent, Recorded } from '../../core/telemetry.ts'
 import { awaitedText, type Wait } from '../../core/wait.ts'
 import { shareText } from '../../run/records/delivery-text.ts'
@@ -9,8 +10,8 @@ import { printable } from './line.ts'
 import { callsText, copiesText, failures, privacyText, progressText } from './render-peer.ts'
 import { stateText, waitedTexts, waitingText } from './state-text.ts'
 
-/** One peer's progress as one line of text, for logs. Pure. */
-export function renderPlain(state: PeerSummary, run: RunLength): string {
+/** One peer's progress as one line of text, for logs. Pure. @param recentLoss the mean that the dashboard shows */
+export function renderPlain(state: PeerSummary, run: RunLength, unit: DataUnit = 'token', recentLoss?: number): string {
   const length = lengthFor(state, run)
   const { step, lastStep, validation, exchanges, copies, calls, membership, bytesSent } = state
   const left = millisecondsLeft(state, length)
@@ -18,11 +19,11 @@ export function renderPlain(state: PeerSummary, run: RunLength): string {
   const failed = failures(exchanges)?.map(({ text }) => text)
   const fields = [
     length.steps === undefined ? `step ${step}` : `step ${step}/${length.steps}`,
-    length.tokens !== undefined && progressText(state, length),
-    lastStep && `loss ${formatLoss(lastStep.loss)}`,
+    length.tokens !== undefined && progressText(state, length, unit),
+    lastStep && `loss ${formatLoss(recentLoss ?? lastStep.loss)}`,
     validation && `validation ${formatLoss(validation.last.loss)}`,
     lastStep?.privacy && privacyText(lastStep.privacy),
-    rate !== undefined && `${formatCount(rate)} tokens/s`,
+    rate !== undefined && `${formatCount(rate)} ${unit}s/s`,
     membership.live > 1 && `${membership.live} live`,
     exchanges.tried > 0 && `exchanges ${exchanges.ok}/${exchanges.tried}${failed ? ` (${failed.join('')})` : ''}`,
     exchanges.ok > 0 && `staleness ${Object.values(stalenessQuantiles(state.staleness)).join('/')}`,

@@ -1,4 +1,5 @@
 import type { SwarmState } from '../../dashboard/api/state.ts'
+import { swarmFigures } from '../../dashboard/page/figures.ts'
 import { formatBytes, formatCount, formatDuration, formatLoss } from '../format.ts'
 import { healthLine } from './health-line.ts'
 import { fitFields, renderLine, type Span, span } from './line.ts'
@@ -44,17 +45,22 @@ function progressLine({ peers, totals }: SwarmState, columns: number): Span[] {
   const head = span(`${live.length} of ${peers.length} peers live  `, 'strong')
   if (done === null) return [head]
   return withBar(head, done, columns, [
-    [span(`${Math.floor(done * 100)}%${totalTokens === null ? '' : ` of ${formatCount(totalTokens)} tokens`}`)],
+    [
+      span(
+        `${Math.floor(done * 100)}%${totalTokens === null ? '' : ` of ${formatCount(totalTokens)} ${totals.unit}s`}`,
+      ),
+    ],
     left !== null && left > 0 ? [span(`${formatDuration(left)} left`)] : undefined,
   ])
 }
 
 function totalsLine({ totals }: SwarmState, columns: number): Span[] {
   const { exchanges, staleness, validationLoss } = totals
+  const speed = swarmFigures(totals).tokensPerSecond
   return fitFields(
     [],
     [
-      [span(`${formatCount(totals.tokensPerSecond)} tokens/s`)],
+      speed && [span(`${speed.value} ${speed.title}`)],
       validationLoss === null ? undefined : [span('validation ', 'faint'), span(formatLoss(validationLoss), 'good')],
       [span(`${exchanges.ok}/${exchanges.tried} exchanges`)],
       failures(exchanges),

@@ -34,6 +34,10 @@ export class WatchedSwarm {
     return this.#swarm.peers.get(peer)?.summary
   }
 
+  recentLoss(peer: string): number | undefined {
+    return this.#swarm.peers.get(peer)?.recentLoss
+  }
+
   /** Of the peers whose events came, in order of appearance. */
   summaries(): PeerSummary[] {
     return Array.from(this.#swarm.peers.values()).flatMap(({ summary }) => summary ?? [])

@@ -9,6 +9,7 @@ export type AlertKind =
   | 'round-trip-slow'
   | 'memory-high'
   | 'peer-lost'
+  | 'peer-warning'
   | 'consensus-distance-growing'
 
 /** A condition that needs attention. It stands as long as its reason does. */

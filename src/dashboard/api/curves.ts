@@ -11,6 +11,8 @@ export interface Curves {
   steps: readonly number[]
   tokens: readonly number[]
   swarm: Readonly<Record<CurveName, Series>>
+  /** The task's own metrics by name, as means over each bucket's evaluations; absent if there are none. */
+  metrics?: readonly { name: string; values: Series }[]
   /** Least and greatest loss of any peer in each bucket: the band that a thousand peers make. */
   lossRange: { least: Series; greatest: Series }
   /** Training loss of each peer, of at most 64: those first seen. */

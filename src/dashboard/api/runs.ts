@@ -1,3 +1,4 @@
+import type { DataUnit } from '../../core/data-unit.ts'
 import type { Curves } from './curves.ts'
 
 /** `GET /api/runs`: all runs recorded in a directory, the newest first. */
@@ -33,6 +34,8 @@ export interface RunSummary {
   done: number | null
   /** Of the peers that recorded here. */
   tokens: number
+  /** What `tokens` counts. */
+  unit: DataUnit
   /** Mean of the peers' latest evaluations, nats per token. */
   validationLoss: number | null
   /** The run that it continues, if any: its folder, or its run id if it is not in this directory. */

@@ -1,3 +1,4 @@
+import type { DataUnit } from '../../core/data-unit.ts'
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
 import type { Cost, DeliveryEvent, StateEvent } from '../../core/telemetry.ts'
 import type { Alert } from './alert.ts'
@@ -134,6 +135,8 @@ export interface EdgeState {
   /** Micro-batches that one of them took from the other, and the milliseconds that the latest ones took; null before the first. */
   calls: number
   callMs: number | null
+  /** The bytes per second that micro-batches carried both ways, over about their last half minute. */
+  callBytesPerSecond?: number
   /** Questions of one of them that the other's model answered. */
   answers: number
   /** Of the latest successful exchange; null before the first. */
@@ -154,13 +157,24 @@ export interface Totals {
   totalTokens: number | null
   /** Share of it that is done, in [0, 1]: of its steps, the mean over the peers. */
   done: number | null
-  /** Milliseconds until the last live peer has finished, at the speed of the last half minute; of peers whose records are known. */
+  /** Milliseconds until the last live peer has finished, at the speed of the last half minute. Without any records, heartbeats give the speed. */
   millisecondsLeft: number | null
+  /** What `tokens` and the figures per token count. */
+  unit: DataUnit
   tokens: number
   tokensPerSecond: number
+  /** The sum of the peers' mean speeds after warm-up. The field is absent while a peer is live, and without records. */
+  meanTokensPerSecond?: number
+  /** The peer that holds the others up; null if their speeds are similar, and absent if they cannot be compared. */
+  slowest?: SlowestPeer | null
   /** Means over the peers. */
   loss: number | null
   validationLoss: number | null
+  /** The mean of the peers' first evaluations. */
+  firstValidationLoss?: number
+  /** The task's own metrics on validation data, as means of the peers' first and latest evaluations. The most telling one comes first. */
+  metrics?: readonly { name: string; first: number | null; last: number }[]
+  /** The share of all peers' wall time after warm-up that went into steps. */
   trainingShare: number | null
   /** Absent without records, and where nobody has waited. */
   waitingShares?: WaitingShares
@@ -169,6 +183,8 @@ export interface Totals {
    * the n live peers: sqrt(mean(d^2) (n - 1) / (2 n)), exact in expectation for pairs drawn at random.
    */
   consensusDistance: number | null
+  /** Whether `consensusDistance` is no estimate, but what the peers measured when they took their final mean. */
+  isBeforeFinalMean?: boolean
   /** Each exchange once. */
   exchanges: ExchangeCounts
   /** Of the last 32 exchanges that each peer initiated, the share that succeeded. */
@@ -179,6 +195,13 @@ export interface Totals {
   /** Of the peers whose cost is known. */
   cost: Cost | null
   warnings: number
+}
+
+export interface SlowestPeer {
+  id: string
+  name: string
+  /** How it was found, for people, such as "sets the pace". */
+  reason: string
 }
 
 /** Of all successful exchanges, in the initiator's local steps. */

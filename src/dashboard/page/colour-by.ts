@@ -16,7 +16,7 @@ interface Measure {
 
 export const measures: Readonly<Record<MeasureName, Measure>> = {
   // Batches alone make the losses of equal models differ by a tenth of a nat.
-  loss: { unit: 'nats per token', range: { least: 0.5 }, value: peer => peer.loss, format: loss },
+  loss: { unit: 'training loss', range: { least: 0.5 }, value: peer => peer.loss, format: loss },
   staleness: { unit: 'steps', range: { from: 0, least: 10 }, value: peer => peer.staleness, format: quantity },
   consensusDistance: {
     unit: 'RMS per parameter',

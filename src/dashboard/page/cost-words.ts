@@ -2,7 +2,7 @@ import { NONE, quantity } from '../../browser/format.ts'
 import type { PeerState } from '../api/state.ts'
 
 export function cpuPerToken(cost: PeerState['cost']): string {
-  return cost?.cpuSecondsPerToken ? scaled(cost.cpuSecondsPerToken, 's') : NONE
+  return cost?.cpuSecondsPerToken ? `${quantity(1000 * cost.cpuSecondsPerToken)} ms` : NONE
 }
 
 /** "3.6 mJ estimated" */

@@ -4,11 +4,12 @@ import type { Curves } from '../api/curves.ts'
 import { Acknowledged } from './acknowledged.ts'
 import { type Attention, attentionOf } from './attention.ts'
 import { showChatLink } from './chat-link.ts'
-import { isColourBy } from './colour-by.ts'
+import { isColourBy, measures } from './colour-by.ts'
 import { showConnection } from './connection-status.ts'
 import { curvesFeed } from './curves/curves-feed.ts'
 import { curvesPanel } from './curves/curves-panel.ts'
 import { detailCard } from './detail-card.ts'
+import { methodText } from './figures.ts'
 import { coveredBy } from './graph/covered.ts'
 import { listenToGraph } from './graph/graph-input.ts'
 import { graphView, type Pointed } from './graph/graph-view.ts'
@@ -28,11 +29,11 @@ import { foundBy, pictureOf, summaryOf } from './picture-of.ts'
 import { type Connection, Player } from './player.ts'
 import { pointedCard } from './pointed-card.ts'
 import { resultPanel } from './result-panel.ts'
-import { momentOf } from './swarm-model.ts'
+import { momentOf, unitOf } from './swarm-model.ts'
 import { tabs } from './tabs.ts'
 import { timeBar } from './time-bar.ts'
 import { tabTitle, verdict } from './verdict.ts'
-import { showVitals } from './vitals.ts'
+import { vitals } from './vitals.ts'
 
 /** Lists are read, not watched: they are written anew at most this often, milliseconds. */
 const LISTS_MS = 1000
@@ -73,6 +74,7 @@ export function dashboardPage(): { start(): void } {
     select(selection)
     if (!selection) sky.focus()
   })
+  const showVitals = vitals(byId('vitals', HTMLElement))
   const showJoin = joinCard(byId('join', HTMLButtonElement))
   const showLegend = legend(byId('legend', HTMLElement))
   const lists = tabs(byId('tabs', HTMLElement))
@@ -92,7 +94,7 @@ export function dashboardPage(): { start(): void } {
       showNow()
     },
   }
-  const showVerdict = verdict(byId('verdict', HTMLElement), attentionEvents)
+  const showVerdict = verdict(byId('verdict', HTMLElement), byId('cause', HTMLElement), attentionEvents)
   const table = peersTable(byId('peers', HTMLElement), id => showPeer(id))
   const showOverview = overviewPanel(byId('overview', HTMLElement), id => showPeer(id))
   const showFeed = eventFeed(byId('events', HTMLElement))
@@ -166,10 +168,14 @@ export function dashboardPage(): { start(): void } {
     setText(byId('title', HTMLElement), model.run?.title ?? 'Murmuration')
     showChatLink(model.run)
     showJoin(model.run)
-    showResult(model.run?.result)
-    showScores(model.run?.resultDistribution)
+    // A replay shows the result once it has reached the last step, as the live page did.
+    const ended =
+      source.phase === 'following' || (model.time ?? 0) >= (model.run?.lastActive ?? 0) ? model.run : undefined
+    showResult(ended?.result)
+    showScores(ended?.resultDistribution)
     showRounds(model.run?.rounds)
-    showVitals(document, model)
+    showVitals(model.totals)
+    setText(byId('method', HTMLElement), methodText(model.run, model.totals))
     byId('search-field', HTMLElement).hidden = model.peers.size < MANY_PEERS && link.search === ''
     time.show(model.run, model.time)
     const attention = attentionOf(model, id => acknowledged.has(id))
@@ -201,13 +207,23 @@ export function dashboardPage(): { start(): void } {
       search: link.search,
     })
     offerOverview(model.overview !== undefined)
-    showOverview(model.overview)
+    offerColours()
+    showOverview(model.overview, unitOf(model))
     showFeed(model.feed, nameOf)
     if (model.time !== undefined) showAlerts(attention, model.time)
     showRun(model.run)
     panel.moveTo(model, source.phase === 'following', selectedPeer())
     detail.show(model, link.selection)
     memory.write({ ...link, at: source.phase === 'paused' ? (model.time ?? link.at) : undefined })
+  }
+
+  /** A measure that no peer has cannot colour the graph. */
+  function offerColours(): void {
+    const peers = [...source.model.peers.values()]
+    for (const [name, { value }] of Object.entries(measures)) {
+      const label = document.querySelector(`[name="colour-by"][value="${name}"]`)!.parentElement!
+      label.hidden = name !== link.colourBy && peers.every(peer => value(peer) === null)
+    }
   }
 
   /** A large swarm opens on its distribution, unless the reader has turned to something else. */

@@ -1,4 +1,4 @@
-import { element, icon, SVG, setAttributes } from '../../browser/element.ts'
+import { element, icon, SVG, setAttributes, withCode } from '../../browser/element.ts'
 import { bytes, duration, quantity, whole } from '../../browser/format.ts'
 import { api } from './api-client.ts'
 import { connectionFacts, peerFacts } from './facts.ts'
@@ -74,7 +74,7 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
     about.replaceChildren(
       element('p', { class: 'id' }, id),
       factList(peerFacts(known, momentOf(model))),
-      ...(known.lastWarning === null ? [] : [element('p', {}, `⚠ ${known.lastWarning}`)]),
+      ...(known.lastWarning === null ? [] : [element('p', {}, ...withCode(`⚠ ${known.lastWarning}`))]),
     )
   }
 

@@ -1,4 +1,16 @@
-import { ago, bytes, duration, loss, NONE, percent, plural, quantity, whole } from '../../browser/format.ts'
+import {
+  ago,
+  bytes,
+  capitalized,
+  count,
+  duration,
+  loss,
+  NONE,
+  percent,
+  plural,
+  quantity,
+  whole,
+} from '../../browser/format.ts'
 import type { Exchange } from '../api/exchange.ts'
 import type { EdgeState, PeerState } from '../api/state.ts'
 import { cpuPerToken, energyPerToken } from './cost-words.ts'
@@ -12,6 +24,7 @@ export type Facts = readonly (readonly [name: string, text: string])[]
 /** What is known of a peer, in rows. */
 export function peerFacts(peer: PeerState, at: Moment): Facts {
   const { exchanges } = peer
+  const { unit = 'token' } = at
   const facts: Facts = [
     ['State', stateWords(peer, at)],
     ['Reason', (peer.state === 'paused' && peer.detail) || NONE],
@@ -20,7 +33,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Updates of its layers', whole(peer.updates ?? null)],
     ['Loss', loss(peer.loss)],
     ['Validation', loss(peer.validationLoss)],
-    ['Tokens per second', whole(peer.tokensPerSecond)],
+    [capitalized(`${unit}s/s`), count(peer.tokensPerSecond)],
     ['Staleness', quantity(peer.staleness)],
     ['Consensus distance', quantity(peer.consensusDistance)],
     ['Exchanges', exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)} of ${whole(exchanges.tried)}`],
@@ -35,9 +48,9 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['Time waiting for the network', percent(peer.waitingShares?.network)],
     ['Shards hosted', shardsText(peer.shards)],
     ['Sent, received', `${bytes(peer.bytesSent)}, ${bytes(peer.bytesReceived)}`],
-    ['CPU per token', cpuPerToken(peer.cost)],
-    ['Bytes per token', quantity(peer.cost?.bytesPerToken)],
-    ['Energy per token', energyPerToken(peer.cost) ?? NONE],
+    [`CPU per ${unit}`, cpuPerToken(peer.cost)],
+    [`Bytes per ${unit}`, quantity(peer.cost?.bytesPerToken)],
+    [`Energy per ${unit}`, energyPerToken(peer.cost) ?? NONE],
     ['Last seen', ago(peer.lastSeenAt, at.now)],
   ]
   return facts.filter(([, text]) => text !== NONE)
@@ -62,6 +75,7 @@ export function connectionFacts(edge: EdgeState, latest: Exchange | undefined, n
       ? []
       : [['Micro-batches passed on', `${whole(edge.calls)}, ${duration(edge.callMs)} each`] as [string, string]]),
     ...(edge.answers === 0 ? [] : [['Requests served', whole(edge.answers)] as [string, string]]),
+    ['Link rate', edge.callBytesPerSecond ? `${bytes(edge.callBytesPerSecond)}/s` : NONE],
     ['Bytes in all', bytes(edge.bytes)],
     ['Latest', ago(edge.lastAt, now)],
   ]
@@ -69,5 +83,5 @@ export function connectionFacts(edge: EdgeState, latest: Exchange | undefined, n
     lines.unshift(['Latest bytes', bytes(latest.bytes)])
     if (latest.outcome !== 'ok') lines.unshift(['Latest one', outcomeWords(latest.outcome)])
   }
-  return lines
+  return lines.filter(([, text]) => text !== NONE)
 }

@@ -51,13 +51,13 @@ function ramp(colourBy: ColourBy, domain: Domain | undefined): HTMLElement[] {
 }
 
 /** By their classes in the style. */
-function marks({ peers, shards, connections, omitted }: Picture): HTMLElement[] {
+function marks({ peers, shards, connections, omitted, sizeMeans = 'speed' }: Picture): HTMLElement[] {
   const statuses = STATUSES.filter(status => peers.some(peer => peer.status === status))
   const part = peers.map(({ shards: own }) => partOf(own)).find(found => found)
   const mark = (name: string, meaning: string) => element('span', { class: `mark ${name}` }, meaning)
   return [
     ...(statuses.length > 1 ? statuses.map(status => mark(`is-${status}`, status)) : []),
-    ...(peers.some(peer => peer.throughput) ? [mark('size', 'tokens per second')] : []),
+    ...(peers.some(peer => peer.throughput) ? [mark('size', sizeMeans)] : []),
     ...(part
       ? [mark('columns', `${part.kind}s of the model, from left to right`), mark('call', 'micro-batches passed on')]
       : []),

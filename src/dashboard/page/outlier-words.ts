@@ -1,4 +1,4 @@
-import { quantity, whole } from '../../browser/format.ts'
+import { count, quantity, whole } from '../../browser/format.ts'
 import type { Distribution, Overview } from '../api/overview.ts'
 
 export const MOST_NAMED = 3
@@ -9,7 +9,7 @@ export const MEASURES: Record<
 > = {
   loss: ['Loss', 'high loss', quantity],
   validationLoss: ['Validation loss', 'high validation loss', quantity],
-  tokensPerSecond: ['Tokens/s', 'slow', whole],
+  tokensPerSecond: ['Speed', 'slow', count],
   step: ['Step', 'behind', whole],
   consensusDistance: ['Consensus', 'far apart', quantity],
   partners: ['Partners', 'isolated', whole],

@@ -1,12 +1,13 @@
-import { plural, whole } from '../../browser/format.ts'
+import { percent, plural, whole } from '../../browser/format.ts'
 import type { PeerState } from '../api/state.ts'
 import type { Attention } from './attention.ts'
 import { type ColourBy, measures } from './colour-by.ts'
+import { partOf } from './graph/marks.ts'
 import type { Picture } from './graph/picture.ts'
 import { hostedParts, lackOf, partsText } from './hosted-parts.ts'
 import { matches } from './lists/columns.ts'
 import { outlierWords } from './outlier-words.ts'
-import type { SwarmModel } from './swarm-model.ts'
+import { type SwarmModel, unitOf } from './swarm-model.ts'
 
 /** Most connections drawn, the latest: beyond that a picture of lines is a grey disc. */
 const MAX_DRAWN = 2000
@@ -23,16 +24,21 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
   const parts = hostedParts(model)
   const { overview } = model
   const outliers = outlierWords(overview)
+  // Later stages and slices count no data of their own, so their speed would make them look idle.
+  const isCut = [...present.values()].some(peer => partOf(peer.shards))
+  const knowsShares = [...present.values()].every(({ known }) => known === 'events')
+  const busyShare = (peer: PeerState): number | null => (knowsShares ? peer.trainingShare : null)
   const caption = (peer: PeerState): string => {
     if (attention.statusOf(peer) === 'lost') return 'lost'
     if (peer.presence === 'live' && peer.state === 'paused') return 'paused'
+    if (isCut && !measure && peer.trainingShare !== null) return `${percent(peer.trainingShare)} busy`
     return outliers.get(peer.id) ?? (value(peer) === null ? '' : format(value(peer)))
   }
   return {
     peers: Array.from(present.values(), peer => ({
       id: peer.id,
       name: peer.name,
-      throughput: peer.tokensPerSecond,
+      throughput: isCut ? busyShare(peer) : peer.tokensPerSecond,
       status: attention.statusOf(peer),
       value: value(peer),
       caption: caption(peer),
@@ -45,6 +51,7 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       ...{ key, a, b, path, answers: answers > 0 },
       weight: most === 0 ? 0 : bytes / most,
     })),
+    sizeMeans: isCut ? 'busy share' : `${unitOf(model)}s/s`,
     omitted: all.length - edges.length,
     notes: overview ? [overview.topology, ...overview.caveats] : ownEdgesNote(model),
     outliers: [...outliers.keys()],

@@ -1,4 +1,4 @@
-import { element } from '../../browser/element.ts'
+import { element, withCode } from '../../browser/element.ts'
 import type { TextTable } from '../api/run.ts'
 
 /** A table of results, above everything else. It folds away, to make room for the replay. */
@@ -17,10 +17,10 @@ export function resultPanel(section: HTMLElement, title: string): (result: TextT
         'tr',
         {},
         element('th', { scope: 'row' }, name),
-        ...cells.map(cell => element('td', {}, cell.replace(' -> ', ' → '))),
+        ...cells.map((cell, i) => element('td', { 'data-title': result.titles[i + 1] }, cell.replace(' -> ', ' → '))),
       ),
     )
     const table = element('table', {}, element('thead', {}, titles), element('tbody', {}, ...rows))
-    content.replaceChildren(table, ...result.notes.map(note => element('p', {}, note)))
+    content.replaceChildren(table, ...result.notes.map(note => element('p', {}, ...withCode(note))))
   }
 }

@@ -5,6 +5,7 @@ import type { Overview } from '../api/overview.ts'
 import type { RunInfo } from '../api/run.ts'
 import type { EdgeState, PeerState, SwarmState, Totals } from '../api/state.ts'
 import type { Delta } from '../api/stream.ts'
+import { finalStepOf } from './figures.ts'
 import { connectionKey } from './graph/picture.ts'
 
 /**
@@ -42,15 +43,20 @@ export const emptyModel: SwarmModel = {
 const MAX_FEED = 300
 const MAX_LATEST = 4096
 
-/** What the words for a peer's state depend on. */
-export function momentOf({ time, totals }: SwarmModel): { readonly now: number; readonly finalStep: number } {
-  return { now: time ?? 0, finalStep: totals ? finalStepOf(totals) : Number.POSITIVE_INFINITY }
-}
+/** What the run's speed and traffic are counted in, in the singular. */
+export const unitOf = ({ totals }: Pick<SwarmModel, 'totals'>): string => totals?.unit ?? 'token'
 
-/** The step from which on a peer that left has finished: any, once all tokens of the run are spent. */
-function finalStepOf({ totalSteps, totalTokens, done }: Totals): number {
-  if (totalTokens !== null && done === 1) return 0
-  return totalSteps ?? Number.POSITIVE_INFINITY
+/** What the words for a peer's state depend on. */
+export function momentOf({ time, totals }: SwarmModel): {
+  readonly now: number
+  readonly finalStep: number
+  readonly unit: string
+} {
+  return {
+    now: time ?? 0,
+    unit: unitOf({ totals }),
+    finalStep: totals ? finalStepOf(totals) : Number.POSITIVE_INFINITY,
+  }
 }
 
 /** The whole state anew. What the feed had stays, if it is of the past of that moment. */

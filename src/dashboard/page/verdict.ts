@@ -1,4 +1,4 @@
-import { element, setAttributes, setText } from '../../browser/element.ts'
+import { element, setAttributes, setMessage, setText } from '../../browser/element.ts'
 import { dayTime, plural } from '../../browser/format.ts'
 import type { Health } from '../api/health.ts'
 import type { Attention } from './attention.ts'
@@ -18,6 +18,7 @@ const MAX_NAMED = 3
 /** On top of the page: whether the swarm is healthy, or what is wrong and since when, with a way to each peer concerned. */
 export function verdict(
   root: HTMLElement,
+  cause: HTMLElement,
   events: VerdictEvents,
 ): (attention: Attention, now: number, nameOf: (peer: string) => string) => void {
   const headline = element('button', { type: 'button', class: 'headline' })
@@ -48,7 +49,10 @@ export function verdict(
     shown = attention
     const { health, alerts, acknowledged } = attention
     setAttributes(root, { 'data-level': health.level, 'data-acknowledged': acknowledged.length > 0 })
-    setText(headline, health.sentence.replace('{since}', dayTime(health.since ?? now, now)))
+    setMessage(headline, health.sentence.replace('{since}', dayTime(health.since ?? now, now)))
+    // The headline says what any other alert is about, but a warning can be about anything.
+    cause.hidden = alerts[0]?.kind !== 'peer-warning'
+    setMessage(cause, cause.hidden ? '' : alerts[0]!.message)
     const concerned = [...new Set(alerts.flatMap(({ peer }) => peer ?? []))]
     const names = concerned.length > 1 ? concerned.slice(0, MAX_NAMED) : []
     if (names.map(nameOf).join('') !== named.textContent) {

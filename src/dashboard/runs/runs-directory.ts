@@ -1,5 +1,6 @@
 import { basename, resolve } from 'node:path'
 import type { Clock } from '../../core/clock.ts'
+import { dataUnit } from '../../core/data-unit.ts'
 import type { RunList, RunState, RunSummary } from '../api/runs.ts'
 import { fileSize } from '../sources/event-file.ts'
 import { type EventFile, findEventFiles } from '../sources/find-event-files.ts'
@@ -114,6 +115,7 @@ export class RunsDirectory {
       ...summary,
       peers: new Set(digests.flatMap(({ peers }) => [...peers])).size,
       tokens: digests.reduce((sum, { tokens }) => sum + tokens, 0),
+      unit: dataUnit(specification),
       validationLoss: losses.length > 0 ? losses.reduce((sum, loss) => sum + loss, 0) / losses.length : null,
       parent: parent ?? null,
     }

@@ -9,6 +9,7 @@ const MAX_BYTES = 256 << 10
 
 const text = z.string().optional().catch(undefined)
 const amount = z.number().positive().optional().catch(undefined)
+const kinded = z.looseObject({ kind: text }).optional().catch(undefined)
 
 /** The keys that mean something to the dashboard. It shows the others as they are. */
 const schema = z.looseObject({
@@ -16,6 +17,8 @@ const schema = z.looseObject({
   parent: text,
   steps: amount,
   tokens: amount,
+  model: kinded,
+  data: kinded,
   heartbeat: z.looseObject({ timeout: amount }).optional().catch(undefined),
   averaging: z
     .looseObject({

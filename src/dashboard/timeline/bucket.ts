@@ -13,6 +13,7 @@ export interface Bucket {
   least: number
   greatest: number
   validation: Mean
+  metrics: Map<string, Mean>
   tokens: number
   squaredDistance: Mean
   tried: number
@@ -41,6 +42,7 @@ export function emptyBucket(): Bucket {
     least: Number.POSITIVE_INFINITY,
     greatest: Number.NEGATIVE_INFINITY,
     validation: mean(),
+    metrics: new Map(),
     tokens: 0,
     squaredDistance: mean(),
     tried: 0,
@@ -66,6 +68,10 @@ export function addLoss(bucket: Bucket, peer: number, loss: number): void {
   addTo(bucket.peerLoss[peer], loss)
 }
 
+export function addMetric({ metrics }: Bucket, name: string, value: number): void {
+  if (Number.isFinite(value)) metrics.set(name, sumOf(metrics.get(name), { sum: value, count: 1 }))
+}
+
 export function joinBuckets(one: Bucket, other: Bucket): Bucket {
   const curves = Math.max(one.peerLoss.length, other.peerLoss.length)
   return {
@@ -75,6 +81,12 @@ export function joinBuckets(one: Bucket, other: Bucket): Bucket {
     least: Math.min(one.least, other.least),
     greatest: Math.max(one.greatest, other.greatest),
     validation: sumOf(one.validation, other.validation),
+    metrics: new Map(
+      [...one.metrics.keys(), ...other.metrics.keys()].map(name => [
+        name,
+        sumOf(one.metrics.get(name), other.metrics.get(name)),
+      ]),
+    ),
     tokens: one.tokens + other.tokens,
     squaredDistance: sumOf(one.squaredDistance, other.squaredDistance),
     tried: one.tried + other.tried,

@@ -6,9 +6,20 @@ import {
   type Recorded,
   type StatusEvent,
 } from '../../core/telemetry.ts'
+import { MOST_METRICS } from '../../run/records/report-schema.ts'
 import { servesOthers } from '../../run/records/run-length.ts'
 import type { CurveName, Curves, Series } from '../api/curves.ts'
-import { addLoss, addTo, type Bucket, emptyBucket, joinBuckets, MAX_COUNTED, MAX_CURVES, meanOf } from './bucket.ts'
+import {
+  addLoss,
+  addMetric,
+  addTo,
+  type Bucket,
+  emptyBucket,
+  joinBuckets,
+  MAX_COUNTED,
+  MAX_CURVES,
+  meanOf,
+} from './bucket.ts'
 import { consensusEstimate } from './consensus-estimate.ts'
 import { finite } from './edge-record.ts'
 import { ExchangeReporters } from './exchange-reporters.ts'
@@ -51,6 +62,7 @@ export class CurveBuckets {
   readonly #reporters = new ExchangeReporters()
   /** Recording hosts of later stages, whose updates are not steps of the run. */
   readonly #serving = new Set<string>()
+  readonly #metrics = new Set<string>()
   #tokensSoFar = 0
   #latest = 0
   /** Grows in a large swarm, whose peers are heard minutes apart. */
@@ -88,6 +100,7 @@ export class CurveBuckets {
         return
       case 'evaluation':
         addTo(bucket.validation, observation.loss)
+        this.#addMetrics(bucket, observation.metrics)
         return
       case 'exchange':
         if (observation.outcome === 'ok' && this.#isUnheard(observation.partner))
@@ -132,6 +145,12 @@ export class CurveBuckets {
       steps: rising(series(({ step }) => step)),
       tokens: rising(series(({ tokensSoFar }) => tokensSoFar)),
       swarm,
+      ...(this.#metrics.size > 0 && {
+        metrics: Array.from(this.#metrics, name => ({
+          name,
+          values: series(({ metrics }) => meanOf(metrics.get(name))),
+        })),
+      }),
       lossRange: { least: series(({ least }) => least), greatest: series(({ greatest }) => greatest) },
       peers: named
         .map(([id, index]) => ({ id, loss: series(({ peerLoss }) => meanOf(peerLoss[index])) }))
@@ -198,6 +217,13 @@ export class CurveBuckets {
     // Without the tokens before a first, rare heartbeat, the swarm would seem to speed up while its peers are heard.
     const presumed = !before && intervalMs > PRESENT_MS ? Math.min(tokens, (tokensPerSecond * intervalMs) / 1000) : 0
     this.#addTokens(peer, tokens, time, presumed > 0 ? (1000 * presumed) / tokensPerSecond : took, presumed)
+  }
+
+  #addMetrics(bucket: Bucket, metrics: Readonly<Record<string, number>> = {}): void {
+    for (const [name, value] of Object.entries(metrics)) {
+      if (this.#metrics.size < MOST_METRICS) this.#metrics.add(name)
+      if (this.#metrics.has(name)) addMetric(bucket, name, value)
+    }
   }
 
   #addBytes(bucket: Bucket, { role, partner, bytesSent, bytesReceived }: CallsEvent | ExchangeEvent): void {

@@ -46,7 +46,11 @@ interface CallReport {
   readonly lastAt: number
   /** Milliseconds that the latest ones took, in the mean. */
   readonly ms: number
+  /** The bytes since the first report and the time that they took. Both sums fade, so that their ratio is a recent rate. */
+  readonly recent: { readonly bytes: number; readonly ms: number }
 }
+
+const RECENT_MS = 30_000
 
 export function edgeId(one: string, other: string): string {
   return one < other ? `${one}|${other}` : `${other}|${one}`
@@ -93,9 +97,17 @@ function addToReports(
     failed: failed + latest.failed,
     bytes: bytes + latest.bytes,
     lastAt: time,
+    recent: recentTraffic(reports[reporter], time, latest.bytes),
     ms: latest.ms.length > 0 ? latest.ms.reduce((sum, each) => sum + each, 0) / latest.ms.length : ms,
   }
   return { ...reports, [reporter]: report }
+}
+
+function recentTraffic(before: CallReport | undefined, time: number, bytes: number): CallReport['recent'] {
+  if (!before) return { bytes: 0, ms: 0 }
+  const ms = Math.max(0, time - before.lastAt)
+  const kept = Math.exp(-ms / RECENT_MS)
+  return { bytes: kept * before.recent.bytes + bytes, ms: kept * before.recent.ms + ms }
 }
 
 function withRoute(edge: EdgeRecord, { path, time }: Recorded<ExchangeEvent | CallsEvent | AnswerEvent>): EdgeRecord {
@@ -163,6 +175,7 @@ export function edgeState(edge: EdgeRecord): EdgeState {
   const calls = eachOnce(edge.calls)
   const answers = eachOnce(edge.answers)
   const lastCalls = calls.toSorted((one, other) => other.lastAt - one.lastAt)[0]
+  const rate = calls.reduce((sum, { recent }) => sum + (recent.ms > 0 ? (1000 * recent.bytes) / recent.ms : 0), 0)
   return {
     a: edge.a,
     b: edge.b,
@@ -174,6 +187,7 @@ export function edgeState(edge: EdgeRecord): EdgeState {
     path: edge.route?.path ?? null,
     calls: calls.reduce((sum, { ok }) => sum + ok, 0),
     callMs: finite(lastCalls?.ms),
+    ...(rate > 0 && { callBytesPerSecond: rate }),
     answers: answers.reduce((sum, { ok }) => sum + ok, 0),
     roundTripMs: finite(last?.ms),
     staleness: finite(last?.staleness),

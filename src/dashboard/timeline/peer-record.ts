@@ -12,6 +12,7 @@ import {
   type ShardCopyEvent,
   type StatusEvent,
   type TrainerEvent,
+  type WarningEvent,
 } from '../../core/telemetry.ts'
 import type { Wait } from '../../core/wait.ts'
 import type { Status } from '../../network/membership/status.ts'
@@ -92,6 +93,10 @@ export interface PeerRecord {
   readonly shardCopies?: readonly Pick<Recorded<ShardCopyEvent>, 'shard' | 'holder' | 'time'>[]
   /** Exponential mean over the steps of `lossWindow`. */
   readonly recentLoss: number | undefined
+  /** The exponential mean of the milliseconds that its recent steps computed, without their waits. */
+  readonly recentStepMs?: number
+  /** The latest warning of each reason since the peer last started, the newest last. */
+  readonly warnings?: readonly Recorded<WarningEvent>[]
   /** Of its latest successful exchanges as initiator, in local steps; as receiver, if it publishes to all peers. */
   readonly recentStaleness: readonly number[]
   /** Milliseconds of its latest successful exchanges with one partner, as initiator. */
@@ -107,6 +112,7 @@ export interface PeerRecord {
 }
 
 const RECENT_DISTANCES = 8
+const RECENT_STEPS = 20
 const RECENT_EXCHANGES = 32
 const MAX_SHARDS = 128
 const MAX_SIGHTINGS = 8
@@ -154,7 +160,25 @@ export function addObservation(record: PeerRecord, observation: Observation): Pe
   const updated: PeerRecord = { ...common, summary: summarize(record.summary, observation) }
   switch (observation.type) {
     case 'step':
-      return { ...updated, recentLoss: movingMean(record.recentLoss, observation.loss, lossWindow(observation.step)) }
+      return {
+        ...updated,
+        recentLoss: movingMean(
+          record.recentLoss,
+          observation.loss,
+          Math.max(1, lossWindow(observation.step) / (observation.merged ?? 1)),
+        ),
+        recentStepMs: movingMean(
+          record.recentStepMs,
+          observation.stepMs,
+          Math.min(updated.summary!.pace.steps, RECENT_STEPS),
+        ),
+      }
+    case 'peer':
+      return record.warnings ? { ...updated, warnings: [] } : updated
+    case 'warning': {
+      const others = record.warnings?.filter(({ reason }) => reason !== observation.reason) ?? []
+      return { ...updated, warnings: latest(others, observation) }
+    }
     case 'incident':
       return observation.kind === 'rollback' ? { ...updated, recentLoss: undefined } : updated
     case 'trainer':

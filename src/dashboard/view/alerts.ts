@@ -77,7 +77,11 @@ export function raiseAlerts(
     drifting(live, thresholds.consensusDistanceGrowth),
   ].filter(condition => condition !== undefined)
   const ofPeers = [...lostLast(states), ...perPeer.sort(criticalFirst)].slice(0, MOST_ALERTS - swarmWide.length)
-  return [...ofPeers, ...swarmWide].sort(criticalFirst).map(condition => raised(condition, swarm))
+  const warnings = live.flatMap(record => warning(record, nameOf(record), swarm.time) ?? [])
+  return [...ofPeers, ...swarmWide, ...warnings]
+    .slice(0, MOST_ALERTS)
+    .sort(criticalFirst)
+    .map(condition => raised(condition, swarm))
 }
 
 /** What an alert is about; `since` where the condition itself says when it began. */
@@ -116,6 +120,22 @@ function diverged({ id, recentLoss }: PeerRecord, name: string): Condition | und
 function concern(live: readonly PeerRecord[], kind: Alert['kind'], level: Alert['level']): Condition | undefined {
   const found = live.flatMap(({ summary }) => summary?.concerns ?? []).find(({ reason }) => reason === kind)
   return found && { kind, level, peer: null, message: shortened(found.message), value: 0, threshold: 0 }
+}
+
+/** Peers do not withdraw their warnings, so one stands for this many milliseconds. */
+const WARNING_MS = 60_000
+
+/** These warnings have alerts of their own, which end with their cause. */
+const CONCERNS: readonly string[] = ['loss-spike', 'served-badly', 'overfitting']
+
+function warning({ id, warnings }: PeerRecord, name: string, now: number): Condition | undefined {
+  // A peer warns only once of the way in which the model is split, and that cannot change during the run.
+  const found = warnings?.findLast(
+    ({ reason, time }) => reason === 'form' || (now - time < WARNING_MS && !CONCERNS.includes(reason)),
+  )
+  if (!found) return undefined
+  const message = `${name}: ${shortened(found.message)}`
+  return { kind: 'peer-warning', level: 'warning', peer: id, message, value: 0, threshold: 0 }
 }
 
 function stale(record: PeerRecord, name: string, threshold: number): Condition | undefined {

@@ -3,6 +3,7 @@ import type { Health } from '../api/health.ts'
 import type { PeerState } from '../api/state.ts'
 
 interface RunTotal {
+  readonly unit?: string | undefined
   readonly totalSteps?: number | null | undefined
   readonly totalTokens?: number | null | undefined
 }
@@ -35,7 +36,9 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
     const note = states.find(({ modelNote }) => modelNote)?.modelNote
     return note ? { ...end, sentence: `${end.sentence}. ${note}` } : end
   }
-  const [worst] = alerts
+  // The other verdicts are more specific than a peer's warning, which often has the same cause.
+  const faults = alerts.filter(({ kind }) => kind !== 'peer-warning')
+  const [worst] = faults
   const [wait] = live.flatMap(each => (each.wait && each.wait.reason !== 'behind' ? each.wait : []))
   // A wait for nobody in particular, as for the quorum, is no fault, and must not hide one.
   if (wait && (wait.sites.length > 0 ? worst?.level !== 'critical' : !worst))
@@ -47,20 +50,31 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
   // Before other alerts: slow and stale exchanges are its symptoms.
   const limit = undelivered(live.filter(deliversLittle)) ?? networkLimit(live)
   if (limit && worst?.level !== 'critical') return verdict('warning', limit)
-  if (worst) return { ...reason(states, alerts, worst), level: live.length === 0 ? 'critical' : worst.level }
+  if (worst) return { ...reason(states, faults, worst), level: live.length === 0 ? 'critical' : worst.level }
   const paused = live.filter(({ state }) => state === 'paused').length
   if (paused > 0 && paused === live.length) return verdict('waiting', `Paused: ${peers(paused)}`)
   if (live.some(({ step, state }) => step > 0 || state === 'training' || state === 'serving')) {
+    const health = withoutFaults(live, alerts)
+    const adding = (words: string): Health => ({ ...health, sentence: health.sentence + words })
     const lag = undelivered(states.filter(peer => peer.presence === 'live' || deliversLittle(peer)))
-    if (lag) return verdict('healthy', `Healthy so far. ${lag}`)
-    if (paused > 0) return verdict('healthy', `Healthy; ${peers(paused)} paused`)
+    if (lag) return adding(`${health.sentence === HEALTHY ? ' so far' : ''}. ${lag}`)
+    if (paused > 0) return adding(`; ${peers(paused)} paused`)
     const pace = paces.find(({ mostlyWaits }) => mostlyWaits) ?? paces[0]
     const advice = pace?.mostlyWaits ? '. Faster sites mostly wait; with --time they would not' : ''
-    if (pace) return verdict('healthy', `Healthy; ${pace.name} sets the pace${advice}`)
-    const alone = live.length === 1 && left.length > 0
-    return verdict('healthy', alone ? 'Healthy; alone: all other peers left' : 'Healthy')
+    if (pace) return adding(`; ${pace.name} sets the pace${advice}`)
+    return live.length === 1 && left.length > 0 ? adding('; alone: all other peers left') : health
   }
   return verdict('waiting', `Starting: ${peers(live.length)}`)
+}
+
+const HEALTHY = 'Healthy'
+
+/** Nothing tells whether the cause of an earlier warning is gone, so a swarm that has one is not called healthy. */
+function withoutFaults(live: readonly PeerState[], warnings: readonly Alert[]): Health {
+  if (warnings[0]) return { ...reason(live, warnings, warnings[0]), level: 'warning' }
+  const [first, ...others] = live.filter(peer => peer.warnings > 0)
+  if (!first) return verdict('healthy', HEALTHY)
+  return verdict('healthy', `Running; ${others.length > 0 ? peers(1 + others.length) : first.name} warned earlier`)
 }
 
 function networkLimit(states: readonly PeerState[]): string | undefined {
@@ -116,7 +130,7 @@ function ended(
   states: readonly PeerState[],
   left: readonly PeerState[],
   alerts: readonly Alert[],
-  { totalSteps, totalTokens }: RunTotal,
+  { totalSteps, totalTokens, unit = 'token' }: RunTotal,
 ): Health {
   const steps = Math.max(...left.map(({ step }) => step))
   const share = totalTokens ? states.reduce((sum, { tokens }) => sum + tokens, 0) / totalTokens : 1
@@ -126,7 +140,7 @@ function ended(
     done >= 0 && !totalSteps
       ? `${Math.floor(100 * done)}% of the run`
       : totalTokens
-        ? `${Math.floor(100 * share)}% of the tokens`
+        ? `${Math.floor(100 * share)}% of the ${unit}s`
         : `${steps} of ${totalSteps} steps`
   const sentence = finished
     ? `Finished: ${peers(left.length)}${steps > 0 || totalSteps ? `, ${steps} steps` : ''}`
@@ -156,6 +170,7 @@ function reason(states: readonly PeerState[], alerts: readonly Alert[], { kind, 
 
 const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {
   'peer-lost': who => `${who} lost`,
+  'peer-warning': who => `Warning from ${who}`,
   'loss-diverged': who => `Loss not finite on ${who}`,
   'loss-spike': () => 'Loss spike',
   'served-badly': () => 'The model serves a site badly',

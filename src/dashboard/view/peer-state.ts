@@ -1,3 +1,4 @@
+import type { DataUnit } from '../../core/data-unit.ts'
 import { noExchanges } from '../../core/exchange-counts.ts'
 import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { median } from '../../core/median.ts'
@@ -27,6 +28,7 @@ export interface ViewContext {
   totalSteps: number | undefined
   /** Where the run's length is in tokens of all peers. */
   totalTokens?: number | undefined
+  unit?: DataUnit
   algorithm?: string | undefined
   isSecure?: boolean | undefined
 }
@@ -42,6 +44,8 @@ export function peerState(
   const { id, summary, heartbeat, trainer, reported, answered, witnessed } = record
   const { presence, since } = presenceAt(swarm, record, at, context.timeoutMs)
   const status = heartbeat?.status
+  const exchanges = summary?.exchanges ?? reported?.exchanges ?? witnessed.exchanges
+  const staleness = finite(medianStaleness(record))
   return {
     id,
     name: context.nameOf(id),
@@ -60,12 +64,13 @@ export function peerState(
     tokensPerSecond: presence === 'live' ? finite(pace(record)) : null,
     loss: finite(record.recentLoss ?? status?.loss),
     validationLoss: finite(summary?.validation?.last.loss),
-    staleness: finite(medianStaleness(record)),
+    // A heartbeat says 0 before the first exchange too.
+    staleness: staleness === 0 && exchanges.ok === 0 ? null : staleness,
     exchangePeriod: finite(exchangePeriod(record)),
     copyAge: summary?.copies?.age ?? null,
     consensusDistance: finite(record.recentDistance ?? (summary ? undefined : witnessedDistance(record))),
     trainingShare: finite(summary && trainingShare(summary)),
-    exchanges: summary?.exchanges ?? reported?.exchanges ?? witnessed.exchanges,
+    exchanges,
     bytesSent: summary?.bytesSent ?? (reported ? reported.bytesSent + answered.sent : witnessed.sent),
     bytesReceived:
       summary?.bytesReceived ?? (reported ? reported.bytesReceived + answered.received : witnessed.received),

@@ -1,3 +1,4 @@
+import { dataUnit } from '../../core/data-unit.ts'
 import type { Alert, AlertHistory, AlertThresholds } from '../api/alert.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { ShownSpecification } from '../sources/shown-specification.ts'
@@ -28,6 +29,7 @@ export function viewContext(run: {
     timeoutMs: (specification?.heartbeat?.timeout ?? TIMEOUT) * 1000,
     totalSteps: specification?.steps,
     totalTokens: specification?.tokens,
+    unit: dataUnit(specification),
     algorithm: specification?.averaging?.algorithm,
     isSecure: specification?.averaging?.secure,
     thresholds: thresholdsFor(specification),

@@ -1,14 +1,17 @@
 import { sumExchanges } from '../../core/exchange-counts.ts'
 import { areMany } from '../../core/spread.ts'
 import { costOf, noCost, sumCosts } from '../../run/records/cost-totals.ts'
+import { MOST_METRICS } from '../../run/records/report-schema.ts'
 import { millisecondsLeft } from '../../run/records/run-length.ts'
 import { mergeStaleness } from '../../run/records/staleness-counts.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
+import { summarizeSwarm } from '../../run/records/swarm-summary.ts'
 import type { PeerState, Totals } from '../api/state.ts'
 import { consensusEstimate } from '../timeline/consensus-estimate.ts'
 import { finite, unreported } from '../timeline/edge-record.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import { stalenessOf, type ViewContext } from './peer-state.ts'
+import { slowestPeer } from './slowest-peer.ts'
 import { stalenessDistribution } from './staleness-distribution.ts'
 
 /** Of all peers together. @param states of the swarm's peers, in any order. Pure. */
@@ -32,8 +35,14 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   const reporting = new Set(states.filter(({ exchanges }) => exchanges.tried > 0).map(({ id }) => id))
   const summaries = records.flatMap(({ summary }) => summary ?? [])
   const knowsBytes = !areMany(records.length) || summaries.length === records.length
-  const waited = (cause: 'sites' | 'network'): number =>
-    mean(counted.map(state => (state.trainingShare === null ? null : (state.waitingShares?.[cause] ?? 0)))) ?? 0
+  // The order is fixed, so that sums are the same in a snapshot and in a delta.
+  const recorded = counted
+    .map(({ id }) => id)
+    .sort()
+    .flatMap(id => swarm.peers.get(id)?.summary ?? [])
+  const spent = (on: 'stepMs' | 'sitesMs' | 'networkMs' | 'wallMs'): number =>
+    recorded.reduce((total, { pace }) => total + (pace[on] ?? 0), 0)
+  const waited = (cause: 'sites' | 'network'): number => Math.min(1, spent(`${cause}Ms`) / spent('wallMs'))
   return {
     live: live.length,
     lost: states.filter(({ presence }) => presence === 'lost').length,
@@ -42,15 +51,19 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     totalSteps: context.totalSteps ?? null,
     totalTokens: context.totalTokens ?? null,
     done: shareDone(live.length > 0 ? live : states, Math.max(tokens, ...summaries.map(countedTokens)), context),
-    millisecondsLeft: timeLeft(swarm, live, context),
+    millisecondsLeft: timeLeft(swarm, live, context) ?? timeLeftByHeartbeats(live, tokens, context),
+    unit: context.unit ?? 'token',
     tokens,
     tokensPerSecond: Math.min(
       Number.MAX_VALUE,
       sum(state => state.tokensPerSecond ?? 0),
     ), // untrusted input
+    ...(live.length === 0 && meanSpeed(recorded, counted)),
+    ...slowestPeer(swarm, counted),
     loss: mean(counted.map(({ loss }) => loss)),
     validationLoss: mean(counted.map(({ validationLoss }) => validationLoss)),
-    trainingShare: mean(counted.map(state => state.trainingShare)),
+    ...validationTotals(recorded),
+    trainingShare: finite(spent('stepMs') / spent('wallMs')),
     ...(counted.some(state => state.waitingShares) && {
       waitingShares: { sites: waited('sites'), network: waited('network') },
     }),
@@ -58,6 +71,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
       mean(counted.map(({ consensusDistance }) => square(consensusDistance))),
       counted.length,
     ),
+    ...finalDistance(recorded),
     // Pairs are forgotten for lack of room: they count only for initiators that report no exchanges themselves.
     exchanges: sumExchanges([
       ...states.map(({ exchanges }) => exchanges),
@@ -97,6 +111,63 @@ function timeLeft(
     return (summary && millisecondsLeft(summary, { steps, tokens })) ?? []
   })
   return times.length > 0 ? Math.max(...times) : null
+}
+
+function timeLeftByHeartbeats(
+  live: readonly PeerState[],
+  allTokens: number,
+  { totalSteps, totalTokens }: ViewContext,
+): number | null {
+  const training = live.filter(({ known, step, tokensPerSecond }) => known === 'status' && step > 0 && tokensPerSecond)
+  if (training.length === 0) return null
+  const msFor = (tokens: number, perSecond: number): number => (1000 * Math.max(0, tokens)) / perSecond
+  if (totalTokens !== undefined)
+    return finite(
+      msFor(
+        totalTokens - allTokens,
+        training.reduce((sum, peer) => sum + peer.tokensPerSecond!, 0),
+      ),
+    )
+  if (totalSteps === undefined) return null
+  return finite(
+    Math.max(
+      ...training.map(({ step, tokens, tokensPerSecond }) =>
+        msFor(((totalSteps - step) * tokens) / step, tokensPerSecond!),
+      ),
+    ),
+  )
+}
+
+/** Peers without records are taken to have trained for as long as those with records. */
+function meanSpeed(recorded: readonly PeerSummary[], all: readonly PeerState[]): Pick<Totals, 'meanTokensPerSecond'> {
+  const { tokens, tokensPerSecond } = summarizeSwarm(recorded)
+  const speed = finite(tokensPerSecond.total * (all.reduce((sum, peer) => sum + peer.tokens, 0) / tokens))
+  return speed ? { meanTokensPerSecond: speed } : {}
+}
+
+/** The final mean measures the distance exactly, while the estimate from recent exchanges lags behind. */
+function finalDistance(recorded: readonly PeerSummary[]): Partial<Totals> {
+  if (!recorded.every(({ result, finalMean }) => result && finalMean)) return {}
+  const squared = mean(recorded.map(({ finalMean }) => square(finalMean!.distance)))
+  return squared === null ? {} : { consensusDistance: Math.sqrt(squared), isBeforeFinalMean: true }
+}
+
+/** These metrics come before all others, the last one first. */
+const LEADING_METRICS = ['accuracy', 'exactMatch']
+
+function validationTotals(recorded: readonly PeerSummary[]): Pick<Totals, 'firstValidationLoss' | 'metrics'> {
+  const all = recorded.flatMap(({ validation }) => validation ?? [])
+  const firstValidationLoss = mean(all.map(({ first }) => finite(first.loss)))
+  const metrics = [...new Set(all.flatMap(({ last }) => Object.keys(last.metrics ?? {})))]
+    .slice(0, MOST_METRICS)
+    .sort((a, b) => LEADING_METRICS.indexOf(b) - LEADING_METRICS.indexOf(a))
+    .flatMap(name => {
+      const at = (when: 'first' | 'last'): number | null => mean(all.map(each => finite(each[when].metrics?.[name])))
+      const [first, last] = [at('first'), at('last')]
+      // Long answers never match exactly, however well the model learns.
+      return last === null || (name === 'exactMatch' && !first && !last) ? [] : { name, first, last }
+    })
+  return { ...(firstValidationLoss !== null && { firstValidationLoss }), ...(metrics.length > 0 && { metrics }) }
 }
 
 function mean(values: readonly (number | null)[]): number | null {

@@ -1,11 +1,15 @@
 import { recall, remember } from '../../../browser/browser-memory.ts'
-import { element } from '../../../browser/element.ts'
+import { element, setText } from '../../../browser/element.ts'
 import { type ChartAxis, type ChartView, MOST_SMOOTHING, parseView } from './chart-view.ts'
 
 const KEY = 'murmuration-curves'
 
 /** The controls above the curves. `changed` is called after each change. */
-export function chartControls(changed: (view: ChartView) => void): { root: HTMLElement; readonly view: ChartView } {
+export function chartControls(changed: (view: ChartView) => void): {
+  root: HTMLElement
+  readonly view: ChartView
+  setUnit(unit: string): void
+} {
   let view = parseView(recall(KEY))
   const over = element(
     'select',
@@ -32,6 +36,7 @@ export function chartControls(changed: (view: ChartView) => void): { root: HTMLE
   })
   return {
     root,
+    setUnit: unit => setText(over.lastElementChild!, `${unit}s`),
     get view() {
       return view
     },

@@ -1,7 +1,10 @@
-import { loss, quantity } from '../../../browser/format.ts'
+import { element } from '../../../browser/element.ts'
+import { capitalized, loss, quantity, score, whole } from '../../../browser/format.ts'
 import type { CurveName, Curves } from '../../api/curves.ts'
 import type { Totals } from '../../api/state.ts'
-import type { SwarmModel } from '../swarm-model.ts'
+import { metricTitle, pipelineBars, settingOf } from '../figures.ts'
+import { type SwarmModel, unitOf } from '../swarm-model.ts'
+import { barChart } from './bar-chart.ts'
 import { chartControls } from './chart-controls.ts'
 import type { Figures, Line } from './drawing.ts'
 import { horizontalAxis } from './horizontal-axis.ts'
@@ -25,27 +28,44 @@ const MAX_SINGLE = 40
 /** Most points of a curve: more of them in a small plot are noise. */
 const MAX_POINTS = 128
 
+/** So many of the task's own metrics get a chart. */
+const MAX_METRICS = 4
+
 export function curvesPanel(root: HTMLElement): CurvesPanel {
   const losses = plot({ title: 'Loss', headed: ['mean', 'validation', 'selected'], format: loss, axisFormat: quantity })
-  const others = swarmPlots.map(init => ({ curve: init.curve, plot: plot({ ...init, headed: ['all'] }) }))
+  let unit = 'token'
+  let algorithm: unknown
+  let metricNames: readonly string[] = []
+  const metrics = Array.from({ length: MAX_METRICS }, () =>
+    plot({ title: '', headed: ['validation'], format: score, axisFormat: quantity }),
+  )
+  const others = swarmPlots(unit).map(init => ({ curve: init.curve, plot: plot({ ...init, headed: ['all'] }) }))
   const staleness = stalenessHistogram()
-  const outcomes = outcomeBars()
+  const outcomes = barChart('Outcomes', 'outcomes')
+  const busy = barChart('Busy share', 'pipeline')
+  const links = barChart('Link rate', 'pipeline')
   const controls = chartControls(draw)
   const place = (curve: CurveName) => others.find(other => other.curve === curve)!.plot.root
   losses.root.classList.add('wide')
-  root.append(
-    controls.root,
+  const charts = element(
+    'div',
+    { class: 'cards' },
     losses.root,
+    ...metrics.map(metric => metric.root),
+    busy.root,
+    links.root,
     place('tokensPerSecond'),
     place('consensusDistance'),
     staleness.root,
     place('exchangeSuccess'),
-    outcomes.root,
     place('roundTripMs'),
     place('bytesPerToken'),
     place('trainingShare'),
+    outcomes.root,
   )
-  const plots: Plot[] = [losses, ...others.map(other => other.plot)]
+  root.append(controls.root, charts)
+  const plots: Plot[] = [losses, ...metrics, ...others.map(other => other.plot)]
+  for (const each of plots) each.root.hidden = each !== losses
   let shown: { curves: Curves; selected: string | undefined } | undefined
 
   function draw(): void {
@@ -54,12 +74,33 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
     const { over, log, smoothing } = controls.view
     const points = pointsOf(curves, positionsOf(curves, over), MAX_POINTS)
     const incidents = (curves.incidents ?? []).map(({ kind, time }) => ({ kind, x: positionOf(time)! }))
-    const common = { xs: points.xs, axis: horizontalAxis(over), log, smoothing, incidents }
+    const common = { xs: points.xs, axis: horizontalAxis(over, false, unit), log, smoothing, incidents }
     losses.show({ ...common, lines: lossLines(curves, selected, points.of) })
+    for (const [i, metric] of metrics.entries()) {
+      const series = curves.metrics?.find(({ name }) => name === metricNames[i])
+      metric.root.hidden = !series
+      // A metric may be zero or negative, which a logarithmic scale cannot show.
+      if (series) metric.show({ ...common, log: false, lines: [validationLine(points.of(series.values))] })
+    }
     for (const { curve, plot } of others) {
       const values = points.of(curves.swarm[curve])
+      plot.root.hidden = !applies(curve, values, algorithm)
       plot.show({ ...common, lines: [{ label: 'all', values, colour: 'curve', width: 1.75, noisy: true }] })
     }
+  }
+
+  /** The run's algorithm, unit and metrics may become known after its first curves. */
+  function nameCharts(model: SwarmModel): void {
+    const names = model.totals?.metrics?.map(({ name }) => name) ?? metricNames
+    const averaging = settingOf(model.run, 'averaging', 'algorithm')
+    if (algorithm === averaging && unit === unitOf(model) && names.join() === metricNames.join()) return
+    unit = unitOf(model)
+    algorithm = averaging
+    metricNames = names
+    controls.setUnit(unit)
+    for (const [i, { title }] of swarmPlots(unit).entries()) others[i]!.plot.rename(title)
+    for (const [i, name] of names.entries()) metrics[i]?.rename(capitalized(metricTitle(name, unit === 'token')))
+    draw()
   }
 
   /** Where a moment lies on the horizontal axis. */
@@ -76,12 +117,19 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
     },
     moveTo(model, atEnd, selected) {
       const { totals } = model
+      nameCharts(model)
       const position = positionOf(atEnd ? undefined : model.time)
       const chosen = selected === undefined ? undefined : model.peers.get(selected)?.loss
       losses.moveTo(position, { mean: totals?.loss, validation: totals?.validationLoss, selected: chosen })
       for (const other of others) other.plot.moveTo(position, { all: totals && figureOf(totals, other.curve) })
-      staleness.show(model.totals?.staleness)
-      outcomes.show(model.totals?.exchanges)
+      for (const [i, metric] of metrics.entries()) metric.moveTo(position, { validation: totals?.metrics?.[i]?.last })
+      // Synchronous algorithms have no setting for staleness, and none to show.
+      const canBeStale = totals?.staleness.max || settingOf(model.run, 'averaging', 'staleness')
+      staleness.show(canBeStale ? totals?.staleness : undefined)
+      outcomes.show(outcomeBars(totals?.exchanges), `${whole(totals?.exchanges.tried)} tried`)
+      const pipeline = pipelineBars([...model.peers.values()], model.edges.values())
+      busy.show(pipeline.busy, 'of wall time')
+      links.show(pipeline.links, 'both ways')
     },
     restyle() {
       for (const each of plots) each.restyle()
@@ -89,10 +137,18 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
   }
 }
 
+function applies(curve: CurveName, values: Line['values'], algorithm: unknown): boolean {
+  // Nobody answers a publication, so the only round trips are those of the final mean.
+  if (curve === 'roundTripMs' && algorithm === 'fragments') return false
+  // A curve of zeros measures something that this run does not do, unless all its exchanges fail.
+  return values.filter(value => value || (value === 0 && curve === 'exchangeSuccess')).length > 1
+}
+
 /** The swarm's figure of the moment; undefined where the totals have none. */
 function figureOf(totals: Totals, curve: CurveName): Figures[string] {
   if (curve === 'exchangeSuccess') return totals.recentSuccess
   if (curve === 'roundTripMs' || curve === 'staleness' || curve === 'peers') return undefined
+  if (curve === 'tokensPerSecond' && totals.left > 0) return totals.meanTokensPerSecond ?? totals.tokensPerSecond
   return totals[curve]
 }
 
@@ -111,16 +167,11 @@ function lossLines(
         ]
       : peers.map((peer): Line => ({ label: peer.id, values: values(peer.loss), colour: 'curve', faint: true }))
   lines.push({ label: 'mean', values: values(swarm.loss), colour: 'curve', width: 2, noisy: true })
-  if (swarm.validationLoss.some(value => value !== null)) {
-    lines.push({
-      label: 'validation',
-      values: values(swarm.validationLoss),
-      colour: 'curve-2',
-      width: 1.75,
-      dash: [6, 3],
-      dots: true,
-    })
-  }
+  if (swarm.validationLoss.some(value => value !== null)) lines.push(validationLine(values(swarm.validationLoss)))
   if (chosen) lines.push({ label: 'selected', values: values(chosen.loss), colour: 'ink', width: 1.75, noisy: true })
   return lines
+}
+
+function validationLine(values: Line['values']): Line {
+  return { label: 'validation', values, colour: 'curve-2', width: 1.75, dash: [6, 3], dots: true }
 }

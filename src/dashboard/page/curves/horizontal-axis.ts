@@ -29,9 +29,9 @@ const countAxis = (unit: string): HorizontalAxis => ({
 })
 
 /** Several runs began at different times: they are compared from their beginnings on. */
-export function horizontalAxis(over: ChartAxis, fromBeginning = false): HorizontalAxis {
+export function horizontalAxis(over: ChartAxis, fromBeginning = false, unit = 'token'): HorizontalAxis {
   if (over === 'time') return fromBeginning ? elapsedAxis : clockAxis
-  return countAxis(over === 'steps' ? 'step' : 'token')
+  return countAxis(over === 'steps' ? 'step' : unit)
 }
 
 function multiples(from: number, to: number, step: number): number[] {

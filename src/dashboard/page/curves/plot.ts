@@ -13,14 +13,16 @@ export interface Plot {
   show(drawing: Drawing): void
   /** The position that the page shows, undefined at the end; what comes after it is dimmed. */
   moveTo(position: number | undefined, figures?: Figures): void
+  rename(title: string): void
   restyle(): void
 }
 
 export function plot(init: PlotInit): Plot {
+  const title = document.createTextNode(init.title)
   const heading = element('small')
   const area = element('div', { class: 'area', role: 'img' })
   const nothing = element('p', { class: 'nothing' }, 'Nothing to draw yet.')
-  const root = element('section', { class: 'plot' }, element('h2', {}, init.title, heading), area, nothing)
+  const root = element('section', { class: 'plot' }, element('h2', {}, title, heading), area, nothing)
   area.hidden = true
   const later = element('div', { class: 'later' })
   const incidents = element('div')
@@ -88,7 +90,7 @@ export function plot(init: PlotInit): Plot {
     if (text === headingText) return
     headingText = text
     heading.replaceChildren(...parts.map(part => element('span', { class: part.class }, part.text)))
-    setAttributes(area, { 'aria-label': `${init.title}: ${text || 'nothing yet'}` })
+    setAttributes(area, { 'aria-label': `${title.data}: ${text || 'nothing yet'}` })
   }
 
   function mark(): void {
@@ -123,6 +125,11 @@ export function plot(init: PlotInit): Plot {
       figures = nextFigures
       mark()
       showValues()
+    },
+    rename(next) {
+      if (title.data === next) return
+      title.data = next
+      headingText = ''
     },
     restyle: () => drawn?.redraw(false),
   }

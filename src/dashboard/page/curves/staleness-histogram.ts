@@ -12,20 +12,15 @@ export function stalenessHistogram(): Histogram {
   const figures = element('small')
   const bars = element('div', { class: 'histogram', role: 'img' })
   const scale = element('div', { class: 'scale' }, element('span'), element('span', {}, 'local steps'), element('span'))
-  const nothing = element('p', { class: 'nothing' }, 'No exchange has succeeded yet.')
   const heading = element('h2', {}, 'Staleness', figures)
-  const root = element('section', { class: 'plot' }, heading, bars, scale, nothing)
+  const root = element('section', { class: 'plot', hidden: true }, heading, bars, scale)
   return {
     root,
     show(staleness) {
       const bins = staleness?.bins ?? []
       const most = bins.reduce((greatest, bin) => Math.max(greatest, bin.count), 0)
-      bars.hidden = scale.hidden = most === 0
-      nothing.hidden = most > 0
-      if (!staleness || most === 0) {
-        setText(figures, '')
-        return
-      }
+      root.hidden = most === 0
+      if (!staleness || most === 0) return
       setText(figures, `median ${staleness.p50}, p95 ${staleness.p95}`)
       setAttributes(bars, {
         'aria-label': `Staleness: ${bins.map(bin => `${span(bin)}: ${plural(bin.count, 'exchange')}`).join('; ')}`,

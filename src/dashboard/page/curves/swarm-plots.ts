@@ -1,13 +1,13 @@
-import { count, duration, percent, quantity } from '../../../browser/format.ts'
+import { capitalized, count, duration, percent, quantity } from '../../../browser/format.ts'
 import type { CurveName } from '../../api/curves.ts'
 import type { PlotInit } from './drawing.ts'
 
 /** The curves of a swarm beside its losses, for one run and for several. */
-export const swarmPlots: readonly (PlotInit & { curve: CurveName })[] = [
-  { curve: 'tokensPerSecond', title: 'Tokens per second', format: count, zeroBased: true },
+export const swarmPlots = (unit: string): (PlotInit & { curve: CurveName })[] => [
+  { curve: 'tokensPerSecond', title: capitalized(`${unit}s/s`), format: count, zeroBased: true },
   { curve: 'consensusDistance', title: 'Consensus distance', format: quantity, zeroBased: true },
   { curve: 'exchangeSuccess', title: 'Recent success', format: percent, range: [0, 1.04] },
   { curve: 'roundTripMs', title: 'Round trip', format: duration, zeroBased: true },
-  { curve: 'bytesPerToken', title: 'Bytes per token', format: quantity, zeroBased: true },
+  { curve: 'bytesPerToken', title: `Bytes per ${unit}`, format: quantity, zeroBased: true },
   { curve: 'trainingShare', title: 'Time training', format: percent, range: [0, 1.04] },
 ]

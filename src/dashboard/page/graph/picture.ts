@@ -5,6 +5,8 @@ export type PeerStatus = 'live' | 'warning' | 'critical' | 'lost' | 'left' | 'fi
 
 /** What the graph draws: the swarm at one moment, free of where the numbers came from. */
 export interface Picture {
+  /** What the size of a node shows, for the legend. */
+  readonly sizeMeans?: string
   readonly peers: readonly PicturedPeer[]
   readonly connections: readonly PicturedConnection[]
   /** Connections that are not drawn: too many lines hide each other. */

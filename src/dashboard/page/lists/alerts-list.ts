@@ -1,4 +1,4 @@
-import { element, setText } from '../../../browser/element.ts'
+import { element, setText, withCode } from '../../../browser/element.ts'
 import { dayTime, duration, plural } from '../../../browser/format.ts'
 import type { Alert, AlertKind, PastAlert } from '../../api/alert.ts'
 import { api } from '../api-client.ts'
@@ -14,6 +14,7 @@ const titles: Readonly<Record<AlertKind, string>> = {
   'exchange-success-low': 'Exchanges fail',
   'round-trip-slow': 'Slow exchanges',
   'memory-high': 'Low memory',
+  'peer-warning': 'Warning',
   'peer-lost': 'Peer lost',
   'consensus-distance-growing': 'Consensus distance grows',
 }
@@ -85,7 +86,7 @@ function row(alert: Alert, when: string, action?: 'acknowledge' | 'undo'): HTMLE
     { class: action === 'acknowledge' ? alert.level : 'over' },
     element('strong', {}, titles[alert.kind] ?? alert.kind),
     element('span', { class: 'when' }, when),
-    element('span', { class: 'message' }, alert.message),
+    element('span', { class: 'message' }, ...withCode(alert.message)),
     ...(alert.peer === null ? [] : [button('peer', 'Show peer', alert.peer)]),
     ...(action ? [button(action, action === 'undo' ? 'Undo' : 'Acknowledge', alert.id)] : []),
   )

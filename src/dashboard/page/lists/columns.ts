@@ -1,4 +1,4 @@
-import { ago, bytes, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
+import { ago, bytes, capitalized, count, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
 import { type HostedPart, lackOf, partsText } from '../hosted-parts.ts'
 import type { TableColumn } from './table-column.ts'
@@ -8,6 +8,7 @@ export interface Moment {
   readonly now: number
   /** The step with which a peer has finished. */
   readonly finalStep: number
+  readonly unit?: string
   readonly parts?: readonly HostedPart[]
 }
 
@@ -18,7 +19,7 @@ const numeric = (
   label: string,
   value: (peer: PeerState) => number | null,
   format: (value: number | null) => string,
-  more: Pick<Column, 'title' | 'room' | 'optional'> = {},
+  more: Pick<Column, 'title' | 'room' | 'optional' | 'labelIn'> = {},
 ): Column => ({ key, label, sortBy: value, text: peer => format(value(peer)), ...more })
 
 /** The columns of the table of peers. The card of a selected peer has the rest. */
@@ -35,8 +36,11 @@ export const columns: readonly Column[] = [
     text: (peer, { parts = [] }) =>
       [partsText(peer), lackOf(peer, parts).split(',')[0]].filter(Boolean).join(': ') || NONE,
   },
-  numeric('loss', 'Loss', peer => peer.loss, loss, { title: 'Training loss, nats per token' }),
-  numeric('speed', 'Tokens/s', peer => peer.tokensPerSecond, whole, { title: 'Tokens per second' }),
+  numeric('loss', 'Loss', peer => peer.loss, loss, { title: 'Training loss, mean of the recent steps' }),
+  numeric('speed', 'Speed', peer => peer.tokensPerSecond, count, {
+    labelIn: ({ unit }) => capitalized(`${unit}s/s`),
+    optional: true,
+  }),
   numeric('step', 'Step', peer => peer.step, whole, { room: 'medium' }),
   numeric('delivered', 'Delivered', peer => peer.delivery?.delivered ?? null, percent, {
     title: 'Share of its change that has reached the shared model',
@@ -61,15 +65,18 @@ export const columns: readonly Column[] = [
     label: 'Exchanges',
     title: 'Exchanges that it initiated: succeeded, of all tried',
     room: 'medium',
-    sortBy: peer => peer.exchanges.tried,
+    optional: true,
+    sortBy: peer => peer.exchanges.tried || null,
     text: ({ exchanges }) => (exchanges.tried === 0 ? NONE : `${whole(exchanges.ok)}/${whole(exchanges.tried)}`),
   },
   numeric('staleness', 'Staleness', peer => peer.staleness, quantity, {
     title: 'Median staleness, local steps',
+    optional: true,
     room: 'medium',
   }),
   numeric('consensusDistance', 'Consensus', peer => peer.consensusDistance, quantity, {
-    title: 'Consensus distance, RMS per parameter',
+    title: 'Distance to its partners, RMS per parameter',
+    optional: true,
     room: 'wide',
   }),
   numeric('training', 'Training', peer => peer.trainingShare, percent, {

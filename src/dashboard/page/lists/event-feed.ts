@@ -1,4 +1,4 @@
-import { element } from '../../../browser/element.ts'
+import { element, withCode } from '../../../browser/element.ts'
 import { clock } from '../../../browser/format.ts'
 import type { FeedEntry } from '../../api/feed.ts'
 
@@ -41,6 +41,6 @@ function newLine(entry: FeedEntry, nameOf: (peer: string) => string): HTMLLIElem
     { class: entry.level, 'data-kind': entry.kind },
     time,
     who,
-    element('span', {}, sign + entry.text),
+    element('span', {}, ...withCode(sign + entry.text)),
   )
 }

@@ -1,5 +1,5 @@
 import { element, setAttributes, setText } from '../../../browser/element.ts'
-import { whole } from '../../../browser/format.ts'
+import { capitalized, whole } from '../../../browser/format.ts'
 import type { Distribution, Overview } from '../../api/overview.ts'
 import { MEASURES, MOST_NAMED } from '../outlier-words.ts'
 
@@ -7,17 +7,18 @@ import { MEASURES, MOST_NAMED } from '../outlier-words.ts'
 export function overviewPanel(
   pane: HTMLElement,
   select: (id: string) => void,
-): (overview: Overview | undefined) => void {
+): (overview: Overview | undefined, unit: string) => void {
   const cards = Object.entries(MEASURES).map(([measure, [title, , format]]) => ({ measure, ...card(title, format) }))
   pane.append(element('div', { class: 'distributions' }, ...cards.map(({ root }) => root)))
   pane.addEventListener('click', event => {
     const { peer } = (event.target as HTMLElement).dataset
     if (peer !== undefined) select(peer)
   })
-  return overview => {
+  return (overview, unit) => {
     for (const { measure, root, show } of cards) {
       const distribution = overview?.distributions.find(each => each.measure === measure)
       root.hidden = !distribution
+      if (measure === 'tokensPerSecond') setText(root.querySelector('h2')!, capitalized(`${unit}s/s`))
       if (distribution) show(distribution)
     }
   }

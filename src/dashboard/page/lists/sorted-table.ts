@@ -65,6 +65,7 @@ export function sortedTable<T, Context = void>(
     }
     fill(rows)
     columns.forEach((column, c) => {
+      if (column.labelIn && shown.length > 0) setText(heads[c]!.firstElementChild!, column.labelIn(context))
       if (!column.optional) return
       const hidden = shown.every(row => column.sortBy(row) === null)
       for (const row of table.rows) setAttributes(row.cells[c]!, { hidden })

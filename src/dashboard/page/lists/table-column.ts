@@ -2,6 +2,8 @@
 export interface TableColumn<T, Context = void> {
   readonly key: string
   readonly label: string
+  /** Replaces the label once there are rows, where it depends on the run. */
+  labelIn?(context: Context): string
   /** Longer words for the heading, where the label is short. */
   readonly title?: string
   /** Text aligns to the left, and sorts from A to Z first. */

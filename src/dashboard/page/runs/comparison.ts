@@ -19,15 +19,15 @@ export interface Comparison {
 const MAX_POINTS = 400
 const MAX_EVALUATIONS = 64
 
-const plots: readonly (PlotInit & { curve: CurveName })[] = [
+const plots = (unit: string): (PlotInit & { curve: CurveName })[] => [
   { curve: 'validationLoss', title: 'Validation loss', format: loss, axisFormat: quantity },
   { curve: 'loss', title: 'Training loss', format: loss, axisFormat: quantity },
-  ...swarmPlots,
+  ...swarmPlots(unit),
 ]
 
 /** The curves of several runs over each other, and a table of what they came to and of the settings that differ. */
 export function comparison(root: HTMLElement, leaveOut: (run: string) => void): Comparison {
-  const drawn = plots.map(init => ({ curve: init.curve, plot: plot(init) }))
+  const drawn = plots('token').map(init => ({ curve: init.curve, plot: plot(init) }))
   const controls = chartControls(draw)
   const table = comparisonTable(leaveOut)
   const [validation, training, ...others] = drawn.map(({ plot }) => plot.root)
@@ -42,6 +42,10 @@ export function comparison(root: HTMLElement, leaveOut: (run: string) => void): 
 
   function draw(): void {
     const { over, log, smoothing } = controls.view
+    const [first = 'token', other] = new Set(shown.map(({ summary }) => summary.unit))
+    const unit = other ? 'item' : first
+    controls.setUnit(unit)
+    for (const [i, { title }] of plots(unit).entries()) drawn[i]!.plot.rename(title)
     const runs = shown.map(({ summary, curves }) => {
       const positions = positionsOf(curves, over, trainsFrom(curves)).map(x => Math.max(0, x))
       const [points, few] = [MAX_POINTS, MAX_EVALUATIONS].map(most => pointsOf(curves, positions, most))
@@ -49,7 +53,7 @@ export function comparison(root: HTMLElement, leaveOut: (run: string) => void): 
     })
     const xs = [...new Set(runs.flatMap(({ points, few }) => [...points.xs, ...few.xs]))].sort((a, b) => a - b)
     const places = new Map(xs.map((x, i) => [x, i]))
-    const common: Omit<Drawing, 'lines'> = { xs, axis: horizontalAxis(over, true), log, smoothing }
+    const common: Omit<Drawing, 'lines'> = { xs, axis: horizontalAxis(over, true, unit), log, smoothing }
     for (const { curve, plot } of drawn) {
       const sparse = curve === 'validationLoss'
       const lines = runs.map(({ summary, curves, points, few }, i): Line => {

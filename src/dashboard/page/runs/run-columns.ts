@@ -9,7 +9,7 @@ export const runColumns: readonly TableColumn<RunSummary>[] = [
   {
     key: 'validationLoss',
     label: 'Validation loss',
-    title: 'Latest validation loss, nats per token: the mean over the peers',
+    title: 'Latest validation loss: the mean over the peers',
     sortBy: ({ validationLoss }) => validationLoss,
     text: ({ validationLoss }) => loss(validationLoss),
   },
@@ -31,7 +31,13 @@ export const runColumns: readonly TableColumn<RunSummary>[] = [
   },
   { key: 'peers', label: 'Peers', room: 'wide', sortBy: ({ peers }) => peers, text: ({ peers }) => whole(peers) },
   { key: 'step', label: 'Steps', room: 'medium', sortBy: ({ step }) => step, text: ({ step }) => whole(step) },
-  { key: 'tokens', label: 'Tokens', room: 'wide', sortBy: ({ tokens }) => tokens, text: ({ tokens }) => count(tokens) },
+  {
+    key: 'tokens',
+    label: 'Trained on',
+    room: 'wide',
+    sortBy: ({ tokens }) => tokens,
+    text: ({ tokens, unit }) => `${count(tokens)} ${unit}s`,
+  },
   {
     key: 'parent',
     label: 'Continues',

@@ -72,7 +72,7 @@ test('shares are drawn between nothing and all', t => {
   const view = new RunView({ clock: systemClock, source }, { version: 'test' })
   const size = { columns: 80, rows: 24, paint: plainPaint }
   const lines = renderStatus(view.info(), view.state(), source.timeline.curves(), size)
-  t.regex(lines.find(line => line.startsWith('exchanges'))!, /8\/8 +█{8}$/)
+  t.regex(lines.find(line => line.startsWith('exchanges'))!, /100% +8 of 8 +█{8}$/)
 })
 
 test('a lost peer is named in the verdict and marked in the table', t => {

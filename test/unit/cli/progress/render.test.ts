@@ -108,7 +108,7 @@ test('one peer at 80 columns', t => {
   t.deepEqual(lines, [
     'Healthy',
     'training  ━━━━━━━━━━━━━───────────────────────────  200/600 steps  20s left',
-    'loss      0.7443  validation 2.5000  from 5.5000  █▇▇▆▆▅▅▄▄▄▃▃▃▃▂▂▂▂▂▁▁▁▁▁',
+    'loss      0.8983  validation 2.5000  from 5.5000  █▇▇▆▆▅▅▄▄▄▃▃▃▃▂▂▂▂▂▁▁▁▁▁',
     'speed     10.2k tokens/s  80% in training steps  102k tokens',
     'peers     4 live  2/3 exchanges  1 busy  staleness 3/3/3',
     'traffic   3 kB sent  2.7 kB received',

@@ -72,7 +72,7 @@ test('numbers are short, and unknown values a dash', t => {
   t.deepEqual([0, 0.0001, 0.07, 0.107, 0.9].map(percent), ['0%', '0.1%', '7.0%', '11%', '90%'])
   t.deepEqual([0.984, 0.9996, 1, null].map(percent), ['98.4%', '99.9%', '100%', '–'])
   t.deepEqual([0, 0.00612, 0.0001, 78.123, 23_456].map(quantity), ['0', '0.00612', '1.0e-4', '78.1', '23.5k'])
-  t.is(loss(2.56789), '2.568')
+  t.is(loss(2.56789), '2.5679')
   t.deepEqual(
     [0.9, 59.9, 119, 7200, 200_000].map(seconds => ago(0, 1000 * seconds)),
     ['now', '59 s ago', '1 min ago', '2 h ago', '2 d ago'],

@@ -15,6 +15,7 @@ const run: RunSummary = {
   step: 419,
   totalSteps: 1000,
   done: 0.419,
+  unit: 'token',
   tokens: 1,
   validationLoss: null,
   parent: null,

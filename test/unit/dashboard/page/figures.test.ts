@@ -1,0 +1,91 @@
+import test from 'ava'
+import { renderStatus } from '../../../../src/cli/dashboard/render-status.ts'
+import { outcomeOf } from '../../../../src/cli/demo/outcome.ts'
+import { plainPaint } from '../../../../src/cli/paint.ts'
+import { plainView } from '../../../../src/cli/progress/peer-view.ts'
+import type { Recorded } from '../../../../src/core/telemetry.ts'
+import { swarmFigures } from '../../../../src/dashboard/page/figures.ts'
+import { swarmState } from '../../../../src/dashboard/view/swarm-state.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { watchedSwarm } from '../../../support/large-swarm.ts'
+import { atSecond, imageRun, pipelineRun, SITES } from '../../../support/recorded-runs.ts'
+import { stepEvent } from '../../run/records/events.ts'
+
+function statusOf({ view, source }: ReturnType<typeof imageRun>): string {
+  const size = { columns: 200, rows: 100, paint: plainPaint }
+  return renderStatus(view.info(), view.state(), source.timeline.curves(), size).join('\n')
+}
+
+test('the figures say whether a run learns, who is slow and when it ends', t => {
+  const { view, source } = imageRun()
+  t.like(swarmFigures(view.state().totals), {
+    metric: { title: 'accuracy', value: '0.82', note: 'from 0.04' },
+    slowest: { value: 'peer-c', note: '25% as fast' },
+    timeLeft: { value: '1 min 0 s', note: '40% done' },
+  })
+  const { values } = source.timeline.curves().metrics!.find(({ name }) => name === 'accuracy')!
+  t.is(values.at(-1)!.toFixed(2), '0.82')
+})
+
+test('heartbeats alone tell who is slow and when the run ends', t => {
+  const { view } = watchedSwarm(100, 130)
+  const { swarm, at } = view.latest()
+  const { totals, peers } = swarmState(swarm, at, { ...view.context(), totalSteps: 1000 })
+  const { step } = peers.find(({ name }) => name === 'site-9')!
+  t.like(totals, { slowest: { name: 'site-9' }, millisecondsLeft: (1000 * (1000 - step) * 512) / 102 })
+})
+
+test("terminals count images, and print the dashboard's loss", t => {
+  const run = imageRun()
+  t.regex(statusOf(run), /^averaging: pairwise$.*^accuracy +0\.82 .*^images\/s +96 /ms)
+  t.notRegex(statusOf(run), /token/)
+  const lines: string[] = []
+  const specification = parseSpecification('model: {kind: mlp}\ndata: {kind: images, images: digits}')
+  const log = plainView(line => lines.push(line), { shape: 'peer', specification })
+  for (const event of run.events.filter(({ by }) => by === SITES[0])) log.write(event)
+  log.stop()
+  t.regex(lines.at(-1)!, new RegExp(`loss ${run.view.state().peers[0]!.loss!.toFixed(4)} .* 32 images/s`))
+})
+
+test("a finished run has the speed, the consensus distance and the share of training of the demo's summary", t => {
+  const result = { model: 'a', finalMean: true, sharedWith: [], notSharedWith: [], missing: [], remedy: null }
+  const time = atSecond(50)
+  const { view } = imageRun([
+    stepEvent({ time, step: 41, tokens: 32 * 41, wallMs: 10_000 }),
+    ...SITES.flatMap((by, i): Recorded[] => [
+      { type: 'final-mean', peers: 3, distance: i + 1, before: 1, after: 1, by, time },
+      { type: 'result', ...result, by, time },
+      { type: 'state', state: 'stopped', by, time },
+    ]),
+  ])
+  const measured = { averaged: 1, perPeer: [1, 1, 1], consensusDistance: 0 }
+  const summaries = SITES.map(id => view.latest().swarm.peers.get(id)!.summary!)
+  const demo = outcomeOf(summaries, { parameters: 1, wallSeconds: 1, start: measured, end: measured })
+  t.like(view.state().totals, {
+    meanTokensPerSecond: demo.tokensPerSecond.total,
+    consensusDistance: demo.consensusDistance.end,
+    trainingShare: demo.trainingShare,
+  })
+})
+
+test('a pipeline shows busy shares and link rates in place of exchanges', t => {
+  const text = statusOf(pipelineRun())
+  t.regex(text, /^3 stages$.*^slowest +peer-b +60% busy$.*^busy share +20% +stage-0 at peer-a$/ms)
+  t.regex(text, /^link rate +2\.00 kB\/s +peer-a ↔ peer-b\n +4\.00 kB\/s +peer-b ↔ peer-c$/m)
+  t.notRegex(text, /^(exchanges|staleness|consensus)/m)
+})
+
+test('a swarm with a peer that has warned is not called healthy', t => {
+  const after = (reason: string, seconds: number): string =>
+    imageRun([{ type: 'warning', reason, message: 'Look', by: SITES[1], time: atSecond(40 - seconds) }]).view.state()
+      .health.sentence
+  t.deepEqual(
+    [imageRun().view.state().health.sentence, after('relayed', 10), after('relayed', 70), after('form', 70)],
+    [
+      'Healthy',
+      'Warning from peer-b since {since}',
+      'Running; peer-b warned earlier',
+      'Warning from peer-b since {since}',
+    ],
+  )
+})
