@@ -123,7 +123,11 @@ export class CurveBuckets {
     const upTo = Math.floor(this.#reportedUpTo() / this.#bucketMs)
     const ratio = (part: number, whole: number) => (whole > 0 ? part / whole : null)
     const peers = this.#indices.size
-    const knowsBytes = !areMany(peers) || this.#indices.keys().every(peer => this.#reporters.records(peer))
+    const ids = [...this.#indices.keys()]
+    // Nobody reports the traffic between two unheard peers.
+    const knowsBytes = areMany(peers)
+      ? ids.every(peer => this.#reporters.records(peer))
+      : ids.filter(peer => this.#isUnheard(peer)).length < 2
     const swarm: Record<CurveName, Series> = {
       loss: series(({ loss }) => meanOf(loss)),
       validationLoss: series(({ validation }) => meanOf(validation)),

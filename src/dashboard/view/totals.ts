@@ -35,6 +35,9 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   const reporting = new Set(states.filter(({ exchanges }) => exchanges.tried > 0).map(({ id }) => id))
   const summaries = records.flatMap(({ summary }) => summary ?? [])
   const knowsBytes = !areMany(records.length) || summaries.length === records.length
+  // The traffic between two peers that are known only through others is missing, so their tokens must not count.
+  const isPartial = summaries.length > 0 && records.filter(({ summary, reported }) => !summary && !reported).length > 1
+  const bytesPerToken = isPartial ? summarizeSwarm(summaries).bytesSent.perToken : bytesSent / (tokens - tokensBefore)
   // The order is fixed, so that sums are the same in a snapshot and in a delta.
   const recorded = counted
     .map(({ id }) => id)
@@ -80,7 +83,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     recentSuccess: outcomes.length > 0 ? outcomes.filter(Boolean).length / outcomes.length : null,
     staleness: stalenessDistribution(mergeStaleness(records.map(stalenessOf))),
     bytesSent,
-    bytesPerToken: tokens > tokensBefore && bytesSent > 0 && knowsBytes ? bytesSent / (tokens - tokensBefore) : null,
+    bytesPerToken: knowsBytes && bytesPerToken > 0 ? finite(bytesPerToken) : null,
     cost: costOf(states.map(({ id }) => swarm.peers.get(id)?.summary?.cost ?? noCost).reduce(sumCosts, noCost)),
     warnings: sum(state => state.warnings),
   }

@@ -52,7 +52,7 @@ test('the statement counts members that the audit log had no room for, and lists
 })
 
 test('a page opens with its result, and shows commands as code without the path of the program', t => {
-  const page = reportPage(largeReport(3), undefined, { times: { ended: 0, ms: 1000, site: 'site-0' } })
+  const page = reportPage(largeReport(3), undefined, { times: { ended: 0, ms: 1000, stepMs: 1, site: 'site-0' } })
   t.regex(page, /<\/h1>\n<p><strong>From the starting model to the final one: accuracy/)
   t.regex(page, /<\/table>.*To find out: <code>murmur train<\/code>/s)
 })

@@ -5,6 +5,7 @@ import { plainPaint } from '../../../../src/cli/paint.ts'
 import { plainView } from '../../../../src/cli/progress/peer-view.ts'
 import type { Recorded } from '../../../../src/core/telemetry.ts'
 import { swarmFigures } from '../../../../src/dashboard/page/figures.ts'
+import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
 import { swarmState } from '../../../../src/dashboard/view/swarm-state.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { watchedSwarm } from '../../../support/large-swarm.ts'
@@ -88,4 +89,14 @@ test('a swarm with a peer that has warned is not called healthy', t => {
       'Warning from peer-b since {since}',
     ],
   )
+})
+
+test("one site's records give the bytes per image that all sites' records give", t => {
+  const { view, events } = imageRun()
+  const own = emptySwarm()
+  for (const event of events.filter(({ by }) => by === SITES[0])) observe(own, event)
+  const heard = { step: 40, tokens: 32 * 40, loss: 1, staleness: 1, tokensPerSecond: 32, backend: 'cpu' }
+  for (const peer of SITES.slice(1))
+    observe(own, { ...heard, type: 'status', state: 'training', peer, by: SITES[0], time: atSecond(40) })
+  t.is(swarmState(own, atSecond(40), view.context()).totals.bytesPerToken, view.state().totals.bytesPerToken)
 })
