@@ -402,7 +402,7 @@ inBrowser("a pipeline has only the charts that apply, and its host's warning", a
   await page.locator('#curves h2', { hasText: 'Time training' }).waitFor()
   await page.locator('#curves h2', { hasText: 'Link rate' }).waitFor()
   const titles = await page.locator('#curves h2:visible').evaluateAll(all => all.map(each => each.firstChild.data))
-  t.deepEqual(titles, ['Loss', 'Busy share', 'Link rate', 'Tokens/s', 'Bytes per token', 'Time training'])
+  t.deepEqual(titles, ['Loss', 'Tokens/s', 'Busy share', 'Link rate', 'Bytes per token', 'Time training'])
   t.is(await page.locator('#cause code').textContent(), '<b>murmur plan</b>')
   t.deepEqual(faults, [])
 })

@@ -171,7 +171,7 @@ export function dashboardPage(): { start(): void } {
     // A replay shows the result once it has reached the last step, as the live page did.
     const ended =
       source.phase === 'following' || (model.time ?? 0) >= (model.run?.lastActive ?? 0) ? model.run : undefined
-    showResult(ended?.result)
+    showResult(ended?.result, !ended?.resultDistribution)
     showScores(ended?.resultDistribution)
     showRounds(model.run?.rounds)
     showVitals(model.totals)

@@ -2,14 +2,18 @@ import { element, withCode } from '../../browser/element.ts'
 import type { TextTable } from '../api/run.ts'
 
 /** A table of results, above everything else. It folds away, to make room for the replay. */
-export function resultPanel(section: HTMLElement, title: string): (result: TextTable | undefined) => void {
+export function resultPanel(
+  section: HTMLElement,
+  title: string,
+): (result: TextTable | undefined, startsOpen?: boolean) => void {
   const content = element('div', { tabindex: 0 })
   const heading = element('summary', {}, title)
-  section.append(element('details', { open: '' }, heading, content))
+  const details = section.appendChild(element('details', {}, heading, content))
   let shown: string | undefined
-  return result => {
+  return (result, startsOpen = true) => {
     section.hidden = !result
     if (!result || JSON.stringify(result) === shown) return
+    if (shown === undefined) details.open = startsOpen
     shown = JSON.stringify(result)
     const titles = element('tr', {}, ...result.titles.map(title => element('th', { scope: 'col' }, title)))
     const rows = result.rows.map(([name = '', ...cells]) =>

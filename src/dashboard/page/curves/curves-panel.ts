@@ -37,7 +37,7 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
   let algorithm: unknown
   let metricNames: readonly string[] = []
   const metrics = Array.from({ length: MAX_METRICS }, () =>
-    plot({ title: '', headed: ['validation'], format: score, axisFormat: quantity }),
+    plot({ title: '', headed: ['validation'], format: score, zeroBased: true, axisFormat: quantity }),
   )
   const others = swarmPlots(unit).map(init => ({ curve: init.curve, plot: plot({ ...init, headed: ['all'] }) }))
   const staleness = stalenessHistogram()
@@ -52,9 +52,9 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
     { class: 'cards' },
     losses.root,
     ...metrics.map(metric => metric.root),
+    place('tokensPerSecond'),
     busy.root,
     links.root,
-    place('tokensPerSecond'),
     place('consensusDistance'),
     staleness.root,
     place('exchangeSuccess'),

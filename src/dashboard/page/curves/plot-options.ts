@@ -49,7 +49,7 @@ export function plotOptions(init: PlotInit, { lines, axis, log, zoomed }: PlotOp
         size: (_plot, ticks) => Math.max(3.1, 0.35 + 0.48 * longest(ticks)) * rem,
         gap: 0.25 * rem,
         // A low chart needs close ticks to have more than one.
-        space: (_plot, _axis, _min, _max, height) => Math.min(1.6 * rem, Math.max(0.7 * rem, height / 5)),
+        space: (_plot, _axis, _min, _max, height) => Math.min(1.6 * rem, Math.max(rem, height / 5)),
         ...(log && {
           splits: (plot: uPlot, _axis: number, from: number, to: number) =>
             logTicks(from, to, plot.bbox.height / devicePixelRatio / (1.6 * rem)),
