@@ -1,6 +1,7 @@
 import { dataUnit } from '../../core/data-unit.ts'
 import { isPart } from '../../core/part-layout.ts'
 import type { Recorded } from '../../core/telemetry.ts'
+import { WARNING_FROM } from '../../dashboard/view/health.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -97,7 +98,9 @@ function plainSwarmView(line: (text: string) => void, specification: RunSpecific
     line(renderSwarmLine(swarm.state()))
   }
   let level = 'healthy'
-  const looks = watchVerdict(swarm, (text, now) => {
+  const looks = watchVerdict(swarm, (text, found) => {
+    // A peer's warning has its own line, and must not hide a later problem of the same level.
+    const now = text.startsWith(WARNING_FROM) ? 'healthy' : found
     // A problem's sentence has figures that change with every look.
     if (now !== level) line(text)
     level = now

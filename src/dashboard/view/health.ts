@@ -69,6 +69,9 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
 
 const HEALTHY = 'Healthy'
 
+/** A verdict begins with these words if peers' warnings are all that is wrong. */
+export const WARNING_FROM = 'Warning from'
+
 /** Nothing tells whether the cause of an earlier warning is gone, so a swarm that has one is not called healthy. */
 function withoutFaults(live: readonly PeerState[], warnings: readonly Alert[]): Health {
   if (warnings[0]) return { ...reason(live, warnings, warnings[0]), level: 'warning' }
@@ -170,7 +173,7 @@ function reason(states: readonly PeerState[], alerts: readonly Alert[], { kind, 
 
 const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {
   'peer-lost': who => `${who} lost`,
-  'peer-warning': who => `Warning from ${who}`,
+  'peer-warning': who => `${WARNING_FROM} ${who}`,
   'loss-diverged': who => `Loss not finite on ${who}`,
   'loss-spike': () => 'Loss spike',
   'served-badly': () => 'The model serves a site badly',
