@@ -20,6 +20,7 @@ export class Majority {
   readonly #heartbeatMs: number
   /** When this site noticed each absence. */
   #missedAt = new Map<Site, number>()
+  readonly #lastAbsentAt = new WeakMap<Site, number>()
   #returnedAt = new Map<Site, number>()
 
   constructor(components: MajorityComponents, heartbeatMs: number) {
@@ -35,10 +36,13 @@ export class Majority {
     // One that is still awaited after this site's restart may be bringing a newer model.
     const absent = voters.filter(site => !roster.isPresent(site) && (site.status || site.isExcused))
     this.#missedAt = new Map(absent.map(site => [site, this.#missedAt.get(site) ?? clock.now()]))
+    for (const site of roster.isLarge ? absent : []) this.#lastAbsentAt.set(site, clock.now())
     for (const [{ peer }, missedAt] of this.#missedAt) {
       // A site that is cut off loses the others one by one, so only a later heartbeat shows who is still with it.
       const together = voters.filter(site => site.seenAt > missedAt + this.#heartbeatMs && !roster.isApart(site))
-      if (2 * (together.length + 1) > voters.length + 1) history.setLeftBehind(peer, true)
+      // When a large swarm heals, the other side returns one by one too, and most of it is never compared with this site.
+      const stayed = together.filter(site => (this.#lastAbsentAt.get(site) ?? -Infinity) < missedAt)
+      if (2 * (stayed.length + 1) > voters.length + 1) history.setLeftBehind(peer, true)
     }
   }
 
