@@ -218,6 +218,8 @@ export interface Contribution {
   weight(): number | undefined
   /** In a sum of gradients; 0 if unknown. @default it counts like the others */
   share?(): number
+  /** This site's weight in a round with these others, and the mean weight of all. Absent unless sites are weighted by examples. */
+  exampleWeights?: ((others: readonly PeerId[]) => { own: number; mean: number }) | undefined
   /** Most of the way to a partner that one exchange moves it, whatever weight that partner claims: in [1/2, 1). */
   readonly furthest: number
   /** Local steps after which `every: auto` exchanges a shard, even if that takes more of the processor than usual. */

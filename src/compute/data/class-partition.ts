@@ -2,12 +2,15 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
 import { indexAt, startsOf } from './corpus.ts'
 import type { CorpusDocument } from './corpus-document.ts'
+import { dealClasses } from './deal-classes.ts'
 import { dirichlet } from './dirichlet.ts'
 import { ascending, chunks, holdOutUnits, joinAdjacent, type Segment, type Split, type SplitInit } from './partition.ts'
 
 export interface ClassSplitInit extends SplitInit {
   /** Concentration: small for partitions of few classes, large for nearly iid ones. Must be > 0. */
   alpha: number
+  /** Gives each partition exactly this many classes. `alpha` and `least` then have no effect. */
+  classesPerPartition?: number | undefined
   /** Smallest size of a partition, in units or tokens, as far as the data suffices. Normally a batch. */
   least: number
 }
@@ -56,7 +59,7 @@ export function splitTextByClass(
  * proportions p_c ~ Dirichlet(alpha) (Li et al. 2022, arXiv:2102.02079, after Hsu et al. 2019, arXiv:1909.06335, who
  * draw proportions of classes for each partition). A partition's share of a class is p_c to within a unit. The sizes of
  * partitions differ too. A partition with fewer than `least` units then receives random units of the largest partition
- * until it has `least`.
+ * until it has `least`. With `classesPerPartition`, `dealClasses` distributes the units instead.
  * @param sizes of the units, about equal
  * @param classes of the units. A class's proportions depend on its name and the seed alone.
  * @returns indexes of units, ascending
@@ -69,20 +72,28 @@ export function splitByClass(
   init: ClassSplitInit,
 ): ClassSplit<number> {
   const { validation, rest } = holdOutUnits(sizes, names.units, init)
-  if (new Set(classes).size < 2) throw oneClass(names)
-  const stream = init.random.fork('dirichlet')
-  const partitions = Array.from({ length: init.partitions }, (): number[] => [])
-  for (const [name, members] of Map.groupBy(rest, index => classes[index]!)) {
-    assignMembers(members, partitions, init.alpha, stream.fork('class').fork(name))
-  }
-  const least = Math.min(init.least, Math.floor(rest.length / init.partitions))
-  const moved = topUp(partitions, least, stream.fork('top-up'))
+  const { classesPerPartition: each } = init
+  if (new Set(classes).size < 2) throw oneClass(names, each ? 'classes' : 'dirichlet')
+  const byClass = Map.groupBy(rest, index => classes[index]!)
+  const { partitions, moved } = each
+    ? { partitions: dealClasses(byClass, each, init), moved: 0 }
+    : drawProportions(byClass, { ...init, least: Math.min(init.least, Math.floor(rest.length / init.partitions)) })
   return {
     validation,
     partitions: partitions.map(ascending),
     largestClass: partitions.map(part => largestShare(part.map(index => classes[index]!))),
     moved,
   }
+}
+
+function drawProportions(
+  byClass: ReadonlyMap<string, readonly number[]>,
+  init: ClassSplitInit,
+): { partitions: number[][]; moved: number } {
+  const stream = init.random.fork('dirichlet')
+  const partitions = Array.from({ length: init.partitions }, (): number[] => [])
+  for (const [name, members] of byClass) assignMembers(members, partitions, init.alpha, stream.fork('class').fork(name))
+  return { partitions, moved: topUp(partitions, init.least, stream.fork('top-up')) }
 }
 
 /**
@@ -127,10 +138,10 @@ function largestShare(classes: readonly string[]): number {
   return counts.values().reduce((most, count) => Math.max(most, count)) / classes.length
 }
 
-function oneClass({ units, classes }: UnitNames): MurmurError {
+function oneClass({ units, classes }: UnitNames, kind: string): MurmurError {
   return new MurmurError({
     code: 'CORPUS_TOO_SMALL',
-    message: `A dirichlet partition needs ${units} from at least two ${classes}, got one: add data, or use \`data.partition: iid\``,
+    message: `A ${kind} partition needs ${units} from at least two ${classes}, got one: add data, or use \`data.partition: iid\``,
     details: { classes: 1, expected: 2 },
   })
 }

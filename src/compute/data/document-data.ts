@@ -24,8 +24,9 @@ import { joinedTokens, type TokenSequence } from './token-sequence.ts'
 
 interface DocumentSettings {
   paths: readonly string[]
-  partition: 'iid' | 'document' | 'dirichlet'
+  partition: 'iid' | 'document' | 'dirichlet' | 'classes'
   alpha?: number
+  classesPerPartition?: number
   validation: number
 }
 

@@ -11,15 +11,16 @@ import { type Split, splitUnits } from './partition.ts'
 import {
   alpha,
   batchOrder,
+  classesPerPartition,
   classSplitInit,
   describeImbalance,
   describePartition,
   fingerprint,
   partitions,
-  rejectAlpha,
+  rejectOtherSkew,
   splitInit,
   validation,
-  withAlpha,
+  withSkew,
 } from './peer-partition.ts'
 
 const options = settings(
@@ -35,15 +36,17 @@ const options = settings(
     }),
     ...imageFormatSettings,
     partitions: partitions(),
-    partition: z.enum(['iid', 'dirichlet']).default('iid').register(keyDocumentation, {
-      description: 'How images are split: at random, or each label in random proportions.',
+    partition: z.enum(['iid', 'dirichlet', 'classes']).default('iid').register(keyDocumentation, {
+      description:
+        'How images are split: `iid` at random, `dirichlet` each label in random proportions, `classes` with a fixed number of labels in each partition.',
     }),
     alpha: alpha(),
+    classesPerPartition: classesPerPartition(),
     validation: validation(),
   },
 )
-  .superRefine(rejectAlpha)
-  .overwrite(withAlpha)
+  .superRefine(rejectOtherSkew)
+  .overwrite(withSkew)
 
 export const imageData = configurable(options, config => async (init: OpenDataInit): Promise<OpenData> => {
   const images = await openImages(config, init)
@@ -57,6 +60,7 @@ export const imageData = configurable(options, config => async (init: OpenDataIn
     examples: imageExamples(images, own),
     validation: evenImageBatches(images, split.validation, init.batchSize, init.validationBatches),
     share: own.length / (images.count - (images.heldOut ?? 0)),
+    labels: () => own.map(index => config.classes?.[images.labels[index]!] ?? String(images.labels[index])),
     warnings: images.warnings,
     describe: () => ({
       kind: 'images',
@@ -103,7 +107,7 @@ function splitImages({ labels, heldOut = 0 }: LabelledImages, config: ImageConfi
 
 function splitLabels(labels: LabelledImages['labels'], config: ImageConfig, init: OpenDataInit): Split<number> {
   const sizes = new Array<number>(labels.length).fill(1)
-  if (config.partition !== 'dirichlet') return splitUnits(sizes, 'images', splitInit(config, init))
+  if (config.partition === 'iid') return splitUnits(sizes, 'images', splitInit(config, init))
   const names = { units: 'images', classes: 'labels' }
   return splitByClass(sizes, Array.from(labels, String), names, classSplitInit(config, init, init.batchSize))
 }

@@ -29,6 +29,8 @@ export interface OpenData {
   readonly skipped?: number
   /** Fraction of all data in this peer's partition. */
   readonly share: number
+  /** The class of each image in this peer's partition. */
+  labels?(): string[]
   /** Present where batches hold examples of any length (`examples/example-batch.ts`), not the model's inputs. */
   readonly lengths?: ExampleLengths | undefined
   /** Files and records that were left out, a line each. */

@@ -11,6 +11,7 @@ import type { Split, SplitInit } from './partition.ts'
 
 /** Default concentration, common in comparisons of non-iid training. */
 const DEFAULT_ALPHA = 0.1
+const DEFAULT_CLASSES = 2
 
 export const partitions = () =>
   count(65_536).default(4).register(keyDocumentation, {
@@ -34,25 +35,47 @@ export const alpha = () =>
     source: 'Hsu et al. 2019, arXiv:1909.06335',
   })
 
+export const classesPerPartition = () =>
+  count(65_536).optional().register(keyDocumentation, {
+    description: 'Number of classes that each partition holds.',
+    default: DEFAULT_CLASSES,
+    only: 'partition: classes',
+    source: 'McMahan et al. 2017, arXiv:1602.05629',
+  })
+
 interface PartitionSettings {
   partition: string
   alpha?: number
+  classesPerPartition?: number
   validation: number
 }
 
-/** Adds the default of `alpha` for Dirichlet partitions only, so that it is not part of the identity of other runs. */
-export function withAlpha<T extends PartitionSettings>(data: T): T {
-  return data.partition === 'dirichlet' ? { ...data, alpha: data.alpha ?? DEFAULT_ALPHA } : data
+/** The kinds of partition with label skew, each with the setting that says how much. */
+const SKEWS = [
+  { kind: 'dirichlet', key: 'alpha', usual: DEFAULT_ALPHA },
+  { kind: 'classes', key: 'classesPerPartition', usual: DEFAULT_CLASSES },
+] as const
+
+export const hasLabelSkew = ({ partition }: Pick<PartitionSettings, 'partition'>): boolean =>
+  SKEWS.some(({ kind }) => kind === partition)
+
+/** Adds a skew's default only to its own kind of partition, so that it is not part of the identity of other runs. */
+export function withSkew<T extends PartitionSettings>(data: T): T {
+  const skew = SKEWS.find(({ kind }) => kind === data.partition)
+  return skew ? { ...data, [skew.key]: data[skew.key] ?? skew.usual } : data
 }
 
-export function rejectAlpha({ partition, alpha }: PartitionSettings, context: z.RefinementCtx): void {
-  if (partition === 'dirichlet' || alpha === undefined) return
-  const message = `left out, as data.partition is ${partition} and not dirichlet`
-  context.addIssue({ code: 'custom', path: ['alpha'], message, params: { value: alpha } })
+export function rejectOtherSkew(data: PartitionSettings, context: z.RefinementCtx): void {
+  for (const { kind, key } of SKEWS) {
+    if (data.partition === kind || data[key] === undefined) continue
+    const message = `left out, as data.partition is ${data.partition} and not ${kind}`
+    context.addIssue({ code: 'custom', path: [key], message, params: { value: data[key] } })
+  }
 }
 
 export function classSplitInit(settings: PartitionSettings, init: OpenDataInit, least: number): ClassSplitInit {
-  return { ...splitInit(settings, init), alpha: settings.alpha ?? DEFAULT_ALPHA, least }
+  const { alpha = DEFAULT_ALPHA, classesPerPartition } = settings
+  return { ...splitInit(settings, init), alpha, classesPerPartition, least }
 }
 
 export function splitInit({ validation }: PartitionSettings, { seed, partition }: OpenDataInit): SplitInit {
@@ -78,10 +101,10 @@ export function describePartition({ partition }: OpenDataInit): string {
   return `partition ${partition.index + 1} of ${partition.count}`
 }
 
-/** Describes how far a Dirichlet partition is from an iid one. @param unit in the singular */
+/** Describes how far a partition with label skew is from an iid one. @param unit in the singular */
 export function describeImbalance(
   split: Split<unknown> | ClassSplit<unknown>,
-  { alpha }: PartitionSettings,
+  { alpha, classesPerPartition }: PartitionSettings,
   { partition }: OpenDataInit,
   unit: string,
 ): string {
@@ -89,7 +112,8 @@ export function describeImbalance(
   const share = Math.round(100 * split.largestClass[partition.index]!)
   const count = `${split.moved} ${split.moved === 1 ? unit : `${unit}s`}`
   const moved = split.moved > 0 ? `, ${count} moved to partitions with less than a batch` : ''
-  return `; dirichlet ${alpha}: largest class ${share}% of this partition${moved}`
+  const skew = classesPerPartition ? `${classesPerPartition} of the classes` : `dirichlet ${alpha}`
+  return `; ${skew}: largest class ${share}% of this partition${moved}`
 }
 
 /** A hash of names and sizes, by which peers recognise the same data. */

@@ -6,7 +6,7 @@ import { exampleData } from './examples/example-data.ts'
 import { readSettings } from './files/read-settings.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import { textTokenizer, tokenizer } from './open-tokenizer.ts'
-import { alpha, partitions, rejectAlpha, validation, withAlpha } from './peer-partition.ts'
+import { alpha, classesPerPartition, partitions, rejectOtherSkew, validation, withSkew } from './peer-partition.ts'
 import { shippedText } from './shipped-text.ts'
 import { formatOfTokenizer } from './text-format.ts'
 import { findTextFiles, type TextFiles, type TextInput } from './text-input.ts'
@@ -24,16 +24,17 @@ const options = settings(
     }),
     tokenizer: tokenizer(),
     partitions: partitions(),
-    partition: z.enum(['iid', 'document', 'dirichlet']).default('iid').register(keyDocumentation, {
+    partition: z.enum(['iid', 'document', 'dirichlet', 'classes']).default('iid').register(keyDocumentation, {
       description:
-        'How the data is split: `iid` into chunks of at most 16 Ki tokens, `document` into whole documents, so that peers have different text, `dirichlet` with the chunks of each folder (of each document, if there is only one folder) in random proportions.',
+        'How the data is split: `iid` into chunks of at most 16 Ki tokens, `document` into whole documents, so that peers have different text, `dirichlet` with the chunks of each folder (of each document, if there is only one folder) in random proportions, `classes` with a fixed number of those folders in each partition.',
     }),
     alpha: alpha(),
+    classesPerPartition: classesPerPartition(),
     validation: validation(),
   },
 )
-  .superRefine(rejectAlpha)
-  .overwrite(withAlpha)
+  .superRefine(rejectOtherSkew)
+  .overwrite(withSkew)
 
 export type TextConfig = z.output<typeof options>
 

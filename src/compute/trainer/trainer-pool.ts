@@ -98,7 +98,7 @@ export class TrainerPool {
     const { partition, stream, expert = 0, trains, clock, position, adapt = (graph: TrainingGraph) => graph } = init
     const config = this.#configFor(expert)
     const arena = this.#arena
-    const exact = await this.#data(partition)
+    const exact = await this.data(partition)
     const reordered = { ...exact, train: exact.reordered(stream, [expert]) }
     const { data, protection } = protectedData(reordered, this.#run.model, config, init.secret ?? new SecretRandom())
     const memory = trainingMemory(config, this.layout, arena, trains && trainedShards(this.layout, trains))
@@ -127,7 +127,7 @@ export class TrainerPool {
     partition: number,
     stream: string,
   ): Promise<{ run: OpenRun; config: TrainerConfig; initial: Float32Array }> {
-    const data = await this.#data(partition)
+    const data = await this.data(partition)
     const run = { ...this.#run, data: { ...data, train: data.reordered(stream) } }
     return { run, config: this.#config, initial: this.#initial }
   }
@@ -151,7 +151,8 @@ export class TrainerPool {
       : this.#config
   }
 
-  #data(partition: number): Promise<OpenData> {
+  /** A partition's data, which the pool opens once and closes. */
+  data(partition: number): Promise<OpenData> {
     const data = this.#partitions.get(partition) ?? openPartition(this.#config, partition)
     this.#partitions.set(partition, data)
     return data

@@ -43,8 +43,8 @@ const ALGORITHMS = {
   easgd: { ending: 'mean', shardwise: true },
   'parameter-server': { ending: 'mean' },
   none: { ending: 'alone', shardwise: true },
-  'all-reduce': { ending: 'mean', synchronous: true, gradients: true, secure: true },
-  'local-sgd': { ending: 'mean', synchronous: true, secure: true },
+  'all-reduce': { ending: 'mean', synchronous: true, gradients: true, weights: true, secure: true },
+  'local-sgd': { ending: 'mean', synchronous: true, weights: true, secure: true },
   diloco: { ending: 'mean', synchronous: true },
   noloco: { ending: 'mean', synchronous: true },
   moshpit: { ending: 'mean', synchronous: true, secure: true },
@@ -65,7 +65,7 @@ export const traitsOf = (run: {
 }): AlgorithmTraits => ({
   ...ALGORITHMS[run.algorithm],
   ...(run.secure && { weights: true, ...(run.algorithm === 'all-reduce' ? { sums: true } : { moments: true }) }),
-  ...(run.compressor === 'powersgd' && { weights: true, sums: true }),
+  ...(run.compressor === 'powersgd' && { sums: true }),
   ...(run.gradients && { gradients: true }),
 })
 

@@ -14,6 +14,7 @@ import { BONAWITZ } from '../secure/round-plan.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, OUT_OF_STEP, synchronousAverager } from './synchronous.ts'
+import { weighGradients } from './weighted-mean.ts'
 
 const options = settings(
   {
@@ -63,7 +64,8 @@ export const allReduce = algorithm(options, init => {
   return components =>
     synchronousAverager(components, init, allocate => {
       const parameters = groupMean(allocate, 'float32', rule)
-      const gradients = formatOf ? allGather(allocate, formatOf) : groupMean(allocate, codec, rule)
+      const plain = formatOf ? allGather(allocate, formatOf) : groupMean(allocate, codec, rule)
+      const gradients = weighGradients(plain, components.contribution)
       // Under a rule, each member keeps what a lossy codec left out of its own gradient, so models differ anyway.
       const areEqual = !rule || codec === 'float32'
       return {

@@ -8,6 +8,7 @@ import { SecureAverager } from '../secure/secure-averager.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
+import { weighParameters } from './weighted-mean.ts'
 
 const options = settings(
   {
@@ -29,13 +30,16 @@ const options = settings(
  * Local SGD (Stich 2019, arXiv:1805.09767): every H steps all peers wait for each other and set their parameters to
  * the mean, by ring all-reduce. Sends 2 P (n-1)/n values every H steps. Under a lossy codec or a compressor only what changed
  * since the last time travels, with error feedback: Qsparse-local-SGD (Basu et al. 2019, arXiv:1906.02367).
+ * With `sites.weights: examples` this is FedAvg with all clients in every round (McMahan et al. 2017, arXiv:1602.05629).
  */
 export const localSgd = algorithm(options, init => {
   if (init.secure) return components => new SecureAverager(components, init)
   const formatOf = deltaFormat(init)
   return components =>
     synchronousAverager(components, init, allocate => {
-      const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation))
+      const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation), plain =>
+        weighParameters(plain, components.contribution),
+      )
       return { begin: average.begin, mix: average.mean, commit: average.commit }
     })
 })

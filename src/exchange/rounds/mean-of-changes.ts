@@ -6,7 +6,7 @@ import type { WireFormat } from '../compression/wire-format.ts'
 import { allGather } from './all-gather.ts'
 import { fingerprint } from './fingerprint.ts'
 import { groupMean } from './group-mean.ts'
-import type { PeerGroup } from './peer-group.ts'
+import type { GroupMean, PeerGroup } from './peer-group.ts'
 import { ringAllReduce } from './ring-all-reduce.ts'
 
 /**
@@ -32,19 +32,21 @@ export interface MeanOfChanges {
 /**
  * @param formatOf if few values of a change are sent: how, by sender and round
  * @param rule combines the members' parameters in place of the mean; whole, so without a reference
+ * @param weigh turns a plain mean into a weighted one
  */
 export function meanOfChanges(
   allocate: () => Float32Array,
   codec: CodecId | NamedCodec,
   formatOf?: (sender: string, round: number) => WireFormat,
   rule?: GroupRule,
+  weigh = (plain: GroupMean): GroupMean => plain,
 ): MeanOfChanges {
-  const exact = groupMean(allocate, rule ? codec : 'float32', rule)
+  const exact = weigh(groupMean(allocate, rule ? codec : 'float32', rule))
   // Without a lossy encoding, a reference gains nothing.
   if (rule || (codec === 'float32' && !formatOf)) {
     return { begin() {}, mean: (group, values) => exact.mean(group, values), take() {}, commit() {} }
   }
-  const changes = formatOf ? allGather(allocate, formatOf) : ringAllReduce(allocate, codec)
+  const changes = weigh(formatOf ? allGather(allocate, formatOf) : ringAllReduce(allocate, codec))
   let reference = allocate()
   /** What changed, while that is averaged; then the reference to come. */
   let next = allocate()

@@ -1,6 +1,7 @@
 import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { hasLabelSkew } from '../../compute/data/peer-partition.ts'
 import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { PartTrainers } from '../../compute/trainer/part-trainers.ts'
@@ -136,7 +137,7 @@ class Simulation {
     const { run, seed, attack, ownSteps = false } = scenario
     const honest = scenario.peers - (attack?.attackers ?? 0)
     const { steps: share = 0, tokens } = run
-    this.#runsToEnd = (run.sites ?? run.time) !== undefined || run.data.partition === 'dirichlet'
+    this.#runsToEnd = (run.sites ?? run.time) !== undefined || hasLabelSkew(run.data)
     const endThemselves = ownSteps || tokens !== undefined || this.#runsToEnd
     const division = divisionOf(run)
     this.#parts = division && new PartTrainers(pool, division)

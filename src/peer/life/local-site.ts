@@ -131,7 +131,7 @@ export class LocalSite {
     // Shards that a site does not host get its own gradients, so its model equals no other.
     const isWhole = (): boolean => this.member.shards.length === this.components.trainer.layout.shards.length
     return {
-      contribution: contributionOf(specification, moments, () => this.progress.plan),
+      contribution: contributionOf(specification, moments, () => this.progress),
       stragglers: stragglerPolicy(specification, lingerMs(this.init), () => this.progress),
       nameOf: peer => this.progress.roster.named(peer).name,
       isApart: peer => this.progress.models.isApart(peer) || this.hosting.isApart(peer),

@@ -262,6 +262,9 @@ export const specificationSchema = z
         sites.weights,
         `equal, unless sites train together and average securely or with one of ${algorithmsWith('weights')}`,
       )
+    const rule = traitsOf(averaging).synchronous && 'aggregation' in averaging ? averaging.aggregation : 'mean'
+    if (sites?.weights === 'examples' && traitsOf(averaging).weights && rule !== 'mean')
+      refuse(['sites', 'weights'], sites.weights, `equal with ${rule}, which gives each site one vote`)
     for (const { key = 'model', message } of conflictsOf(runFeatures(specification))) {
       const path = key.split('.')
       refuse(path, valueAt(specification, path), message)

@@ -5,7 +5,7 @@ import { listSome, plural } from '../files/invalid-data.ts'
 import { readsBefore } from '../files/reader-version.ts'
 import { columnsRead } from '../files/record-schema.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
-import { batchOrder, describePartition, fingerprint, splitInit } from '../peer-partition.ts'
+import { batchOrder, describePartition, fingerprint, hasLabelSkew, splitInit } from '../peer-partition.ts'
 import { sumDetails } from '../personal/detail-counts.ts'
 import { textBytes } from '../text-format.ts'
 import type { TextFiles, TextInput } from '../text-input.ts'
@@ -35,10 +35,10 @@ export async function exampleData(
   config: SplitSettings,
   init: OpenDataInit,
 ): Promise<OpenData> {
-  if (config.partition === 'dirichlet') {
+  if (hasLabelSkew(config)) {
     throw new MurmurError({
       code: 'USAGE',
-      message: 'Expected data.partition iid for examples, got dirichlet: give each peer a file of its own instead',
+      message: `Expected data.partition iid for examples, got ${config.partition}: give each peer a file of its own instead`,
     })
   }
   const set = await ExampleSet.open(found.files, input, init.context)

@@ -2,8 +2,9 @@ import { median } from '../../../core/median.ts'
 import type { Contribution, SharedMoments } from '../../../exchange/averager.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { trainsTogether } from '../../../run/specification/sites.ts'
+import { rulesOf } from '../../common-model/rules.ts'
 import type { Roster } from './roster.ts'
-import type { SitePlan } from './site-plan.ts'
+import { LARGEST_SHARE, type SitePlan } from './site-plan.ts'
 
 /** Exchanges of each shard that a site begins over a run, at least, if its link allows and it has as many steps. */
 const LEAST_EXCHANGES = 100
@@ -11,16 +12,21 @@ const LEAST_EXCHANGES = 100
 /** Under a deadline a fast site has to follow a slow one almost all the way: docs/internals/decisions/unequal-sites.md. */
 const FURTHEST = { paced: 0.5, deadline: 0.9 }
 
-/** @param plan is asked only after the averager was created */
+/** @param progress is asked only after the averager was created */
 export function contributionOf(
   run: RunSpecification,
   moments: SharedMoments,
-  plan: () => SitePlan,
+  progress: () => { plan: SitePlan; roster: Roster },
 ): Contribution | undefined {
   if (!trainsTogether(run)) return undefined
+  const plan = (): SitePlan => progress().plan
+  const examplesOf = (peer: string): number | undefined => progress().roster.get(peer)?.report?.plan.examples
   return {
     weight: () => plan().weight,
     share: () => plan().share,
+    ...(run.sites?.weights === 'examples' && {
+      exampleWeights: others => exampleWeights([plan().examples, ...others.map(examplesOf)]),
+    }),
     furthest: (run.time ?? run.tokens) === undefined ? FURTHEST.paced : FURTHEST.deadline,
     period: () => Math.max(1, Math.floor(plan().stepsPerRun / LEAST_EXCHANGES)),
     // The hosts of a later stage or slice make as many steps as they get calls.
@@ -32,6 +38,15 @@ export function contributionOf(
       return plan().pace.sites === 'needed' || plan().pace.servesSites ? moments : 'none'
     },
   }
+}
+
+/** A site of unknown size counts like the median, and the largest is capped. @param examples of each site, this one first */
+function exampleWeights(examples: readonly (number | undefined)[]): { own: number; mean: number } {
+  const usual = median(examples.flatMap(count => count || [])) || 1
+  const sizes = examples.map(count => count || usual)
+  const [, second = Infinity] = sizes.toSorted((a, b) => b - a)
+  const weights = sizes.map(size => Math.min(size, LARGEST_SHARE * second))
+  return { own: weights[0]!, mean: weights.reduce((sum, weight) => sum + weight) / weights.length }
 }
 
 /** Whatever a site claims, its weight counts only within this factor of the median. */
@@ -48,4 +63,14 @@ export function relativeWeights(weights: readonly (number | undefined)[]): numbe
 /** A site's weight over that of the usual site, for the final mean and for the later stages of a split model. */
 export function finalWeight({ weight }: SitePlan, roster: Roster): number {
   return relativeWeights([weight, ...roster.followed().map(({ report }) => report?.plan.weight)])[0]!
+}
+
+/** Under FedAvg, the final mean holds the steps since the last round, and weighs them as a round would. Other rounds end without weights. */
+export function lastRoundWeight(
+  run: RunSpecification,
+  { plan, roster }: { plan: SitePlan; roster: Roster },
+): number | undefined {
+  const { isMasked, needsGradients } = rulesOf(run)
+  if (run.sites?.weights !== 'examples' || isMasked || needsGradients) return undefined
+  return exampleWeights([plan.examples, ...roster.withData.map(({ report }) => report?.plan.examples)]).own
 }

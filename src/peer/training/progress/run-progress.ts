@@ -16,7 +16,7 @@ import { PeerModelTracker } from '../../recovery/peer-model-tracker.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
 import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
-import { finalWeight } from './contribution.ts'
+import { finalWeight, lastRoundWeight } from './contribution.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
 import { Divergences } from './divergences.ts'
@@ -347,8 +347,9 @@ export class RunProgress {
 
   /** This site's weight in the final mean; undefined in a run without weights. */
   finalWeight(): number | undefined {
-    if (!trainsTogether(this.#init.specification) || this.common.hasRounds) return undefined
-    return finalWeight(this.plan, this.roster)
+    const { specification } = this.#init
+    if (!trainsTogether(specification)) return undefined
+    return this.common.hasRounds ? lastRoundWeight(specification, this) : finalWeight(this.plan, this.roster)
   }
 
   save(): SavedProgress | undefined {
