@@ -16,6 +16,19 @@ const cost = {
   bytes: amount,
 }
 
+/** The validation scores of one site's own model. Sites are numbered from 0. */
+const siteScoreSchema = z.object({ site: count, loss: real, metrics: z.record(name, real).optional() })
+
+/** What a site trained on. A script says at most how many examples it has. */
+const holdingSchema = z.object({
+  site: count,
+  partition: count.optional(),
+  /** Images, examples or windows of text. */
+  examples: amount.optional(),
+  /** Its images by class. */
+  classes: z.record(z.string(), count).optional(),
+})
+
 /** One evaluation on the validation split. Losses in nats per token. */
 const sampleSchema = z.object({
   ...cost,
@@ -31,6 +44,8 @@ const sampleSchema = z.object({
   accuracyOfWorstPeer: real.optional(),
   /** What the evaluation names beside the loss, of the same models as `lossMean`. */
   metrics: z.record(name, real).optional(),
+  /** The sites whose own models were evaluated. */
+  sites: z.array(siteScoreSchema).optional(),
   /** Xi = (1/n) sum ||x_i - xbar||^2 over the live peers. */
   consensusDistance: real,
   /** Xi / ||xbar||^2. */
@@ -57,9 +72,10 @@ const summarySchema = z.object({
   /** Undefined in an experiment without a target. */
   target: z
     .object({
-      /** Nats per token, of the averaged model. */
-      loss: z.number(),
-      /** The costs when the loss first reached the target; undefined if it never did. */
+      /** Nats per token, of the averaged model; absent where the target is a metric's. */
+      loss: z.number().optional(),
+      metric: z.object({ name, value: z.number() }).optional(),
+      /** The costs when the model first reached the target; undefined if it never did. */
       reached: z.object(cost).optional(),
     })
     .optional(),
@@ -97,6 +113,16 @@ export const cellRecordSchema = z
     reason: z.string().min(1).optional(),
     /** In the order in which they were taken; the last one has the final values. Empty only if the cell failed. */
     samples: z.array(sampleSchema),
+    /** The last sample, but with the models that the sites had just before their final mean. Absent if they took none. */
+    beforeFinalMean: sampleSchema.optional(),
+    /** How many models the sites ended with, if they had no common one. Such a cell is never compared with others. */
+    differentModels: z.int().min(2).optional(),
+    /** How the training data was divided. */
+    data: z.object({ partitions: count.optional(), sites: z.array(holdingSchema) }).optional(),
+    /** The topology, if it is the same graph in every round. */
+    graph: z.object({ kind: name, spectralGap: z.number() }).optional(),
+    /** The size and a checksum of the model with which a script began. */
+    start: z.object({ parameters: count, checksum: name }).optional(),
     summary: summarySchema,
     /** How its settings were chosen. Only in reports: a cell's own file outlasts a change of the other candidates. */
     tuning: tuningSchema.optional(),
@@ -113,10 +139,16 @@ export const cellRecordSchema = z
 export type CellRecord = z.infer<typeof cellRecordSchema>
 export type CellSample = z.infer<typeof sampleSchema>
 export type CellSummary = z.infer<typeof summarySchema>
+export type SiteScore = z.infer<typeof siteScoreSchema>
+export type Holding = z.infer<typeof holdingSchema>
 export type Tuning = z.infer<typeof tuningSchema>
 export type Conditions = CellRecord['conditions']
 /** A cost: tokens, virtual seconds or bytes. */
 export type Currency = keyof typeof cost
+
+/** A cell's samples, of which the last one still shows how the sites differ. */
+export const ownSamples = ({ samples, beforeFinalMean }: CellRecord): CellSample[] =>
+  beforeFinalMean ? samples.with(-1, beforeFinalMean) : samples
 
 interface Contradiction {
   path: (string | number)[]

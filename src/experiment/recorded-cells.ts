@@ -2,21 +2,25 @@ import { access } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readCellRecord, writeCellRecord } from './cell-file.ts'
 import type { CellRecord } from './cell-record.ts'
+import { graphOf } from './cells/cell-graph.ts'
 import type { CellRunner } from './cells/cell-runner.ts'
 import { CellThread } from './cells/cell-thread.ts'
 import type { CellInit } from './cells/run-cell.ts'
 import { totalWork, workOf } from './duration.ts'
 import { FileContents } from './file-contents.ts'
+import { targetOf } from './score.ts'
 import { digestOf, type Experiment, type Settings, type Treatment } from './specification/experiment.ts'
 
 export interface RecordedCellsInit {
-  /** For records and report. Cells that have a record in it are not computed again. */
+  /** For records and report. Cells that this version has recorded in it are not computed again. */
   directory: string
   /** Cells computed at a time, each by its own runner. Must be >= 1. */
   parallel: number
   /** @default a thread that computes cells in virtual time */
   openRunner?(): CellRunner
   versions: CellRecord['versions']
+  /** Hears of each record that is not used because another version wrote it. */
+  onOtherVersion?(versions: CellRecord['versions']): void
   signal: AbortSignal
   onProgress(progress: ExperimentProgress): void
 }
@@ -73,8 +77,8 @@ export class RecordedCells {
   constructor(experiment: Experiment, init: RecordedCellsInit) {
     this.#experiment = experiment
     this.#init = init
-    const { samples, target, timeLimit, stopAtTarget } = experiment
-    this.#measurement = { samples, target, timeLimit, ...(stopAtTarget && { stopAtTarget }) }
+    const { samples, timeLimit, stopAtTarget } = experiment
+    this.#measurement = { samples, ...targetOf(experiment), timeLimit, ...(stopAtTarget && { stopAtTarget }) }
     this.#work = totalWork(experiment)
   }
 
@@ -94,13 +98,18 @@ export class RecordedCells {
     return { name, arm, conditions, seed, settings, digest, path, directory: join(directory, 'runs', file) }
   }
 
-  /** The record that an earlier run of the same cell wrote. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
+  /** The record that an earlier run of the same cell and version wrote. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
   async recorded({ path }: Cell): Promise<CellRecord | undefined> {
     const exists = await access(path).then(
       () => true,
       () => false,
     )
-    return exists ? await readCellRecord(path) : undefined
+    if (!exists) return undefined
+    const record = await readCellRecord(path)
+    const { murmur, commit } = this.#init.versions
+    if (record.versions.murmur === murmur && record.versions.commit === commit) return record
+    this.#init.onOtherVersion?.(record.versions)
+    return undefined
   }
 
   /**
@@ -200,6 +209,7 @@ export class RecordedCells {
       conditions: cell.conditions,
       ...(margin !== undefined && { margin }),
       ...outcome,
+      ...(outcome.status !== 'failed' && graphOf(cell.settings)),
       summary: { ...outcome.summary, wallSeconds },
       versions: this.#init.versions,
     }

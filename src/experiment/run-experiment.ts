@@ -15,9 +15,8 @@ export interface RunExperimentInit extends RecordedCellsInit {
 }
 
 export interface ExperimentOutcome {
-  /** Also of arms that were not to run, if their cells finished earlier. */
+  /** Also of arms and seeds that were not to run, if their cells finished earlier. */
   records: readonly CellRecord[]
-  /** Of the arms that were to run. */
   cells: readonly FinishedCell[]
   /** The candidate chosen for each treatment that had several. */
   chosen: readonly { arm: string; conditions: Treatment['conditions']; candidate: number; loss: number }[]
@@ -91,17 +90,21 @@ class ExperimentRun {
         cells.push({ record: { ...this.#measurable(record), ...(tuning && { tuning }) }, settings, directory })
       })
     } catch (error) {
-      if (cells.length > 0) await this.#report(cells).catch(() => {}) // the first error is the cause
+      if (cells.length > 0)
+        await this.#withEarlier(cells)
+          .then(found => this.#report(found))
+          .catch(() => {}) // the first error is the cause
       throw error
     }
+    const found = await this.#withEarlier(cells)
     return {
-      cells,
-      records: await this.#recordsOf(cells),
+      cells: found,
+      records: found.map(({ record }) => record),
       chosen: treatments.flatMap(({ arm, conditions }, i) => {
         const { tuning, loss } = chosen[i]!
         return tuning ? [{ arm, conditions, candidate: tuning.chosen, loss: loss! }] : []
       }),
-      report: await this.#report(cells),
+      report: await this.#report(found),
     }
   }
 
@@ -142,7 +145,7 @@ class ExperimentRun {
     const { name } = measuredScore(this.#experiment)
     const known = [LOSS, ...metricsIn([record], {})].map(score => score.name)
     if (record.status === 'failed' || known.includes(name)) return record
-    const stale = `If an earlier release or script wrote its record, delete ${recordsFolder(this.#init.directory)}`
+    const stale = `If an earlier script wrote its record, delete ${recordsFolder(this.#init.directory)}`
     const message = `The measure needs "${name}", but ${record.arm} reported only ${known.join(', ')}. ${stale}`
     throw new MurmurError({ code: 'USAGE', message })
   }
@@ -150,22 +153,24 @@ class ExperimentRun {
   async #report(cells: readonly FinishedCell[]): Promise<string> {
     return await writeReport(this.#init.directory, {
       specification: { ...this.#experiment, timeLabel: this.#init.timeLabel },
-      records: await this.#recordsOf(cells),
+      records: cells.map(({ record }) => record),
     })
   }
 
-  /** The records of these cells, and those that earlier runs wrote of the other arms. */
-  async #recordsOf(cells: readonly FinishedCell[]): Promise<CellRecord[]> {
-    const { others = [], seeds } = this.#experiment
-    const records = cells.map(({ record }) => record)
-    for (const treatment of others) {
+  /** These cells, and those that earlier runs finished of the other arms and seeds. */
+  async #withEarlier(cells: readonly FinishedCell[]): Promise<FinishedCell[]> {
+    const { treatments, others = [], seeds, otherSeeds = [] } = this.#experiment
+    const all = [...cells]
+    for (const treatment of [...treatments, ...others]) {
       const { settings, tuning } = (await this.#chosenBefore(treatment)) ?? {}
-      for (const seed of settings ? seeds : []) {
-        const record = await this.#cells.recorded(await this.#cells.cell(treatment, settings!, seed))
-        if (record) records.push({ ...record, ...(tuning && { tuning }) })
+      if (!settings) continue
+      for (const seed of others.includes(treatment) ? [...seeds, ...otherSeeds] : otherSeeds) {
+        const cell = await this.#cells.cell(treatment, settings, seed)
+        const record = await this.#cells.recorded(cell)
+        if (record) all.push({ record: { ...record, ...(tuning && { tuning }) }, settings, directory: cell.directory })
       }
     }
-    return records
+    return all
   }
 
   /** The candidate that an earlier run chose; undefined if it did not finish tuning. */

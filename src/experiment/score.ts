@@ -1,4 +1,4 @@
-import type { CellRecord, CellSample, Currency } from './cell-record.ts'
+import type { CellRecord, CellSample, Currency, SiteScore } from './cell-record.ts'
 
 /** What models are judged by: the loss or a named metric. */
 export interface Score {
@@ -22,13 +22,32 @@ const ERRORS =
 
 const usualScore = (name: string): Score => ({ name, better: ERRORS.test(name) ? 'lower' : 'higher' })
 
-/** Reads a measure such as "accuracy at equal time". One that is no score gives the loss at equal tokens. */
+/** Reads a measure such as "accuracy at equal time" or "time to target accuracy". One that names no score gives the loss at equal tokens. */
 export function measuredScore({ measure = 'loss', better }: Measured): Score & { currency: Currency } {
   if (OTHER_MEASURES.includes(measure)) return { ...LOSS, currency: 'tokens' }
-  const [, written = measure, currency = 'tokens'] = /^(.+) at equal (tokens|time|bytes)$/.exec(measure) ?? []
+  const [, written = measure.replace(/^(time|bytes) to target /, ''), currency = 'tokens'] =
+    /^(.+) at equal (tokens|time|bytes)$/.exec(measure) ?? []
   const name = written === 'exact_match' ? 'exactMatch' : written // as the Python client renames it
   return { ...usualScore(name), ...(better && { better }), currency: currency as Currency }
 }
+
+/** The cost that a measure such as "bytes to target accuracy" compares; undefined for other measures. */
+export const costToTarget = (measure: string): string | undefined => /^(time|bytes) to target\b/.exec(measure)?.[1]
+
+/** What a cell is to reach. */
+export interface Target {
+  target?: number | undefined
+  /** The metric in which `target` is given. @default the loss */
+  targetScore?: Score | undefined
+}
+
+export function targetOf(experiment: Measured & Pick<Target, 'target'>): Target {
+  const [{ target }, { name, better }] = [experiment, measuredScore(experiment)]
+  return { target, ...(target !== undefined && name !== LOSS.name && { targetScore: { name, better } }) }
+}
+
+export const reaches = (value: number, target: number, { better }: Score): boolean =>
+  better === 'lower' ? value <= target : value >= target
 
 /** All that the records have, the measured one first. */
 export function metricsIn(records: readonly CellRecord[], experiment: Measured): Score[] {
@@ -40,7 +59,7 @@ export function metricsIn(records: readonly CellRecord[], experiment: Measured):
 }
 
 /** NaN if the sample lacks it. */
-export function scoreIn({ lossMean, metrics = {} }: CellSample, { name }: Score): number {
+export function scoreIn({ lossMean, metrics = {} }: Pick<CellSample, 'lossMean' | 'metrics'>, { name }: Score): number {
   if (name === LOSS.name) return lossMean
   return Object.hasOwn(metrics, name) ? metrics[name]! : Number.NaN
 }
@@ -48,4 +67,14 @@ export function scoreIn({ lossMean, metrics = {} }: CellSample, { name }: Score)
 /** NaN if the cell failed. */
 export function finalScore({ status, samples }: CellRecord, score: Score): number {
   return status === 'failed' ? Number.NaN : scoreIn(samples.at(-1)!, score)
+}
+
+export const siteScore = ({ loss, metrics }: SiteScore, score: Score): number =>
+  scoreIn({ lossMean: loss, metrics }, score)
+
+/** The worst score of the sites that report it; NaN if none does. */
+export function worstScore({ sites = [] }: CellSample, score: Score): number {
+  const values = sites.map(site => siteScore(site, score)).filter(value => !Number.isNaN(value))
+  if (values.length === 0) return Number.NaN
+  return score.better === 'lower' ? Math.max(...values) : Math.min(...values)
 }

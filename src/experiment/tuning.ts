@@ -2,9 +2,10 @@ import { isMapping } from '../core/settings/merge.ts'
 import type { CellRecord, Tuning } from './cell-record.ts'
 import { finalScore, type Score } from './score.ts'
 
-/** The first candidate with the best final score. One that failed or diverged wins only if all did. */
+/** The first candidate with the best final score. One that failed, diverged or ended with different models wins only if all did. */
 export function chooseCandidate(changes: readonly object[], records: readonly CellRecord[], score: Score): Tuning {
-  const values = records.map(record => finalScore(record, score))
+  const hasCommon = records.some(record => !record.differentModels && Number.isFinite(finalScore(record, score)))
+  const values = records.map(record => (hasCommon && record.differentModels ? Number.NaN : finalScore(record, score)))
   const costs = values.map(value => (Number.isFinite(value) ? value * (score.better === 'lower' ? 1 : -1) : Infinity))
   return {
     by: score.name,

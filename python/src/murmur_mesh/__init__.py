@@ -4,6 +4,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from ._errors import MurmurError, MurmurWarning, RunEnded
+from ._experiment import seed_site as _seed_site
 from ._result import Result
 
 if TYPE_CHECKING:
@@ -27,6 +28,8 @@ __all__ = [
     "load",
     "start",
 ]
+
+_seed_site()
 
 
 def __getattr__(name: str) -> object:

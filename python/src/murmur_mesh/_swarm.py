@@ -16,6 +16,7 @@ from ._connection import Connection
 from ._deprecated.overrun import Overrun
 from ._deprecated.script import Script
 from ._errors import MurmurError, RunEnded, warn
+from ._experiment import is_in_experiment, record_start
 from ._frozen import keep_all_ranks
 from ._optimizer import Optimizers
 from ._options import Options as Options
@@ -72,6 +73,11 @@ class Swarm:
         if self._optimizer and self._optimizer.partitioned and self._site.size > 1:
             self._turns.preemption = Preemption(self._site, self._connection.stop)
         self._turns.start()
+        if is_in_experiment():
+            if self._site.is_leader:
+                record_start(self.directory, training.trained, self._plan.get("examples"))
+            if not is_joining:  # The other sites must fetch the model before its first update.
+                self._turns.poll(Session.may_update)
         self._steps.start_timing()
 
     @property

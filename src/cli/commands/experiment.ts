@@ -70,7 +70,8 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   if (!read.command) requireEngine('An experiment without `command`')
   const loaded = read.command ? read : await identifyRuns(read, context, { path: name, overrides: options.set })
   const wanted = options.arm === undefined ? loaded : onlyArms(loaded, options.arm)
-  const plan = { ...wanted, seeds: loaded.seeds.slice(0, options.seeds ?? loaded.seeds.length) }
+  const { seeds: count = loaded.seeds.length } = options
+  const plan = { ...wanted, seeds: loaded.seeds.slice(0, count), otherSeeds: loaded.seeds.slice(count) }
   if ((options.seeds ?? 0) > loaded.seeds.length) {
     output.warn(
       `--seeds ${options.seeds}: ${plan.name} has only ${counted(loaded.seeds.length, 'seed')}; \`seeds\` in its file sets more`,
@@ -92,6 +93,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   }
   const view = await output.taskProgress()
   let latest: ExperimentProgress | undefined
+  const outdated = new Set<string>()
   const timeLeft = new TimeLeft()
   const { records, chosen, report } = await runExperiment(plan, {
     directory,
@@ -99,6 +101,12 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
     timeLabel,
     openRunner,
     versions,
+    onOtherVersion: ({ murmur, commit }) => {
+      const other = JSON.stringify(commit ? `${murmur} ${commit}` : murmur)
+      if (!outdated.has(other))
+        output.warn(`The cells of murmur ${other} are not reused, since this is another version`)
+      outdated.add(other)
+    },
     signal,
     onProgress: progress => {
       latest = progress

@@ -21,6 +21,7 @@ import type { SitePlace } from '../bridge/experiment-site.ts'
 import { freePort } from '../chaos/free-port.ts'
 import { MURMUR } from '../swarm/child.ts'
 import { runSite } from './site-process.ts'
+import { orderIdentities, readStarts } from './site-starts.ts'
 import { SlowLinks } from './slow-links.ts'
 
 const MOST_SITES = 64
@@ -90,6 +91,8 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
       return { name, directory: join(directory, name), ...addresses, waitFor: names.length, callers }
     }),
   )
+  const directories = places.map(place => place.directory)
+  await orderIdentities(directories)
   const failure = await runSites(clock, places, { settings, cell, onSize }, init)
   await rm(callers, { recursive: true, force: true })
   const { signal } = init
@@ -98,7 +101,7 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
   const outcome = await programOutcome({ ...cell, logs, failure, signal, bandwidth: slowestLink(modelled(), names) })
   // A script that fails before it trains would do so in every cell.
   if (failure && !outcome.samples.at(-1)?.steps) throw new MurmurError({ code: 'TRAINER_FAILED', message: failure })
-  return outcome
+  return { ...outcome, ...(await readStarts(directories)) }
 }
 
 /** Starts the first site, and the others once it invites them. Returns the first failure, which ends them all. */

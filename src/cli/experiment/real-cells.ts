@@ -130,7 +130,7 @@ class RealCells implements CellRunner {
     if (steps === 0)
       throw new MurmurError({ code: 'TRAINER_FAILED', message: failures[0] ?? 'No peer completed a step' })
     const directories = ends.map(end => end.directory)
-    const outcome = await realOutcome({ specification, directories, target: cell.target, failure: failures[0], signal })
+    const outcome = await realOutcome({ ...cell, specification, directories, failure: failures[0], signal })
     for (const path of directories) await removeOldCheckpoints(runPaths(path).checkpoints)
     return { outcome, wallSeconds: (this.#clock.now() - begun) / 1000 }
   }

@@ -11,7 +11,7 @@ import { RollbackWatch } from './rollback-watch.ts'
 export const pairAggregation = () =>
   z.enum(['clipping', 'mean']).default('clipping').register(keyDocumentation, {
     description:
-      'Aggregation rule: `clipping` limits the influence of a Byzantine partner, and `mean` trusts every partner.',
+      'Aggregation rule: `clipping` limits the influence of a Byzantine partner, and `mean` trusts every partner. A new run gets `mean`, as in the papers, except under `pairwise` and `fragments`.',
     source: 'He et al. 2022, arXiv:2202.01545',
   })
 

@@ -8,7 +8,7 @@ import { codec } from '../compression/codecs.ts'
 import { fraction, sparseFormat, TOP_K } from '../compression/compressor.ts'
 import { encodeOnce, type WireFormat, wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
-import { createTopology } from '../topology/topologies.ts'
+import { createTopology, fixedGraphOr } from '../topology/topologies.ts'
 import type { Neighbour } from '../topology/topology.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
@@ -26,10 +26,13 @@ const options = settings(
     every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('int8'),
     // Graphs that stay the same: each neighbour costs a copy.
-    topology: z.enum(['ring', 'star', 'complete']).default('ring').register(keyDocumentation, {
-      description: 'The graph of neighbours.',
-      source: CHOCO,
-    }),
+    topology: fixedGraphOr(['ring', 'star', 'complete', 'torus', 'random-regular'])
+      .default('ring')
+      .register(keyDocumentation, {
+        description:
+          'The graph of neighbours. A `random-regular` graph or an `edges` list takes a mapping, as under `pairwise`.',
+        source: CHOCO,
+      }),
     compressor: z.enum(['top-k', 'random-k']).default('top-k').register(keyDocumentation, {
       description: 'Which values of a difference are sent.',
       source: TOP_K,

@@ -1,10 +1,9 @@
-import * as z from 'zod'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { groupAggregation, groupRule } from '../aggregation/group-aggregation.ts'
 import { codec } from '../compression/codecs.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import { combineNeighbours, mixWithNeighbours } from '../rounds/neighbour-mixing.ts'
-import { createTopology } from '../topology/topologies.ts'
+import { createTopology, fixedGraphOr } from '../topology/topologies.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
@@ -18,10 +17,22 @@ const options = settings(
     every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     // Those whose weights are doubly stochastic in every round.
-    topology: z
-      .enum(['ring', 'star', 'complete', 'static-exponential', 'one-peer-exponential', 'hypercube', 'matching'])
+    topology: fixedGraphOr([
+      'ring',
+      'star',
+      'complete',
+      'static-exponential',
+      'one-peer-exponential',
+      'hypercube',
+      'matching',
+      'torus',
+      'random-regular',
+    ])
       .default('ring')
-      .register(keyDocumentation, { description: 'Graph.', source: 'Ying et al. 2021, arXiv:2110.13363' }),
+      .register(keyDocumentation, {
+        description: 'Graph. A `random-regular` graph or an `edges` list takes a mapping, as under `pairwise`.',
+        source: 'Ying et al. 2021, arXiv:2110.13363',
+      }),
     aggregation: groupAggregation(),
     timeout: barrierTimeout(),
   },

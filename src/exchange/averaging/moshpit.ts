@@ -31,7 +31,8 @@ const options = settings(
     }),
     /** Exact after as many rounds as there are axes if the grid is full, but slower than random groups where peers come and go. */
     grid: z.boolean().default(false).register(keyDocumentation, {
-      description: 'Groups along the axes of a grid in turn instead of random ones.',
+      description:
+        'Groups along the axes of a grid in turn instead of random ones. A new run without `secure` gets `true`.',
       source: MOSHPIT,
     }),
     aggregation: groupAggregation(),

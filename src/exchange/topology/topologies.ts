@@ -1,15 +1,20 @@
-import type * as z from 'zod'
+import * as z from 'zod'
 import { oneOf } from '../../core/settings/configurable.ts'
 import { complete } from './complete.ts'
+import { edgeList } from './edge-list.ts'
 import { onePeerExponential, staticExponential } from './exponential.ts'
 import { grid } from './grid.ts'
 import { groups } from './groups.ts'
 import { hypercube } from './hypercube.ts'
 import { matching, randomPairs } from './random-pairs.ts'
+import { randomRegular } from './random-regular.ts'
 import { regions } from './regions.ts'
 import { ring } from './ring.ts'
 import { star } from './star.ts'
 import { Topology, type TopologyContext } from './topology.ts'
+import { torus } from './torus.ts'
+
+const fixedGraphs = { torus, 'random-regular': randomRegular, edges: edgeList }
 
 /** Those in which a peer finds its neighbours without agreeing on a round. A new topology is its file and a line here or below. */
 export const partnerTopologies = {
@@ -20,11 +25,19 @@ export const partnerTopologies = {
   hypercube,
   'one-peer-exponential': onePeerExponential,
   'static-exponential': staticExponential,
+  ...fixedGraphs,
 }
 
 const topologies = { ...partnerTopologies, matching, complete, groups, grid }
 
-export const topologyKinds = Object.keys(topologies) as (keyof typeof topologies)[]
+/** An edge list is the only topology that its name does not describe. */
+type TopologyName = Exclude<keyof typeof topologies, 'edges'>
+
+export const topologyKinds = Object.keys(topologies).filter(kind => kind !== 'edges') as TopologyName[]
+
+/** The setting of a topology: one of these names, or a fixed graph with its settings. */
+export const fixedGraphOr = <const Names extends readonly TopologyName[]>(names: Names) =>
+  z.union([z.enum(names), oneOf('kind', fixedGraphs, 'edges').settings])
 
 const partsOf = oneOf('kind', topologies, 'random-pairs')
 
@@ -35,7 +48,7 @@ export type TopologyInit = z.input<typeof partsOf.settings>
  * @throws MurmurError `SPECIFICATION_INVALID`
  */
 export function createTopology(
-  init: TopologyInit | NonNullable<TopologyInit['kind']> | Topology,
+  init: TopologyInit | TopologyName | Topology,
   context: Partial<TopologyContext> = {},
 ): Topology {
   if (init instanceof Topology) return init

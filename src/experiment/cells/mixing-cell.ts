@@ -37,6 +37,7 @@ export function runMixingCell({
 }
 
 function topologyInit({ topology: kind, size, dimensions, every }: MixingSettings): TopologyInit {
+  if (typeof kind !== 'string') return kind
   switch (kind) {
     case 'regions':
       return { kind, every }

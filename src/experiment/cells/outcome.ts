@@ -1,8 +1,10 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { CellRecord, CellSample, CellSummary } from '../cell-record.ts'
+import { LOSS, reaches, scoreIn, type Target } from '../score.ts'
 
 /** The result of a cell, without its name and without anything that depends on the machine. */
-export interface CellOutcome extends Pick<CellRecord, 'status' | 'reason' | 'samples'> {
+export interface CellOutcome
+  extends Pick<CellRecord, 'status' | 'reason' | 'samples' | 'beforeFinalMean' | 'differentModels' | 'data' | 'start'> {
   summary: Omit<CellRecord['summary'], 'wallSeconds'>
 }
 
@@ -29,16 +31,21 @@ export function failedOutcome(error: unknown): CellOutcome {
   }
 }
 
-/** Whether and when a cell reached its target loss, from its samples: part of its summary, and its status. */
+/** Whether and when a cell reached its target, from its samples: part of its summary, and its status. */
 export function judgeTarget(
   samples: readonly CellSample[],
-  target: number | undefined,
+  { target, targetScore: score = LOSS }: Target,
 ): { status: Extract<CellRecord['status'], 'finished' | 'censored'>; summary: Pick<CellSummary, 'target'> } {
   if (target === undefined) return { status: 'finished', summary: {} }
-  const first = samples.find(({ lossMean }) => lossMean <= target)
+  const first = samples.find(sample => reaches(scoreIn(sample, score), target, score))
+  const goal = score.name === LOSS.name ? { loss: target } : { metric: { name: score.name, value: target } }
   const reached = first && { tokens: first.tokens, time: first.time, bytes: first.bytes }
   return {
     status: reached ? 'finished' : 'censored',
-    summary: { target: { loss: target, ...(reached && { reached }) } },
+    summary: { target: { ...goal, ...(reached && { reached }) } },
   }
 }
+
+/** Marks a cell whose sites ended with more than one model. */
+export const withModels = (count: number): Pick<CellOutcome, 'differentModels'> =>
+  count > 1 ? { differentModels: count } : {}

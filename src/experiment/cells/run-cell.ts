@@ -1,14 +1,14 @@
 import { createTopology } from '../../exchange/topology/topologies.ts'
+import type { Target } from '../score.ts'
 import type { SimulateInit } from '../simulation/simulate.ts'
 import type { Settings } from '../specification/experiment.ts'
 import { runMixingCell } from './mixing-cell.ts'
 import { type CellOutcome, failedOutcome } from './outcome.ts'
 
 /** Of a cell, beside its settings. */
-export interface CellInit {
+export interface CellInit extends Target {
   seed: number
   samples: number
-  target?: number
   stopAtTarget?: boolean
   /** Virtual seconds. */
   timeLimit: number
@@ -43,5 +43,5 @@ export function requirePossible({ peers, run: { averaging } }: Pick<Settings, 'p
   if (!('topology' in averaging)) return
   const { topology } = averaging
   const members = Array.from({ length: peers }, (_, i) => `${i}`)
-  createTopology(typeof topology === 'string' ? { kind: topology } : topology).mixing(members, 0)
+  createTopology(topology).mixing(members, 0)
 }

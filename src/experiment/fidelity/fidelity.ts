@@ -1,5 +1,6 @@
 import type { CellRecord, CellSample } from '../cell-record.ts'
 import { formatDuration, formatPercent } from '../figure/format.ts'
+import { LOSS, reaches, type Score, scoreIn, type Target } from '../score.ts'
 import { type Point, valueAt } from '../statistics/series.ts'
 
 /** The differences between a real cell and its replay in the simulator. Relative, in [0, inf). */
@@ -40,13 +41,16 @@ export interface Pair {
 export function compareRecords(
   real: CellRecord,
   simulated: CellRecord,
-  { tolerance, target }: { tolerance: number; target?: number },
+  { tolerance, target, targetScore }: { tolerance: number } & Target,
 ): Fidelity {
   const lossByTokens = curveDifference(real, simulated, sample => sample.tokens)
   const lossByTime = curveDifference(real, simulated, sample => sample.time)
   const end = ({ samples }: CellRecord) => samples.at(-1)?.time ?? Number.POSITIVE_INFINITY
   const duration = pair(end(real), end(simulated))
-  const reached = target === undefined ? undefined : pair(crossing(real, target), crossing(simulated, target))
+  const reached =
+    target === undefined
+      ? undefined
+      : pair(crossing(real, target, targetScore), crossing(simulated, target, targetScore))
   const toTarget =
     reached && (Number.isFinite(reached.real) || Number.isFinite(reached.simulated)) ? reached : undefined
   const differences = [lossByTokens.relative, lossByTime.relative, duration.difference, toTarget?.difference ?? 0]
@@ -79,15 +83,18 @@ function curveOf({ samples }: CellRecord, axis: (sample: CellSample) => number):
   return samples.map(sample => ({ x: axis(sample), y: sample.lossOfPeersMean }))
 }
 
-/** When the curve first falls to the loss, linear between samples. */
-function crossing(record: CellRecord, loss: number): number {
-  const points = curveOf(record, sample => sample.time)
-  const next = points.findIndex(({ y }) => y <= loss)
+/** When the curve first reaches the target, linear between samples. */
+function crossing(record: CellRecord, target: number, metric: Score | undefined): number {
+  const points = record.samples.map(sample => ({
+    x: sample.time,
+    y: metric ? scoreIn(sample, metric) : sample.lossOfPeersMean,
+  }))
+  const next = points.findIndex(({ y }) => reaches(y, target, metric ?? LOSS))
   const after = points[next]
   if (!after) return Number.POSITIVE_INFINITY
   const before = points[next - 1]
   if (!before) return after.x
-  return before.x + ((after.x - before.x) * (before.y - loss)) / (before.y - after.y)
+  return before.x + ((after.x - before.x) * (before.y - target)) / (before.y - after.y)
 }
 
 function pair(real: number, simulated: number): Pair {

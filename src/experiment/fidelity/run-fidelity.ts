@@ -4,6 +4,7 @@ import type { CellRunner } from '../cells/cell-runner.ts'
 import { CellThread } from '../cells/cell-thread.ts'
 import { writeReport } from '../report/write-report.ts'
 import { type FinishedCell, type RunExperimentInit, runExperiment } from '../run-experiment.ts'
+import { targetOf } from '../score.ts'
 import type { Experiment } from '../specification/experiment.ts'
 import { readRecording } from '../trace/recording.ts'
 import { answerFidelity, compareRecords, describeFidelity, type Fidelity } from './fidelity.ts'
@@ -50,14 +51,13 @@ export async function runFidelity(experiment: Experiment, init: RunFidelityInit)
       init.onReplay(`${cell.record.arm}, seed ${cell.record.seed}`)
       const simulated = sinceTraining(await replay(cell, simulator, experiment, init.signal))
       records.push(named(simulated, 'simulated'))
-      const { target } = experiment
-      fidelity.push(compareRecords(cell.record, simulated, { tolerance: init.tolerance, target }))
+      fidelity.push(compareRecords(cell.record, simulated, { tolerance: init.tolerance, ...targetOf(experiment) }))
     }
   } finally {
     await simulator.close()
   }
   const answer = answerFidelity(fidelity, init.tolerance)
-  const { name, question, description, text, arms, baseline, seeds, target } = experiment
+  const { name, question, description, text, arms, baseline, seeds, target, measure, better } = experiment
   const specification = {
     name,
     question,
@@ -68,6 +68,8 @@ export async function runFidelity(experiment: Experiment, init: RunFidelityInit)
     baseline: `${baseline}, real`,
     seeds,
     target,
+    measure,
+    better,
     timeLabel: 'time',
     findings: fidelity.map(each => describeFidelity(each, init.tolerance)),
   }
@@ -77,13 +79,14 @@ export async function runFidelity(experiment: Experiment, init: RunFidelityInit)
 async function replay(
   { record, settings, directory }: FinishedCell,
   simulator: CellRunner,
-  { samples, target, timeLimit }: Experiment,
+  experiment: Experiment,
   signal: AbortSignal,
 ): Promise<CellRecord> {
+  const { samples, timeLimit } = experiment
   const { compute, links, peers: names } = await readRecording(directory, signal)
   const { outcome, wallSeconds } = await simulator.run(
     { ...settings, compute, links },
-    { seed: record.seed, samples, target, timeLimit, ownSteps: true, names },
+    { seed: record.seed, samples, ...targetOf(experiment), timeLimit, ownSteps: true, names },
     { signal, directory, onProgress: () => {} },
   )
   return { ...record, reason: undefined, ...outcome, summary: { ...outcome.summary, wallSeconds } }

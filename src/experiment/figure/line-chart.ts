@@ -36,6 +36,8 @@ export interface Line {
   readonly label: string
   readonly index: number
   readonly points: readonly BandPoint[]
+  /** The curves that the line sums up, drawn thin behind it. */
+  readonly members?: readonly (readonly Point[])[]
   /** Failed runs, drawn thin with a cross at their ends. */
   readonly broken?: readonly (readonly Point[])[]
 }
@@ -150,6 +152,8 @@ function drawLine(line: Line, chart: LineChart, x: Scale, y: Scale): string {
     const under = points.toReversed().map(point => place(point.x, point.low))
     parts.push(element('path', { d: `M${[...over, ...under].join('L')}z`, class: `band ${colour}` }))
   }
+  for (const member of line.members ?? [])
+    parts.push(element('path', { d: trace(member), class: `line thin ${colour}` }))
   for (const run of line.broken ?? []) {
     const end = run.at(-1)
     if (!end) continue

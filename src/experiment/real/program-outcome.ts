@@ -1,16 +1,16 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { CellSample } from '../cell-record.ts'
-import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
+import type { CellSample, SiteScore } from '../cell-record.ts'
+import { type CellOutcome, judgeTarget, withModels } from '../cells/outcome.ts'
+import type { Target } from '../score.ts'
 import { type Point, valueAt } from '../statistics/series.ts'
 import { eventsOf, readSwarmHistory } from './swarm-history.ts'
 
-export interface ProgramOutcomeInit {
+export interface ProgramOutcomeInit extends Target {
   /** The event log of each site. */
   logs: readonly string[]
   samples: number
   /** Of the slowest link, in bytes a millisecond. */
   bandwidth?: number
-  target?: number | undefined
   /** Why the cell ended early, in one line. */
   failure?: string | undefined
   signal: AbortSignal
@@ -23,6 +23,11 @@ interface SiteHistory {
   losses: Point[]
   metrics: Map<string, Point[]>
   hasDiverged: boolean
+  evaluations: Omit<SiteScore, 'site'>[]
+  /** The evaluation of the model that the final mean replaced. */
+  beforeFinalMean?: Omit<SiteScore, 'site'> | undefined
+  /** The hash of the model with which the site ended. */
+  model?: string
 }
 
 /**
@@ -31,7 +36,7 @@ interface SiteHistory {
  * @throws MurmurError `USAGE` if the script reports no validation loss; `STORAGE_FAILED`
  */
 export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutcome> {
-  const { logs, target, signal } = init
+  const { logs, signal } = init
   const history = await readSwarmHistory(logs, 1, signal)
   const sites = await Promise.all(logs.map(log => readSite(log, history.began, signal)))
   const failure =
@@ -49,7 +54,6 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
     (_, i) => steps[Math.floor((i * steps.length) / init.samples) - 1] ?? 0,
   )
   const samples = (evaluating.length > 0 ? [...new Set([...times, end])] : []).map((ms): CellSample => {
-    const losses = evaluating.map(site => nearest(site.losses, ms))
     const made = steps.findLastIndex(at => at <= ms) + 1
     const tokens = sum(sites.map(site => site.steps.findLast(step => step.ms <= ms)?.tokens ?? 0))
     return {
@@ -57,19 +61,21 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
       tokens: tokens || made, // a script need not count tokens
       time: ms / 1000,
       bytes: history.bytesUntil(ms),
-      lossMean: sum(losses) / losses.length,
-      lossOfPeersMean: sum(losses) / losses.length,
-      lossOfWorstPeer: Math.max(...losses),
-      ...metricsAt(evaluating, ms),
+      ...overSites(evaluating.map(site => ({ site: sites.indexOf(site), ...scoresAt(site, ms) }))),
       consensusDistance: Number.NaN,
       relativeConsensusDistance: Number.NaN,
     }
   })
-  const judged = judgeTarget(samples, target)
+  const last = samples.at(-1)
+  const own = last?.sites?.map(score => ({ ...score, ...sites[score.site]!.beforeFinalMean }))
+  const judged = judgeTarget(samples, init)
   const bytes = history.bytesUntil(Infinity)
   return {
     ...(failure ? { status: 'failed', reason: failure } : { status: judged.status }),
     samples,
+    ...(last && own && sites.some(site => site.beforeFinalMean) && { beforeFinalMean: { ...last, ...overSites(own) } }),
+    // A site that left without a result has kept a model of its own.
+    ...(!failure && withModels(new Set(sites.map(({ model }, i) => model ?? i)).size)),
     summary: {
       ...history.ledger.summary(history.upMs, bytes, init.bandwidth),
       ...(sites.every(site => !site.steps.at(-1)?.tokens) && { countsSteps: true }),
@@ -80,17 +86,21 @@ export async function programOutcome(init: ProgramOutcomeInit): Promise<CellOutc
 }
 
 async function readSite(log: string, began: number, signal: AbortSignal): Promise<SiteHistory> {
-  const site: SiteHistory = { steps: [], losses: [], metrics: new Map(), hasDiverged: false }
+  const site: SiteHistory = { steps: [], losses: [], metrics: new Map(), hasDiverged: false, evaluations: [] }
   for await (const event of eventsOf(log, signal)) {
     const ms = Math.max(0, event.time - began)
     if (event.type === 'step') site.steps.push({ ms, tokens: event.tokens })
     if (event.type === 'evaluation') {
+      site.evaluations.push({ loss: event.loss, ...(event.metrics && { metrics: event.metrics }) })
       site.losses.push({ x: ms, y: event.loss })
       for (const [name, y] of Object.entries(event.metrics ?? {})) {
         if (!site.metrics.has(name)) site.metrics.set(name, [])
         site.metrics.get(name)!.push({ x: ms, y })
       }
     }
+    if (event.type === 'final-mean')
+      site.beforeFinalMean = site.evaluations.findLast(({ loss }) => loss === event.before)
+    if (event.type === 'result') site.model = event.model
     if (event.type === 'warning' && event.reason === 'evaluation-failed') site.hasDiverged = true
   }
   return site
@@ -101,17 +111,26 @@ function nearest(series: readonly Point[], ms: number): number {
   return valueAt(series, Math.min(Math.max(ms, series[0]!.x), series.at(-1)!.x)) ?? Number.NaN
 }
 
-/** Each is the mean over the sites that report it. */
-function metricsAt(sites: readonly SiteHistory[], ms: number): Pick<CellSample, 'metrics'> {
+function scoresAt({ losses, metrics }: SiteHistory, ms: number): Omit<SiteScore, 'site'> {
+  const values = Array.from(metrics, ([name, series]) => [name, nearest(series, ms)])
+  return { loss: nearest(losses, ms), ...(values.length > 0 && { metrics: Object.fromEntries(values) }) }
+}
+
+/** Each metric is the mean over the sites that report it. */
+function overSites(sites: SiteScore[]) {
+  const losses = sites.map(({ loss }) => loss)
   const byName = Map.groupBy(
-    sites.flatMap(site => [...site.metrics]),
+    sites.flatMap(({ metrics = {} }) => Object.entries(metrics)),
     ([name]) => name,
   )
-  const means = Array.from(byName, ([name, all]) => [
-    name,
-    sum(all.map(([, series]) => nearest(series, ms))) / all.length,
-  ])
-  return means.length > 0 ? { metrics: Object.fromEntries(means) } : {}
+  const means = Array.from(byName, ([name, all]) => [name, sum(all.map(([, value]) => value)) / all.length] as const)
+  return {
+    lossMean: sum(losses) / losses.length,
+    lossOfPeersMean: sum(losses) / losses.length,
+    lossOfWorstPeer: Math.max(...losses),
+    ...(means.length > 0 && { metrics: Object.fromEntries(means) }),
+    sites,
+  }
 }
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)

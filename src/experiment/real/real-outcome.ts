@@ -1,23 +1,24 @@
 import { join } from 'node:path'
 import { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { systemClock } from '../../core/clock.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { listCheckpoints, readCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { runTokenizer } from '../../run/model/run-tokenizer.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { CellSample } from '../cell-record.ts'
-import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
-import { type PeerSample, sampleSwarm } from '../simulation/sample-swarm.ts'
+import { type CellOutcome, judgeTarget, withModels } from '../cells/outcome.ts'
+import { describeHoldings } from '../cells/site-data.ts'
+import type { Target } from '../score.ts'
+import { atAllSites, type PeerSample, sampleSwarm } from '../simulation/sample-swarm.ts'
 import { readSwarmHistory, type SwarmHistory } from './swarm-history.ts'
 
-export interface RealOutcomeInit {
+export interface RealOutcomeInit extends Target {
   /** That of the peers. `checkpoint.every` is the number of steps between two samples. */
   specification: RunSpecification
   /** Run directories of the peers. */
   directories: readonly string[]
-  /** Nats per token, of the averaged model. */
-  target?: number
   /** Why the run ended before its steps were done, in one line. */
   failure?: string
   signal: AbortSignal
@@ -30,7 +31,7 @@ export interface RealOutcomeInit {
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`; errors of opening data and model; the signal's reason
  */
 export async function realOutcome(init: RealOutcomeInit): Promise<CellOutcome> {
-  const { specification, directories, target, failure, signal } = init
+  const { specification, directories, failure, signal } = init
   const tokenizer = await runTokenizer(runPaths(directories[0]!), specification)
   const config = await measuringConfig({ specification, partition: 0, tokenizer }, { compute: { threads: 1 } })
   const pool = await TrainerPool.open(config)
@@ -45,18 +46,22 @@ export async function realOutcome(init: RealOutcomeInit): Promise<CellOutcome> {
       paths.map(({ checkpoints }) => checkpoints),
       specification,
     )
-    const samples: CellSample[] = history.steps.length > 0 ? [await initialSample(pool)] : []
+    const samples: CellSample[] = history.steps.length > 0 ? [atAllSites(await initialSample(pool), paths.length)] : []
+    const data = await describeHoldings(pool, specification, paths.length)
+    const weights = specification.sites?.weights === 'examples' ? data?.sites.map(site => site.examples) : undefined
     for (const moment of moments) {
       signal.throwIfAborted()
-      const sample = await sampleOf(moment, pool, history)
+      const sample = await sampleOf(moment, pool, history, weights)
       if (sample.tokens > (samples.at(-1)?.tokens ?? 0)) samples.push(sample)
     }
     const { ledger, upMs } = history
-    const judged = judgeTarget(samples, target)
+    const judged = judgeTarget(samples, init)
     const nothing = failure === undefined && samples.length < 2 ? 'no peer kept a checkpoint' : failure
     return {
       ...(nothing === undefined ? { status: judged.status } : { status: 'failed', reason: nothing }),
       samples,
+      data,
+      ...withModels(traitsOf(specification.averaging).ending === 'alone' ? paths.length : 1),
       summary: {
         ...ledger.summary(upMs, history.bytesUntil(Infinity)),
         ...judged.summary,
@@ -93,15 +98,21 @@ async function initialSample(pool: TrainerPool): Promise<CellSample> {
   return { tokens: 0, time: 0, bytes: 0, ...(await sampleSwarm(pool, [{ parameters }])) }
 }
 
-async function sampleOf(moment: Moment, pool: TrainerPool, history: SwarmHistory): Promise<CellSample> {
+async function sampleOf(
+  moment: Moment,
+  pool: TrainerPool,
+  history: SwarmHistory,
+  weights: readonly (number | undefined)[] = [],
+): Promise<CellSample> {
   const peers: PeerSample[] = []
-  for (const { path } of moment) peers.push({ parameters: (await readCheckpoint(path)).state.parameters })
+  for (const { path } of moment)
+    peers.push({ parameters: (await readCheckpoint(path)).state.parameters, weight: weights[peers.length] })
   const steps = moment.reduce((sum, { step }) => sum + step, 0)
   const ms = history.steps[Math.min(steps, history.steps.length) - 1] ?? 0
   return {
     tokens: steps * pool.tokensPerStep,
     time: ms / 1000,
     bytes: history.bytesUntil(ms),
-    ...(await sampleSwarm(pool, peers)),
+    ...(await sampleSwarm(pool, peers, true)),
   }
 }

@@ -35,7 +35,10 @@ export interface MetricResult extends Score {
  * Analyses records, with the same result for any order.
  * @throws RangeError if the margin is not above 0
  */
-export function analyse(specification: ReportSpecification, records: readonly CellRecord[]): Analysis {
+export function analyse(planned: ReportSpecification, records: readonly CellRecord[]): Analysis {
+  // A run with fewer seeds also reports those that finished earlier.
+  const recorded = records.map(({ seed }) => seed).sort((a, b) => a - b)
+  const specification = { ...planned, seeds: [...new Set([...planned.seeds, ...recorded])] }
   const { margin } = specification
   if (margin !== undefined && !(margin > 0)) throw new RangeError(`Expected \`margin\` to be > 0, got ${margin}`)
   const names = [...new Set([...specification.arms, ...records.map(record => record.arm).toSorted()])]

@@ -1,7 +1,7 @@
 import type { Estimate } from '../statistics/estimate.ts'
 import { pairedDifference, verdict } from '../statistics/paired.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
-import type { ArmResult } from './arm-result.ts'
+import { type ArmResult, countApart } from './arm-result.ts'
 import { type Measure, measureOf } from './measure.ts'
 import type { ReportSpecification } from './report-specification.ts'
 
@@ -32,7 +32,19 @@ function ofGroups(specification: ReportSpecification, groups: readonly GroupResu
 
 function comparison(specification: ReportSpecification, group: GroupResult): string {
   const measure = measureOf(group.arms, specification, specification.measure)
-  const ran = group.arms.filter(hasRun)
+  const ran = group.arms.filter(arm => hasRun(arm) && countApart(arm) === 0)
+  const apart = unranked(group.arms)
+  return `${apart && ran.length === 0 ? 'no arm can be ranked' : amongCommon(specification, measure, ran)}${apart}`
+}
+
+function unranked(arms: readonly ArmResult[]): string {
+  const apart = new Map(arms.filter(arm => countApart(arm) > 0).map(arm => [arm.name, arm]))
+  return apart.size > 0
+    ? `; not ranked, because the sites ended with different models: ${names([...apart.values()])}`
+    : ''
+}
+
+function amongCommon(specification: ReportSpecification, measure: Measure, ran: readonly ArmResult[]): string {
   const able = ran.filter(arm => isComplete(arm, measure))
   const excluded = ran.filter(arm => !able.includes(arm) && needsMention(arm, measure))
   const [only, second] = able
@@ -101,7 +113,9 @@ function acrossConditions(specification: ReportSpecification, groups: readonly G
   const [before, after] = [from, to].map(label => groups.find(({ conditions }) => conditions[name] === label))
   if (!before || !after) return `no cell with ${name} ${before ? to : from} has finished`
   const measure = measureOf([...before.arms, ...after.arms], specification, specification.measure)
-  const pairs = after.arms.map((arm, i) => ({ arm, earlier: before.arms[i]! }))
+  const pairs = after.arms
+    .map((arm, i) => ({ arm, earlier: before.arms[i]! }))
+    .filter(({ arm, earlier }) => countApart(arm) + countApart(earlier) === 0)
   const able = pairs.filter(({ arm, earlier }) => isComplete(arm, measure) && isComplete(earlier, measure))
   const excluded = pairs.flatMap(pair => {
     const both = [pair.arm, pair.earlier]
@@ -112,7 +126,7 @@ function acrossConditions(specification: ReportSpecification, groups: readonly G
     const { estimate } = pairedDifference(measure.values(arm), measure.values(earlier), specification.seeds)
     return estimate ? [{ estimate, text: `${arm.name} (${measure.change(estimate)})` }] : []
   })
-  const without = caveats(excluded, measure)
+  const without = caveats(excluded, measure) + unranked([...before.arms, ...after.arms])
   if (changes.length === 0) return `no seed has results with both ${before.label} and ${after.label}${without}`
   const shown = changes.filter(({ estimate }) => !estimate.interval || isBelow(estimate) || isAbove(estimate))
   const unclear = changes.filter(change => !shown.includes(change))

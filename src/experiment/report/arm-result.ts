@@ -6,9 +6,16 @@ import {
   type StalenessQuantiles,
   stalenessQuantiles,
 } from '../../run/records/staleness-counts.ts'
-import type { CellRecord, CellSample, CellSummary, Currency, Tuning } from '../cell-record.ts'
+import {
+  type CellRecord,
+  type CellSample,
+  type CellSummary,
+  type Currency,
+  ownSamples,
+  type Tuning,
+} from '../cell-record.ts'
 import { NOTHING } from '../figure/format.ts'
-import { finalScore, type Score } from '../score.ts'
+import { finalScore, LOSS, type Score, worstScore } from '../score.ts'
 import { type Estimate, estimate, median } from '../statistics/estimate.ts'
 import type { Censored } from '../statistics/ratio.ts'
 
@@ -20,10 +27,13 @@ export interface ArmResult {
   readonly runs: Runs
   /** Cells that spent their whole budget, by seed. Final values and costs are means over these. */
   readonly complete: ReadonlyMap<number, CellRecord>
+  /** The complete cells that ended with one common model. Only these are compared with other arms. */
+  readonly comparable: ReadonlyMap<number, CellRecord>
   readonly failed: readonly CellRecord[]
   readonly tuning: Tuning | undefined
   /** Of the averaged model at the end, in nats per token. */
   readonly loss: Estimate | undefined
+  /** This and the next four describe the peers' own models, before any final mean. */
   readonly lossOfPeersMean: Estimate | undefined
   readonly lossOfWorstPeer: Estimate | undefined
   readonly relativeConsensusDistance: Estimate | undefined
@@ -58,7 +68,8 @@ export interface ArmInit {
 export function summarizeArm({ name, index, seeds }: ArmInit, records: readonly CellRecord[]): ArmResult {
   const own = records.filter(record => record.arm === name).toSorted((a, b) => a.seed - b.seed)
   const cells = own.filter(record => record.status !== 'failed')
-  const final = (pick: (sample: CellSample) => number) => finiteEstimate(cells.map(cell => pick(cell.samples.at(-1)!)))
+  const final = (pick: (sample: CellSample) => number) =>
+    finiteEstimate(cells.map(cell => pick(ownSamples(cell).at(-1)!)))
   const summary = (pick: (summary: CellSummary) => number) => finiteEstimate(cells.map(cell => pick(cell.summary)))
   const staleness = cells.length > 0 ? mergeStaleness(cells.map(cell => cell.summary.staleness)) : noStaleness
   return {
@@ -66,9 +77,10 @@ export function summarizeArm({ name, index, seeds }: ArmInit, records: readonly 
     index,
     runs: countRuns(own, seeds),
     complete: new Map(cells.map(cell => [cell.seed, cell])),
+    comparable: new Map(cells.filter(cell => !cell.differentModels).map(cell => [cell.seed, cell])),
     failed: own.filter(record => record.status === 'failed'),
     tuning: own[0]?.tuning,
-    loss: final(sample => sample.lossMean),
+    loss: finiteEstimate(cells.map(cell => finalScore(cell, LOSS))),
     lossOfPeersMean: final(sample => sample.lossOfPeersMean),
     lossOfWorstPeer: final(sample => sample.lossOfWorstPeer),
     relativeConsensusDistance: final(sample => sample.relativeConsensusDistance),
@@ -87,6 +99,18 @@ export function summarizeArm({ name, index, seeds }: ArmInit, records: readonly 
 export function finalEstimate({ complete }: ArmResult, score: Score): Estimate | undefined {
   return finiteEstimate(Array.from(complete.values(), cell => finalScore(cell, score)))
 }
+
+/** The worst site's final score, with its own model or after any final mean. */
+export function worstEstimate({ complete }: ArmResult, score: Score, model: 'own' | 'final'): Estimate | undefined {
+  return finiteEstimate(
+    Array.from(complete.values(), cell =>
+      worstScore((model === 'own' ? ownSamples(cell) : cell.samples).at(-1)!, score),
+    ),
+  )
+}
+
+/** The number of cells whose sites ended with different models. */
+export const countApart = ({ complete, comparable }: ArmResult): number => complete.size - comparable.size
 
 function finiteEstimate(values: readonly number[]): Estimate | undefined {
   return estimate(values.filter(Number.isFinite))
@@ -107,8 +131,8 @@ function countRuns(own: readonly CellRecord[], seeds: readonly number[]): Runs {
 
 /** Failed runs are censored too: they had not reached the target when they ended. */
 function toTarget(own: readonly CellRecord[], currency: Currency): Map<number, Censored> {
-  const entries = own.flatMap(({ seed, samples, summary }): [number, Censored][] => {
-    if (!summary.target) return []
+  const entries = own.flatMap(({ seed, samples, summary, differentModels }): [number, Censored][] => {
+    if (!summary.target || differentModels) return []
     const reached = summary.target.reached?.[currency]
     return [[seed, { value: reached ?? samples.at(-1)?.[currency] ?? 0, censored: reached === undefined }]]
   })

@@ -96,9 +96,9 @@ export function describeVerdict({ estimate, unpaired, verdict }: LossDifference)
 }
 
 export const ratioTitles: Readonly<Record<RatioName, string>> = {
-  timeToTarget: 'Times faster to the target loss',
-  tokensToTarget: 'Times fewer tokens to the target loss',
-  bytesToTarget: 'Times fewer bytes to the target loss',
+  timeToTarget: 'Times faster to the target',
+  tokensToTarget: 'Times fewer tokens to the target',
+  bytesToTarget: 'Times fewer bytes to the target',
   timeAtEqualTokens: 'Times faster through the same tokens',
   bytesAtEqualTokens: 'Times fewer bytes for the same tokens',
 }

@@ -69,7 +69,7 @@ export function endedEarlier(arms: readonly ArmResult[], currency: Currency): st
   if (currency !== 'time') return ''
   const levels = reachBySeed(arms, [], currency)
   const ended = arms.filter(arm =>
-    [...arm.complete].some(([seed, cell]) => cell.samples.at(-1)!.time < levels.get(seed)!),
+    [...arm.comparable].some(([seed, cell]) => cell.samples.at(-1)!.time < levels.get(seed)!),
   )
   return ended.length > 0
     ? `final values stand for ${ended.map(arm => arm.name).join(', ')}, which had ended earlier`
@@ -86,8 +86,8 @@ function byCurrency<T>(make: (currency: Currency) => T): Record<Currency, T> {
 /** The amount that all arms of a seed reached. Arms that spend nothing, such as bytes without communication, are ignored. */
 function reachBySeed(arms: readonly ArmResult[], seeds: readonly number[], currency: Currency): Map<number, number> {
   const levels = new Map<number, number>()
-  for (const seed of new Set([...seeds, ...arms.flatMap(arm => [...arm.complete.keys()])])) {
-    const cells = arms.flatMap(arm => arm.complete.get(seed) ?? []).filter(cell => cell.samples.at(-1)![currency] > 0)
+  for (const seed of new Set([...seeds, ...arms.flatMap(arm => [...arm.comparable.keys()])])) {
+    const cells = arms.flatMap(arm => arm.comparable.get(seed) ?? []).filter(cell => cell.samples.at(-1)![currency] > 0)
     const limiting = currency === 'time' && !cells.every(isAlone) ? cells.filter(cell => !isAlone(cell)) : cells
     const level = commonReach(limiting.map(cell => pointsOf(cell, LOSS, currency)))
     if (level !== undefined) levels.set(seed, level)
@@ -131,7 +131,7 @@ function readAt(
   series: (cell: CellRecord) => readonly Point[],
 ): Map<number, number> {
   const values = new Map<number, number>()
-  for (const [seed, cell] of arm.complete) {
+  for (const [seed, cell] of arm.comparable) {
     const level = levels.get(seed)
     const value = level === undefined ? undefined : valueAt(series(cell), level)
     if (value !== undefined) values.set(seed, value)

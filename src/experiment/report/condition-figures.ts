@@ -63,7 +63,7 @@ export function conditionFigures(analysis: Analysis): [id: string, chart: LineCh
     ],
     [
       'time-to-target',
-      chart(scaled, `To the target loss, ${timeLabel}`, timeToTarget, {
+      chart(scaled, `To the target, ${timeLabel}`, timeToTarget, {
         label: `median over seeds (${unit}, logarithmic), where known`,
         kind: 'log',
         unit: length,

@@ -1,11 +1,12 @@
 import type { CellRecord } from '../cell-record.ts'
-import { metricsIn, type Score, scoreIn } from '../score.ts'
+import { metricsIn, type Score, scoreIn, siteScore } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import { describeCandidate } from '../tuning.ts'
 import type { Analysis, MetricResult } from './analysis.ts'
-import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
+import { type ArmResult, censoredMedian, countApart, finalEstimate, worstEstimate } from './arm-result.ts'
 import { currencies } from './comparison.ts'
 import { consensusOf, meanRounds, mixesAlone } from './consensus.ts'
+import { describeClasses } from './site-tables.ts'
 
 type Value = string | number | undefined
 
@@ -25,6 +26,40 @@ export function recordsCsv({ records }: Analysis): string {
     ...metrics.map(titleOf),
   ]
   return csv([titles, ...records.flatMap(record => rowsOf(record, conditions, metrics))])
+}
+
+/** One row for each evaluation of a site's own model, with what the site held. */
+export function sitesCsv({ records, varying }: Analysis): string {
+  const metrics = metricsIn(records, {})
+  const titles = [
+    'arm',
+    'seed',
+    ...varying,
+    'site',
+    'partition',
+    'examples',
+    'classes',
+    'sample',
+    ...currencies,
+    'loss',
+  ]
+  const rows = records.flatMap(({ arm, seed, conditions, samples, beforeFinalMean, data }) => {
+    const holdings = new Map(data?.sites.map(held => [held.site, held]))
+    const all = beforeFinalMean ? samples.toSpliced(-1, 0, beforeFinalMean) : samples
+    return all.flatMap(sample =>
+      (sample.sites ?? []).map(score => {
+        const held = holdings.get(score.site)
+        return [
+          ...[arm, seed, ...varying.map(name => conditions[name])],
+          ...[score.site, held?.partition, held?.examples, describeClasses(held)],
+          sample === beforeFinalMean ? 'before final mean' : samples.indexOf(sample),
+          ...currencies.map(cost => sample[cost]),
+          ...[score.loss, ...metrics.map(metric => siteScore(score, metric))],
+        ]
+      }),
+    )
+  })
+  return csv([[...titles, ...metrics.map(titleOf)], ...rows])
 }
 
 /** A metric may be named like another column. */
@@ -106,14 +141,18 @@ export function summaryCsv({ groups, varying }: Analysis): string {
         ...merged(
           ratioNames.map(name => {
             const ratio = comparison?.ratios[name]
+            const { [name]: _, ...interval } = estimated(name, ratio?.kind === 'exact' ? ratio : undefined)
             return {
-              ...estimated(name, ratio?.kind === 'exact' ? ratio : undefined),
-              ...(ratio && ratio.kind !== 'unknown' ? { [name]: ratio.mean } : {}),
+              // The plain name of a cost to the target is taken by that cost itself.
+              [name.endsWith('ToTarget') ? `${name}Ratio` : name]: ratio?.kind === 'unknown' ? undefined : ratio?.mean,
+              ...interval,
               [`${name}Kind`]: ratio?.kind,
             }
           }),
         ),
         ...merged(group.metrics.map(metric => metricColumns(arm, metric))),
+        differentModels: countApart(arm),
+        spectralGap: arm.complete.values().next().value?.graph?.spectralGap,
         ...(arm.tuning && { tuningChose: describeCandidate(arm.tuning) }),
       }
     })
@@ -127,6 +166,7 @@ function metricColumns(arm: ArmResult, metric: MetricResult): Record<string, Val
   return merged([
     estimated(titleOf(metric), finalEstimate(arm, metric)),
     ...currencies.map(cost => estimated(`${titleOf(metric)}.difference_${cost}`, differences?.[cost].estimate)),
+    estimated(`${titleOf(metric)}.worstPeer`, worstEstimate(arm, metric, 'own')),
   ])
 }
 

@@ -1,4 +1,4 @@
-import type { CellRecord, CellSample } from '../cell-record.ts'
+import { type CellRecord, type CellSample, ownSamples } from '../cell-record.ts'
 import {
   durationUnit,
   formatBytes,
@@ -10,9 +10,9 @@ import {
 } from '../figure/format.ts'
 import type { ChartAxis, Line, LineChart } from '../figure/line-chart.ts'
 import type { Domain } from '../figure/scale.ts'
-import { type Score, scoreIn } from '../score.ts'
+import { type Score, scoreIn, siteScore, worstScore } from '../score.ts'
 import type { GroupResult } from './analysis.ts'
-import type { ArmResult } from './arm-result.ts'
+import { type ArmResult, countApart } from './arm-result.ts'
 import { curveOf, meanCurve } from './mean-curve.ts'
 
 type Read = (sample: CellSample) => number
@@ -103,29 +103,85 @@ export function lossFigure(
 }
 
 /** A named metric against a cost. Undefined if there is nothing to draw. */
-export function metricFigure(group: GroupResult, over: Horizontal, metric: Score): LineChart | undefined {
+export function metricFigure(
+  group: GroupResult,
+  over: Horizontal,
+  metric: Score,
+  target?: number,
+): LineChart | undefined {
   const { lines, absent } = linesOf(group, over, sample => scoreIn(sample, metric))
-  const x = horizontal(lines, over)
-  if (!x) return undefined
-  const [low, high] = rangeOf(lines)
-  const room = (high - low) * 0.04
-  return {
+  return scoreChart(lines, over, metric, {
     title: `Validation ${metric.name} against ${over.title}`,
-    x,
-    y: {
-      label: metric.name,
-      kind: 'linear',
-      domain: [low - room, high + room],
-      format: formatTick,
-      formatValue: formatLoss,
-    },
-    lines,
+    rules: target === undefined ? [] : [{ y: target, label: 'target' }],
     notes: notes(
       lines,
       absenceNotes(absent, cell => cell.samples.every(sample => over.pick(sample) === 0)),
     ),
+  })
+}
+
+const OWN_MODELS = 'The sites’ own models, before any final mean.'
+
+const withOwnModels = (cell: CellRecord): CellRecord => ({ ...cell, samples: ownSamples(cell) })
+
+/** The score of each arm's worst site. Undefined without scores of sites. */
+export function worstSiteFigure({ arms }: GroupResult, over: Horizontal, score: Score): LineChart | undefined {
+  const worst = (cell: CellRecord) => curveOf(withOwnModels(cell), over.pick, sample => worstScore(sample, score))
+  const lines = arms
+    .map(arm => ({
+      label: labelOf(arm),
+      index: arm.index,
+      points: meanCurve(Array.from(arm.complete.values(), worst)),
+    }))
+    .filter(({ points }) => points.length > 0)
+  return scoreChart(lines, over, score, { title: `The worst site’s ${score.name}`, notes: notes(lines, [OWN_MODELS]) })
+}
+
+/** The curve of each site under an arm's first seed. Undefined without scores of sites. */
+export function sitesFigure(
+  { name, index, complete }: ArmResult,
+  over: Horizontal,
+  score: Score,
+): LineChart | undefined {
+  const [cell] = complete.values().map(withOwnModels)
+  if (!cell) return undefined
+  const scoreOf =
+    (site: number): Read =>
+    sample => {
+      const found = sample.sites?.find(each => each.site === site)
+      return found ? siteScore(found, score) : Number.NaN
+    }
+  // Between its first and last sample, a large swarm has scores of only a few sites.
+  const between = cell.samples.length > 2 ? cell.samples.slice(1, -1) : cell.samples
+  const sites = new Set(between.flatMap(({ sites = [] }) => sites.map(({ site }) => site)))
+  const members = Array.from(sites, site => curveOf(cell, over.pick, scoreOf(site)))
+  const points = meanCurve([curveOf(cell, over.pick, sample => worstScore(sample, score))])
+  return scoreChart([{ label: name, index, points, members }], over, score, {
+    title: `Each site’s ${score.name}, seed ${cell.seed}`,
+    notes: [`${OWN_MODELS} Thin lines: the sites. Thick line: the worst.`],
+  })
+}
+
+function scoreChart(
+  lines: readonly Line[],
+  over: Horizontal,
+  score: Score,
+  words: Pick<LineChart, 'title' | 'rules' | 'notes'>,
+): LineChart | undefined {
+  const x = horizontal(lines, over)
+  if (!x) return undefined
+  const [low, high] = rangeOf(lines)
+  const room = (high - low) * 0.04
+  const domain: Domain = [low - room, high + room]
+  return {
+    ...words,
+    x,
+    y: { label: score.name, kind: 'linear', domain, format: formatTick, formatValue: formatLoss },
+    lines,
   }
 }
+
+const labelOf = (arm: ArmResult): string => (countApart(arm) > 0 ? `${arm.name} (different models)` : arm.name)
 
 /** Ξ / ‖x̄‖² up to which peers differ only by the rounding of float32. Drawn, such values would flatten the other lines. */
 export const ROUNDING = 1e-13
@@ -157,7 +213,7 @@ export function consensusFigure(group: GroupResult): LineChart | undefined {
 function rangeOf(lines: readonly Line[]): Domain {
   const values = lines.flatMap(line => [
     ...line.points.flatMap(point => [point.low, point.high]),
-    ...(line.broken ?? []).flatMap(run => run.map(point => point.y)),
+    ...[...(line.broken ?? []), ...(line.members ?? [])].flatMap(run => run.map(point => point.y)),
   ])
   return [Math.min(...values), Math.max(...values)]
 }
@@ -169,11 +225,11 @@ function linesOf(group: GroupResult, over: Horizontal, y: Read): { lines: Line[]
   const visible = (points: readonly { x: number; y: number }[]) =>
     over.kind === 'log' ? points.filter(point => point.x > 0) : [...points]
   for (const arm of group.arms) {
-    const { name, index, complete, failed } = arm
+    const { index, complete, failed } = arm
     const curves = [...complete.values()].map(cell => visible(curveOf(cell, over.pick, y)))
     const broken = failed.map(cell => visible(curveOf(cell, over.pick, y))).filter(run => run.length > 0)
     const points = meanCurve(curves)
-    if (points.length > 0 || broken.length > 0) lines.push({ label: name, index, points, broken })
+    if (points.length > 0 || broken.length > 0) lines.push({ label: labelOf(arm), index, points, broken })
     else if (complete.size > 0) absent.push(arm)
   }
   return { lines, absent }

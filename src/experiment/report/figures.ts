@@ -2,7 +2,7 @@ import type { Drawing } from '../figure/drawing.ts'
 import { type ForestPlot, forestPlot } from '../figure/forest-plot.ts'
 import { type LineChart, lineChart } from '../figure/line-chart.ts'
 import { type RowChart, rowChart } from '../figure/row-chart.ts'
-import { LOSS, measuredScore } from '../score.ts'
+import { costToTarget, LOSS, measuredScore, type Score } from '../score.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { currencies, type RatioName } from './comparison.ts'
 import { differenceFigure, ratioFigure, type ratioTitles } from './comparison-figures.ts'
@@ -18,6 +18,8 @@ import {
   overSteps,
   overTime,
   overTokens,
+  sitesFigure,
+  worstSiteFigure,
 } from './curve-figures.ts'
 import { idleFigure, stalenessFigure } from './exchange-figures.ts'
 import { type ReportSpecification, VIRTUAL } from './report-specification.ts'
@@ -26,6 +28,8 @@ import { type ReportSpecification, VIRTUAL } from './report-specification.ts'
 export interface Figure {
   /** Unique in its group, and part of the file's name: "loss-tokens". */
   readonly id: string
+  /** Set where the figure shows the sites of a single arm. */
+  readonly arm?: string
   readonly draw: (width: number) => Drawing
 }
 
@@ -40,13 +44,15 @@ const ratioIds: Readonly<Record<keyof typeof ratioTitles, string>> = {
 /** Curves, then comparisons, then staleness and idle time. Leaves out figures without data. */
 export function groupFigures(group: GroupResult, specification: ReportSpecification): Figure[] {
   const { target, command, timeLabel = VIRTUAL } = specification
+  const measured = measuredScore(specification)
+  const targetIn = ({ name }: Score) => (name === measured.name ? target : undefined)
   const forests = (ids: readonly [string, ForestPlot | undefined][]) =>
     ids.flatMap(([id, plot]) => figure(id, plot, forestPlot))
   const lines = (id: string, chart: LineChart | undefined) => figure(id, chart, armsChart)
   const rows = (id: string, chart: RowChart | undefined) => figure(id, chart, rowChart)
   if (mixesAlone(group)) return lines('consensus-distance', mixingFigure(group))
   const losses = (id: string, over: typeof overSteps) => {
-    const chart = lossFigure(group, over, target, command !== undefined)
+    const chart = lossFigure(group, over, targetIn(LOSS), command !== undefined)
     return lines(
       id,
       chart && command ? { ...chart, y: { ...chart.y, label: 'validation loss, mean over sites' } } : chart,
@@ -57,9 +63,10 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
     time: overTime(timeLabel),
     bytes: overBytes,
   }
-  const measured = measuredScore(specification)
   const metrics = group.metrics.flatMap(metric => [
-    ...currencies.flatMap(cost => lines(`metric-${metric.name}-${cost}`, metricFigure(group, costs[cost], metric))),
+    ...currencies.flatMap(cost =>
+      lines(`metric-${metric.name}-${cost}`, metricFigure(group, costs[cost], metric, targetIn(metric))),
+    ),
     ...forests(
       (metric.name === measured.name ? currencies : []).map(cost => [
         `metric-${metric.name}-equal-${cost}`,
@@ -71,6 +78,10 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
     ...(command ? losses('loss-steps', overSteps) : []),
     ...currencies.flatMap(cost => losses(`loss-${cost}`, costs[cost])),
     ...metrics,
+    ...lines('worst-site', worstSiteFigure(group, costs.tokens, measured)),
+    ...group.arms.flatMap(arm =>
+      lines(`sites-${arm.name}`, sitesFigure(arm, costs.tokens, measured)).map(each => ({ ...each, arm: arm.name })),
+    ),
     ...lines('consensus-distance', consensusFigure(group)),
     ...forests(currencies.map(currency => [`equal-${currency}`, differenceFigure(group, specification, currency)])),
     ...forests(
@@ -85,7 +96,7 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
 export function mainFigureId(specification: ReportSpecification): string {
   const { name, currency } = measuredScore(specification)
   const { measure = specification.target === undefined ? '' : 'time to target' } = specification
-  const cost = /^(time|bytes) to target$/.exec(measure)?.[1] ?? currency
+  const cost = costToTarget(measure) ?? currency
   return measure.includes('consensus')
     ? 'consensus-distance'
     : `${name === LOSS.name ? name : `metric-${name}`}-${cost}`

@@ -13,7 +13,7 @@ import { LOSS, measuredScore, type Score } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { Censored } from '../statistics/ratio.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
-import { type ArmResult, censoredMedian, finalEstimate } from './arm-result.ts'
+import { type ArmResult, censoredMedian, countApart, finalEstimate, worstEstimate } from './arm-result.ts'
 import { currencies } from './comparison.ts'
 import { describeDifference, describeRatio, describeVerdict } from './comparison-figures.ts'
 import { mixesAlone } from './consensus.ts'
@@ -37,18 +37,30 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
     }),
   })
   if (mixesAlone(group)) {
-    return [table(ROUNDS_CAPTION, [{ title: 'runs', cell: describeRuns }, ...consensusColumns])]
+    return [
+      table(ROUNDS_CAPTION, [{ title: 'runs', cell: describeRuns }, ...consensusColumns, ...graphColumns([group])]),
+    ]
   }
+  const tookMean = group.arms.some(({ complete }) => complete.values().some(cell => cell.beforeFinalMean))
+  const own = (title: string): string => (tookMean ? `${title} before the final mean` : title)
+  const worst = (score: Score, model: 'own' | 'final'): Column => ({
+    title: model === 'own' ? own('worst peer') : 'worst peer after it',
+    cell: arm => mean(worstEstimate(arm, score, model), formatLoss),
+  })
+  // Only a script's sites have validation data of their own, on which one model scores differently.
+  const afterMean = (score: Score): Column[] => (tookMean && specification.command ? [worst(score, 'final')] : [])
+  const { name: measured } = measuredScore(specification)
   const judged = margin === undefined ? [] : [verdictColumn(baseline)]
   return [
     table(lossCaption(specification), [
       { title: 'runs', cell: describeRuns },
       { title: 'averaged model', cell: arm => describeFinal(arm, LOSS) },
-      { title: 'mean peer', cell: arm => mean(arm.lossOfPeersMean, formatLoss) },
-      { title: 'worst peer', cell: arm => mean(arm.lossOfWorstPeer, formatLoss) },
+      { title: own('mean peer'), cell: arm => mean(arm.lossOfPeersMean, formatLoss) },
+      { title: own('worst peer'), cell: arm => mean(arm.lossOfWorstPeer, formatLoss) },
+      ...afterMean(LOSS),
       differenceColumn([group], baseline),
       ...judged,
-      ...(measuredScore(specification).name === LOSS.name ? measureColumns([group], specification) : []),
+      ...(measured === LOSS.name ? measureColumns([group], specification) : []),
     ]),
     ...group.metrics.map(metric =>
       table(`Final ${metric.name}, and difference to ${baseline}`, [
@@ -57,12 +69,14 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
           title: `at equal ${inUnit(specification, cost)}`,
           cell: differenceCell([group], baseline, metric, cost),
         })),
+        worst(metric, 'own'),
+        ...afterMean(metric),
       ]),
     ),
     ...(target === undefined
       ? []
       : [
-          table(`Cost of reaching a loss of ${target}: medians over seeds`, [
+          table(`Cost of reaching ${measured === LOSS.name ? 'a loss of' : measured} ${target}: medians over seeds`, [
             { title: timeLabel, cell: arm => spent(arm, 'time', formatDuration) },
             {
               title: 'times faster',
@@ -84,7 +98,11 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
       { title: 'idle', cell: arm => mean(arm.idleShare, formatPercent) },
       { title: 'exchanges', cell: describeExchanges },
       { title: 'staleness, median / 95% / max', cell: describeStaleness },
-      { title: 'final Ξ / ‖x̄‖²', cell: arm => mean(arm.relativeConsensusDistance, formatScientific) },
+      {
+        title: tookMean ? own('Ξ / ‖x̄‖²') : 'final Ξ / ‖x̄‖²',
+        cell: arm => mean(arm.relativeConsensusDistance, formatScientific),
+      },
+      ...graphColumns([group]),
     ]),
   ]
 }
@@ -119,7 +137,11 @@ export function summaryRows({ groups, specification }: Analysis): {
       ? `Final values, and differences to ${baseline} (of the loss at equal ${inUnit(specification, 'tokens')}, unless named)`
       : lossCaption(specification)
   const untrained = groups.length > 0 && groups.every(mixesAlone)
-  const columns: Column[] = [{ title: 'runs', cell: describeRuns }, ...(untrained ? consensusColumns : trained)]
+  const columns: Column[] = [
+    { title: 'runs', cell: describeRuns },
+    ...(untrained ? consensusColumns : trained),
+    ...graphColumns(groups),
+  ]
   const labelled = groups.length > 1
   return {
     caption: untrained ? ROUNDS_CAPTION : caption,
@@ -131,6 +153,15 @@ export function summaryRows({ groups, specification }: Analysis): {
       }),
     ),
   }
+}
+
+/** The spectral gap, if any arm has a fixed graph. */
+function graphColumns(groups: readonly GroupResult[]): Column[] {
+  const cell = ({ complete }: ArmResult): string => {
+    const graph = complete.values().next().value?.graph
+    return graph ? `${graph.spectralGap.toPrecision(3)} (${graph.kind})` : NOTHING
+  }
+  return groups.some(({ arms }) => arms.some(arm => cell(arm) !== NOTHING)) ? [{ title: 'spectral gap', cell }] : []
 }
 
 function differenceColumn(groups: readonly GroupResult[], baseline: string): Column {
@@ -159,6 +190,7 @@ function differenceCell(
     name === LOSS.name ? groups : groups.flatMap(({ metrics }) => metrics.filter(each => each.name === name))
   const comparisons = results.flatMap(result => result.comparisons)
   return arm => {
+    if (countApart(arm) > 0 && arm.comparable.size === 0) return 'not ranked'
     const found = comparisons.find(other => other.arm === arm)
     return found ? describeDifference(found.differences[currency]) : arm.name === baseline ? 'baseline' : NOTHING
   }
@@ -173,11 +205,13 @@ function verdictColumn(baseline: string): Column {
 }
 
 /** "5", "4 of 5 (1 failed)", "5 (2 missed the target)" */
-function describeRuns({ runs: { planned, finished, censored, failed, missing } }: ArmResult): string {
+function describeRuns(arm: ArmResult): string {
+  const { planned, finished, censored, failed, missing } = arm.runs
   const complete = finished + censored
   const remarks = [
     censored > 0 ? `${censored} missed the target` : '',
     failed > 0 ? `${failed} failed` : '',
+    countApart(arm) > 0 ? `${countApart(arm)} with different models` : '',
     missing > 0 ? `${missing} not run` : '',
   ].filter(remark => remark !== '')
   const counted = complete === planned ? String(complete) : `${complete} of ${planned}`

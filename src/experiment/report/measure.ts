@@ -1,11 +1,12 @@
-import { LOSS, measuredScore } from '../score.ts'
+import { ownSamples } from '../cell-record.ts'
+import { costToTarget, LOSS, measuredScore } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import type { BySeed } from '../statistics/paired.ts'
 import type { Censored } from '../statistics/ratio.ts'
 import type { ArmResult } from './arm-result.ts'
 import { endedEarlier, scoresAt } from './comparison.ts'
 import { consensusOf } from './consensus.ts'
-import { inUnit, lossUnit, type ReportSpecification } from './report-specification.ts'
+import { inUnit, lossUnit, type ReportSpecification, targetName } from './report-specification.ts'
 
 /** What an experiment's answer compares. Lower is better. */
 export interface Measure {
@@ -28,8 +29,6 @@ export interface Measure {
   change(size: Estimate): string
 }
 
-const REACHED_TARGET = 'reached the target loss'
-
 /**
  * The measure that the experiment names, or the one that suits it.
  * @param arms all that are compared: what counts as equal is what all of them reached
@@ -39,13 +38,14 @@ export function measureOf(
   specification: ReportSpecification,
   name: string = specification.target === undefined ? 'loss at equal tokens' : 'time to target',
 ): Measure {
-  switch (name) {
+  const [cost, target] = [costToTarget(name), targetName(specification)]
+  switch (cost ? `${cost} to target` : name) {
     case 'time to target':
-      return factor('time to the target loss', 'the shortest', 'takes * as long', REACHED_TARGET, arm =>
+      return factor(`time to the ${target}`, 'the shortest', 'takes * as long', `reached the ${target}`, arm =>
         reached(arm.toTarget.time),
       )
     case 'bytes to target':
-      return factor('traffic to the target loss', 'the least', 'sends * as many bytes', REACHED_TARGET, arm =>
+      return factor(`traffic to the ${target}`, 'the least', 'sends * as many bytes', `reached the ${target}`, arm =>
         reached(arm.toTarget.bytes),
       )
     case 'rounds to consensus':
@@ -54,7 +54,7 @@ export function measureOf(
       )
     case 'consensus distance':
       return factor('consensus distance', 'the smallest', 'has * that distance', 'finished', ({ complete }) =>
-        [...complete].map(([seed, { samples }]) => [seed, samples.at(-1)!.relativeConsensusDistance]),
+        [...complete].map(([seed, cell]) => [seed, ownSamples(cell).at(-1)!.relativeConsensusDistance]),
       )
     default:
       return atEqualCost(arms, { ...specification, measure: name })

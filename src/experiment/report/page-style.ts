@@ -17,7 +17,8 @@ dt{color:var(--faint)}dd{margin:0;overflow-wrap:anywhere}
 table{border-collapse:collapse;font-variant-numeric:tabular-nums;font-size:.9rem;line-height:1.35}
 h3{font-size:.95rem;margin:1.2rem 0 .2rem}
 th,td{padding:.32rem .75rem;text-align:right;white-space:nowrap;border-bottom:1px solid var(--rule)}
-thead th{color:var(--faint);font-weight:500;vertical-align:bottom}
+thead th{color:var(--faint);font-weight:500;vertical-align:bottom;white-space:normal;max-width:11rem}
+details{margin:.5rem 0}summary{cursor:pointer}
 th[scope=row],thead th:first-child{text-align:left;position:sticky;left:0;background:var(--page);font-weight:500}
 th[scope=row]{white-space:normal;min-width:9rem;max-width:18rem}
 .key{width:.9em;height:.9em;margin-right:.45em;vertical-align:-.06em}

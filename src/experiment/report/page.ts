@@ -1,8 +1,9 @@
 import type { CellRecord } from '../cell-record.ts'
 import { inlineSvg } from '../figure/drawing.ts'
 import { formatDuration } from '../figure/format.ts'
-import { element, escapeText } from '../figure/svg.ts'
+import { element, escapeText as escapeMarkup } from '../figure/svg.ts'
 import { marker } from '../figure/theme.ts'
+import { LOSS, measuredScore, type Score } from '../score.ts'
 import type { Analysis, GroupResult } from './analysis.ts'
 import { answer } from './answer.ts'
 import type { ArmResult } from './arm-result.ts'
@@ -11,8 +12,11 @@ import { mixesAlone } from './consensus.ts'
 import { consensusAcross } from './consensus-tables.ts'
 import { type Figure, mainFigureId } from './figures.ts'
 import { groupTables } from './group-tables.ts'
+import { withoutLocalPaths } from './local-paths.ts'
 import { pageScript, pageStyle } from './page-style.ts'
-import { lossUnit } from './report-specification.ts'
+import { lossUnit, targetName } from './report-specification.ts'
+import { describeCoverage, setupWarnings } from './setup-notes.ts'
+import { siteTable } from './site-tables.ts'
 import type { Table } from './table.ts'
 import { tuningNotes, tuningTables } from './tuning-notes.ts'
 import { waitNotes } from './wait-notes.ts'
@@ -33,6 +37,8 @@ const NARROW = 360
 /** Cells with more characters may take several lines. */
 const LONG = 28
 const policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'"
+
+const escapeText = (text: string): string => escapeMarkup(withoutLocalPaths(text))
 
 /** The report as one self-contained HTML file. */
 export function page(analysis: Analysis, { across, groups }: PageFigures): string {
@@ -58,7 +64,12 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
     `<p class="answer">${escapeText(answer(analysis))}</p>`,
     main.length > 0 ? element('section', { class: 'opening' }, figureGrid(main, main.length > 2 ? COMPACT : WIDE)) : '',
     specification.description ? `<p>${escapeText(specification.description)}</p>` : '',
-    findings([...(specification.findings ?? []), ...tuningNotes(analysis).warnings, ...waitNotes(analysis)]),
+    findings([
+      ...(specification.findings ?? []),
+      ...setupWarnings(analysis),
+      ...tuningNotes(analysis).warnings,
+      ...waitNotes(analysis),
+    ]),
     facts(analysis),
     groups.length === 0 ? '<p>No cell has finished yet.</p>' : '',
     acrossSection(across, analysis),
@@ -78,14 +89,19 @@ function facts({ specification, records, common, groups }: Analysis): string {
   const { baseline, seeds, margin, target, arms } = specification
   const runs = groups.flatMap(group => group.arms.map(arm => arm.runs))
   const total = (pick: (runs: ArmResult['runs']) => number) => runs.reduce((sum, each) => sum + pick(each), 0)
+  const apart = records.filter(record => record.differentModels).length
   const counted = [
     `${records.length} of ${Math.max(
       total(each => each.planned),
       arms.length * seeds.length,
     )} done`,
-    total(each => each.censored) > 0 ? `${total(each => each.censored)} missed the target loss (kept as censored)` : '',
+    total(each => each.censored) > 0
+      ? `${total(each => each.censored)} missed the ${targetName(specification)} (kept as censored)`
+      : '',
     total(each => each.failed) > 0 ? `${total(each => each.failed)} failed` : '',
+    apart > 0 ? `${apart} ended with different models and ${apart > 1 ? 'are' : 'is'} not ranked` : '',
   ]
+  const { name: measured } = measuredScore(specification)
   const unit = lossUnit(specification, ' *')
   const commits = [...new Set(records.map(({ versions }) => versions.commit ?? 'unknown'))].sort()
   const versions = [...new Set(records.map(record => record.versions.murmur))].sort()
@@ -98,14 +114,15 @@ function facts({ specification, records, common, groups }: Analysis): string {
       ['Baseline', baseline],
       ['Seeds', seeds.join(', ')],
       ['Conditions', describeConditions(common)],
-      ['Target loss', target === undefined ? '' : `${target}${unit}`],
+      ['Data', describeCoverage(records)],
+      [`Target ${measured}`, target === undefined ? '' : `${target}${measured === LOSS.name ? unit : ''}`],
       ['Margin', margin === undefined ? '' : describeMargin(margin, unit, records)],
       ['Commit', commits.join(', ')],
       ['Version', versions.map(version => `murmur ${version}`).join(', ')],
       ['Computed in', records.length > 0 ? `${formatDuration(wall)}, summed over cells` : ''],
     ]
       .filter(([, value]) => value !== '')
-      .map(([name, value]) => `<dt>${name}</dt><dd>${escapeText(value!)}</dd>`),
+      .map(([name, value]) => `<dt>${escapeText(name!)}</dt><dd>${escapeText(value!)}</dd>`),
   )
 }
 
@@ -138,8 +155,16 @@ function section(result: GroupResult, figures: readonly PageFigure[], { specific
     ...groupTables(result, specification).map(renderTable),
     ...tuningTables(result).map(renderTable),
     failures(result),
-    figureGrid(figures),
+    ...result.arms.map(arm => sitesOf(arm, figures, measuredScore(specification))),
+    figureGrid(figures.filter(({ arm }) => arm === undefined)),
   )
+}
+
+function sitesOf(arm: ArmResult, figures: readonly PageFigure[], score: Score): string {
+  const table = siteTable(arm, score)
+  if (!table) return ''
+  const curves = figureGrid(figures.filter(figure => figure.arm === arm.name))
+  return `<details><summary>${escapeText(arm.name)}: each site’s data, curve and score</summary>${curves}${renderTable(table)}</details>\n`
 }
 
 function figureGrid(figures: readonly (PageFigure & { heading?: string })[], width = WIDE): string {
@@ -183,11 +208,11 @@ const howTrainingReads = (
   model: string,
 ): string => `<p>Every arm ran with the same seeds. Differences and ratios are computed seed by seed. Losses are those of the
 ${model}, interpolated linearly between evaluations. Brackets contain 95% intervals of the mean by
-Student’s t; a single seed has none. A run that never reached the target loss counts as “more than it spent”, and results computed
+Student’s t; a single seed has none. A run that never reached the target counts as “more than it spent”, and results computed
 from it are bounds.</p>`
 
 const SITES_MODELS =
-  'sites’ own models, and at the end of their final mean, in the unit of the script’s <code>evaluate</code>'
+  'sites’ own models, and at the end of the models that they left with, in the unit of the script’s <code>evaluate</code>'
 
 const howMixingReads = `<p>Nothing was trained. Every peer starts with a vector of normal random values. A round averages the vectors exactly, in the
 pairs or groups of the arm’s topology, except where an exchange fails. Ξ is the consensus distance, the mean of ‖xᵢ − x̄‖² over peers;
@@ -202,6 +227,6 @@ function method({ specification, groups }: Analysis): string {
 ${mixing ? howMixingReads : howTrainingReads(specification.command ? SITES_MODELS : 'averaged model on the validation split')}
 ${margin === undefined ? '' : `<p>Non-inferior: the whole interval of the difference lies below the margin of ${margin}${lossUnit(specification, ' *', 'nats')}, and no seed is missing. Inferior: the whole interval lies above the margin. Inconclusive: neither.</p>`}
 <p>Data: <a href="records.csv">records.csv</a> (every evaluation), <a href="summary.csv">summary.csv</a> (every arm),
-<a href="cells.json">cells.json</a> (everything), <a href="specification.yaml">specification.yaml</a>.</p>
+<a href="sites.csv">sites.csv</a> (every site), <a href="cells.json">cells.json</a> (everything), <a href="specification.yaml">specification.yaml</a>.</p>
 <details><summary>Specification</summary><pre>${escapeText(specification.text)}</pre></details>`
 }

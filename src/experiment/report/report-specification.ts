@@ -1,4 +1,4 @@
-import type { Measured } from '../score.ts'
+import { type Measured, measuredScore } from '../score.ts'
 
 /** The default name of the time axis. */
 export const VIRTUAL = 'virtual time'
@@ -11,6 +11,9 @@ export function lossUnit({ command }: ReportSpecification, form: string, unit = 
 /** One of the report's own phrases, with "steps" for "tokens" where a script counted none. */
 export const inUnit = ({ countsSteps }: ReportSpecification, phrase: string): string =>
   countsSteps ? phrase.replace('token', 'step') : phrase
+
+/** "target loss" or "target accuracy". */
+export const targetName = (specification: Measured): string => `target ${measuredScore(specification).name}`
 
 /** The part of an experiment's specification that its report needs. */
 export interface ReportSpecification extends Measured {
@@ -36,7 +39,7 @@ export interface ReportSpecification extends Measured {
   readonly seeds: readonly number[]
   /** Non-inferiority margin, in nats per token. Must be > 0. */
   readonly margin?: number
-  /** Target loss of the averaged model, in nats per token. */
+  /** What the averaged model is to reach, in the measured metric or else the loss. */
   readonly target?: number
   /** Name of the records' time: 'time' for real processes. @default 'virtual time' */
   readonly timeLabel?: string

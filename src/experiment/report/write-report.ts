@@ -6,11 +6,12 @@ import type { CellRecord } from '../cell-record.ts'
 import { svgFile } from '../figure/drawing.ts'
 import { type Analysis, analyse, type GroupResult } from './analysis.ts'
 import { answer } from './answer.ts'
-import { recordsCsv, summaryCsv } from './csv.ts'
+import { recordsCsv, sitesCsv, summaryCsv } from './csv.ts'
 import { acrossFigures, type Figure, groupFigures, mainFigureId } from './figures.ts'
 import { summaryRows } from './group-tables.ts'
 import { type PageFigure, page } from './page.ts'
 import type { ReportSpecification } from './report-specification.ts'
+import { setupWarnings } from './setup-notes.ts'
 import { tuningNotes } from './tuning-notes.ts'
 import { waitNotes } from './wait-notes.ts'
 
@@ -27,7 +28,7 @@ const FIGURES = 'figures'
 const FILE_WIDTH = 720
 
 /**
- * Writes `report.html`, `figures/*.svg`, `records.csv`, `summary.csv`, `cells.json` and `specification.yaml`. Replaces all of them
+ * Writes `report.html`, `figures/*.svg`, `records.csv`, `summary.csv`, `sites.csv`, `cells.json` and `specification.yaml`. Replaces all of them
  * or, if the disk is full, none.
  * @returns the path of report.html
  * @throws MurmurError `STORAGE_FAILED`
@@ -68,6 +69,7 @@ export function renderReport({ specification, records }: ReportInit): ReportFile
     ...figures.map(({ path, draw }): [string, string] => [path, svgFile(draw(FILE_WIDTH))]),
     ['records.csv', recordsCsv(analysis)],
     ['summary.csv', summaryCsv(analysis)],
+    ['sites.csv', sitesCsv(analysis)],
     ['cells.json', cellsJson(analysis)],
     ['specification.yaml', specification.text],
     // Written last and renamed first, so that the page is never older than the files it links to.
@@ -103,12 +105,14 @@ export function renderSummary(
 ): { answer: string; waits: string[]; figures: string[] } & ReturnType<typeof summaryRows> &
   ReturnType<typeof tuningNotes> {
   const analysis = analyse(init.specification, init.records)
+  const { choices, warnings } = tuningNotes(analysis)
   return {
     answer: answer(analysis),
     waits: waitNotes(analysis),
     figures: mainFigures(analysis),
     ...summaryRows(analysis),
-    ...tuningNotes(analysis),
+    choices,
+    warnings: [...setupWarnings(analysis), ...warnings],
   }
 }
 

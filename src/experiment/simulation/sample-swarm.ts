@@ -1,14 +1,21 @@
 import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { consensusDistance, meanVector, sumOfSquares } from '../../core/vector.ts'
-import type { CellSample } from '../cell-record.ts'
+import { addScaled, consensusDistance, meanVector, sumOfSquares } from '../../core/vector.ts'
+import type { CellSample, SiteScore } from '../cell-record.ts'
 
-/** Most peers whose local models are evaluated and compared for a sample. In a larger swarm they are evenly spaced. */
-const MOST_EVALUATED = 8
+/** Up to this many peers, every local model is evaluated for every sample. */
+const ALL_EVALUATED = 32
+
+/** So many evenly spaced peers stand for a larger swarm before its last sample, and for any swarm where pairs are compared. */
+const REPRESENTATIVES = 8
 
 /** A live peer's parameters. */
 export interface PeerSample {
   parameters: Float32Array
+  /** The peer's number in its cell. @default its place among the sampled peers */
+  site?: number | undefined
+  /** Its weight in the averaged model. @default 1 */
+  weight?: number | undefined
   /** The expert that they hold beside the trunk. @default 0, as in a model without experts */
   expert?: number
   /** The stage or slice that they are, of a model that is cut. @default 0 */
@@ -25,6 +32,7 @@ export interface PeerSample {
 export async function sampleSwarm(
   pool: TrainerPool,
   peers: readonly PeerSample[],
+  isLast = false,
 ): Promise<Omit<CellSample, 'tokens' | 'time' | 'bytes'>> {
   const everywhere = meanOfTrainers(peers, pool.layout)
   const groups = groupsOf(peers, everywhere, pool.trunkLength)
@@ -32,18 +40,17 @@ export async function sampleSwarm(
     groups.values().reduce((sum, group) => sum + of(group) * (group.vectors.length / peers.length), 0)
   const distance = perPeer(({ vectors, mean }) => consensusDistance(vectors, mean))
   const squares = perPeer(({ mean }) => sumOfSquares(mean))
-  const stride = Math.ceil(peers.length / MOST_EVALUATED)
-  const some = peers
-    .filter((_, i) => i % stride === 0)
-    .map(({ parameters, expert = 0 }) => ({ parameters: parameters.slice(), expert }))
+  const stride = Math.ceil(peers.length / REPRESENTATIVES)
+  const all = peers.map(({ parameters, expert = 0, site }, i) => ({ parameters, expert, site: site ?? i }))
+  const some = all.filter((_, i) => i % stride === 0)
   const pairs = comparePairs(some.map(({ parameters }) => parameters.subarray(0, pool.trunkLength)))
-  const losses: number[] = []
-  const accuracies: number[] = []
-  for (const { parameters, expert } of some) {
-    const { loss, metrics } = await pool.evaluate(asked => (asked === expert ? parameters : undefined))
-    if (Number.isFinite(loss)) losses.push(loss)
-    if (metrics.accuracy !== undefined) accuracies.push(metrics.accuracy)
-  }
+  const evaluated = isLast || peers.length <= ALL_EVALUATED ? all : some
+  const sites = await scoreSites(
+    pool,
+    evaluated.map(peer => ({ ...peer, parameters: peer.parameters.slice() })),
+  )
+  const losses = sites.map(({ loss }) => loss).filter(Number.isFinite)
+  const accuracies = sites.flatMap(({ metrics }) => metrics?.accuracy ?? [])
   // What an expert without a live host knew is lost: the mean of the others takes its place.
   const { loss: lossMean, metrics } = await pool.evaluate(expert => groups.get(expert)?.mean ?? everywhere)
   return {
@@ -52,19 +59,51 @@ export async function sampleSwarm(
     lossOfPeersMean: losses.reduce((sum, loss) => sum + loss, 0) / losses.length,
     lossOfWorstPeer: Math.max(...losses),
     ...(accuracies.length > 0 && { accuracyOfWorstPeer: Math.min(...accuracies) }),
+    sites,
     consensusDistance: distance,
     relativeConsensusDistance: squares > 0 ? distance / squares : 0,
     ...pairs,
   }
 }
 
+/** The initial model is evaluated once for each expert, and every site begins with those scores. */
+export function atAllSites<T extends Pick<CellSample, 'sites'>>(initial: T, length: number): T {
+  const scores = initial.sites!
+  return { ...initial, sites: Array.from({ length }, (_, site) => ({ ...scores[site % scores.length]!, site })) }
+}
+
+/** Peers in lockstep have equal parameters, which are evaluated once. */
+async function scoreSites(
+  pool: TrainerPool,
+  peers: readonly (PeerSample & { site: number; expert: number })[],
+): Promise<SiteScore[]> {
+  const scores: SiteScore[] = []
+  for (const [i, { site, parameters, expert }] of peers.entries()) {
+    const before = peers[i - 1]
+    const isSame = before?.expert === expert && before.parameters.every((value, k) => value === parameters[k])
+    const { loss, metrics = {} } = isSame
+      ? scores[i - 1]!
+      : await pool.evaluate(asked => (asked === expert ? parameters : undefined))
+    scores.push({ site, loss, ...(Object.keys(metrics).length > 0 && { metrics }) })
+  }
+  return scores
+}
+
+function weightedMean(peers: readonly PeerSample[], offset: number, length: number): Float32Array {
+  const mean = new Float32Array(length)
+  const total = peers.reduce((sum, { weight = 1 }) => sum + weight, 0)
+  for (const { parameters, weight = 1 } of peers)
+    addScaled(mean, parameters.subarray(offset, offset + length), weight / total)
+  return mean
+}
+
 /** Of each shard the mean over the peers that train it, or over all copies where nobody does. */
 function meanOfTrainers(peers: readonly PeerSample[], { shards }: ParameterLayout): Float32Array {
-  const mean = meanVector(peers.map(({ parameters }) => parameters))
+  const mean = weightedMean(peers, 0, peers[0]!.parameters.length)
   for (const { name, offset, length } of shards) {
     const trainers = peers.filter(({ trains }) => trains?.includes(name) ?? true)
     if (trainers.length === 0 || trainers.length === peers.length) continue
-    mean.set(meanVector(trainers.map(({ parameters }) => parameters.subarray(offset, offset + length))), offset)
+    mean.set(weightedMean(trainers, offset, length), offset)
   }
   return mean
 }

@@ -6,6 +6,7 @@ import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { PartTrainers } from '../../compute/trainer/part-trainers.ts'
 import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
+import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { expertName } from '../../core/expert-layout.ts'
 import { type Random, random } from '../../core/random.ts'
 import { VirtualTime } from '../../core/virtual-time.ts'
@@ -22,17 +23,19 @@ import { type AttackInit, attacks } from '../attacks/attacks.ts'
 import { type Disguise, disguise } from '../attacks/disguise.ts'
 import type { CellRecord, CellSample } from '../cell-record.ts'
 import { CellTotals, slowestLink } from '../cells/cell-totals.ts'
-import { type CellOutcome, judgeTarget } from '../cells/outcome.ts'
+import { type CellOutcome, judgeTarget, withModels } from '../cells/outcome.ts'
+import { describeHoldings, partitionOf } from '../cells/site-data.ts'
 import { type FaultsInit, faultSchedule } from '../faults/fault-schedule.ts'
+import type { Target } from '../score.ts'
 import { absoluteLinks, type RelativeLinks } from '../specification/relative-links.ts'
 import { usesDrawnDigits, writeDrawnDigits } from './drawn-digits.ts'
 import { openPool } from './open-pool.ts'
-import { type PeerSample, sampleSwarm } from './sample-swarm.ts'
+import { atAllSites, type PeerSample, sampleSwarm } from './sample-swarm.ts'
 import { VirtualFaults } from './virtual-faults.ts'
 import { VirtualPeer } from './virtual-peer.ts'
 
 /** Everything that determines a cell, without its name. */
-export interface Scenario {
+export interface Scenario extends Target {
   /** Peers that begin together. */
   peers: number
   /**
@@ -58,8 +61,6 @@ export interface Scenario {
   seed: number
   /** Samples, spread evenly over the run's tokens, after one before training. */
   samples: number
-  /** Loss of the averaged model to reach, in nats per token. */
-  target?: number
   /** The cell ends at the first sample that reaches the target. @default false: it trains on all its tokens */
   stopAtTarget?: boolean
   /** Virtual seconds after which the cell ends in any case. */
@@ -132,6 +133,8 @@ class Simulation {
   /** Milliseconds of virtual time at which the first peer began to train. */
   #started: number | undefined
   #sampling = false
+  #data: CellOutcome['data']
+  #beforeFinalMean: CellSample | undefined
 
   constructor(pool: TrainerPool, scenario: Scenario, init: SimulateInit, averager: AveragerFactory | undefined) {
     const { run, seed, attack, ownSteps = false } = scenario
@@ -168,7 +171,7 @@ class Simulation {
             id,
             specification,
             averager,
-            partition: i % run.data.partitions,
+            partition: partitionOf(i, run, ids.length),
             expert: i % (expertsOf(run.model) ?? 1),
             part: i % (division?.count ?? 1),
             trains: trainedBy(i, ids.length, run),
@@ -208,7 +211,8 @@ class Simulation {
   }
 
   async run(): Promise<CellOutcome> {
-    const { timeLimit } = this.#scenario
+    const { timeLimit, run, peers } = this.#scenario
+    this.#data = await describeHoldings(this.#pool, run, peers)
     this.#time.schedule(timeLimit * 1000, () => this.#giveUp())
     this.#planChurn()
     const main = (async () => {
@@ -219,7 +223,21 @@ class Simulation {
     })()
     const outcome = await this.#time.run(main, { signal: this.#init.signal })
     for (const peer of this.#peers) peer.kill()
-    return { ...outcome, samples: this.#samples, summary: this.#summary() }
+    return {
+      ...outcome,
+      samples: this.#samples,
+      ...(this.#beforeFinalMean && { beforeFinalMean: this.#beforeFinalMean }),
+      ...withModels(this.#countModels()),
+      data: this.#data,
+      summary: this.#summary(),
+    }
+  }
+
+  /** Where the cell ends before its peers do, the averaged model stands for their final mean, unless they would take none. */
+  #countModels(): number {
+    if (traitsOf(this.#scenario.run.averaging).ending === 'alone')
+      return this.#honest.filter(peer => peer.hasText).length
+    return this.#runsToEnd ? new Set(this.#honest.flatMap(({ model }) => model ?? [])).size : 1
   }
 
   #planChurn(): void {
@@ -275,7 +293,7 @@ class Simulation {
   #onEnd(id: string, error: unknown): void {
     this.#wentDown(id)
     if (this.#runsToEnd && error === undefined && this.#honest.every(({ last }) => last))
-      this.#sample().then(() => this.#over.resolve(this.#finished()), this.#over.reject)
+      this.#sampleEnd().then(() => this.#over.resolve(this.#finished()), this.#over.reject)
     if (this.#endThemselves && error === undefined) return
     const what = error instanceof Error ? error.message : 'it ended before the run'
     this.#over.resolve({ status: 'failed', reason: `${id}: ${what}` })
@@ -297,8 +315,7 @@ class Simulation {
   }
 
   #isDone(): boolean {
-    const { target, stopAtTarget } = this.#scenario
-    if (stopAtTarget && judgeTarget(this.#samples, target).summary.target?.reached) return true
+    if (this.#scenario.stopAtTarget && judgeTarget(this.#samples, this.#scenario).summary.target?.reached) return true
     return !this.#runsToEnd && this.#done() >= 1
   }
 
@@ -308,22 +325,38 @@ class Simulation {
     return (this.#time.now() - (this.#started ?? this.#time.now())) / (1000 * time)
   }
 
-  /** Takes no virtual time. */
   async #sample(): Promise<void> {
+    this.#samples.push(
+      await this.#measure(({ sample, last }) => sample ?? (this.#runsToEnd ? last : undefined), this.#done() >= 1),
+    )
+  }
+
+  async #sampleEnd(): Promise<void> {
+    if (this.#honest.some(peer => peer.beforeFinalMean))
+      this.#beforeFinalMean = await this.#measure(peer => peer.beforeFinalMean ?? peer.last, true)
+    this.#samples.push(await this.#measure(({ sample, last }) => sample ?? last, true))
+  }
+
+  /** Takes no virtual time. */
+  async #measure(modelOf: (peer: VirtualPeer) => PeerSample | undefined, isLast: boolean): Promise<CellSample> {
+    const isWeighted = this.#scenario.run.sites?.weights === 'examples'
     const live = await this.#completed(
-      this.#honest.flatMap(({ sample, last }) => sample ?? (this.#runsToEnd && last ? last : [])),
+      this.#honest.flatMap((peer, site) => {
+        const model = modelOf(peer)
+        return model ? { ...model, site, weight: isWeighted ? this.#data?.sites[site]?.examples : 1 } : []
+      }),
     )
     const spent = { tokens: this.#ledger.tokens, time: this.#time.now() / 1000, bytes: this.#bytesSent() }
     const peers = live.length > 0 ? live : await this.#initialPeers()
-    const measured = await this.#time.busy(sampleSwarm(this.#pool, peers))
-    this.#samples.push({ ...spent, ...measured })
+    const measured = await this.#time.busy(sampleSwarm(this.#pool, peers, isLast))
+    return { ...spent, ...(live.length > 0 ? measured : atAllSites(measured, this.#honest.length)) }
   }
 
   /** Each with the whole model, where it is cut. */
   async #completed(peers: readonly PeerSample[]): Promise<readonly PeerSample[]> {
     if (!this.#parts) return peers
     const whole = await this.#parts.complete(peers.map(({ part = 0, parameters }) => ({ part, parameters })))
-    return whole.map(parameters => ({ parameters }))
+    return whole.map((parameters, i) => ({ parameters, site: peers[i]?.site }))
   }
 
   /** One for each expert. */
@@ -349,14 +382,14 @@ class Simulation {
   }
 
   #finished(): Pick<CellRecord, 'status' | 'reason'> {
-    return { status: judgeTarget(this.#samples, this.#scenario.target).status }
+    return { status: judgeTarget(this.#samples, this.#scenario).status }
   }
 
   #summary(): CellOutcome['summary'] {
     for (const id of [...this.#upSince.keys()]) this.#wentDown(id)
     return {
       ...this.#ledger.summary(this.#upMs, this.#bytesSent(), this.#bandwidth),
-      ...judgeTarget(this.#samples, this.#scenario.target).summary,
+      ...judgeTarget(this.#samples, this.#scenario).summary,
       started: (this.#started ?? 0) / 1000,
     }
   }

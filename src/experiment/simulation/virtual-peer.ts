@@ -78,6 +78,12 @@ export class VirtualPeer {
   clockOffset = 0
   /** The parameters with which it ended by itself. */
   last: PeerSample | undefined
+  /** The parameters that the final mean replaced, if the peer took one. */
+  beforeFinalMean: PeerSample | undefined
+  /** The hash of the model with which it ended. */
+  model: string | undefined
+  /** Its parameters at the last two validations. A final mean is validated before and after. */
+  #validated: PeerSample[] = []
   readonly #c: VirtualPeerComponents
   readonly #init: VirtualPeerInit
   #trainer: OpenedTrainer | undefined
@@ -145,7 +151,7 @@ export class VirtualPeer {
         random: random.fork(id).fork(life),
         telemetry: {
           record: event => {
-            if (!dead.aborted) this.#init.onEvent(event)
+            if (!dead.aborted) this.#onEvent(event)
           },
         },
       },
@@ -168,6 +174,14 @@ export class VirtualPeer {
       },
       error => this.#end(dead, error),
     )
+  }
+
+  #onEvent(event: TelemetryEvent): void {
+    const sample = event.type === 'evaluation' && this.sample
+    if (sample) this.#validated = [...this.#validated.slice(-1), { ...sample, parameters: sample.parameters.slice() }]
+    if (event.type === 'final-mean') this.beforeFinalMean = this.#validated.at(-2)
+    if (event.type === 'result') this.model = event.model
+    this.#init.onEvent(event)
   }
 
   /** Its trainer, whose steps take virtual time. */

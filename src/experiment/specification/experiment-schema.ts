@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { privacySettings } from '../../compute/privacy/privacy-settings.ts'
 import { keyDocumentation, path } from '../../core/settings/setting.ts'
-import { topologyKinds } from '../../exchange/topology/topologies.ts'
+import { fixedGraphOr, topologyKinds } from '../../exchange/topology/topologies.ts'
 import { churnSchema } from '../../network/simulation/churn.ts'
 import { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import { linksSchema } from '../../network/simulation/links.ts'
@@ -30,7 +30,7 @@ const prose = (most: number): z.ZodString =>
 
 /** Measures how a topology mixes vectors, without training: rounds of exact averaging of normal random vectors. */
 const mixing = z.strictObject({
-  topology: z.enum(topologyKinds),
+  topology: fixedGraphOr(topologyKinds),
   /** Of `groups`: peers of a group. */
   size: z.int().min(2).max(65_536).optional(),
   /** Of `grid`: axes. */
@@ -130,8 +130,8 @@ export const experimentSchema = z.strictObject({
   baseline: name,
   /** Non-inferiority margin in nats per token, declared before the runs. */
   margin: z.number().gt(0).max(10).optional(),
-  /** Target loss of the averaged model, in nats per token. */
-  target: z.number().gt(0).max(100).optional(),
+  /** What the averaged model is to reach: a value of the metric that `measure` names, or else a loss. */
+  target: z.number().optional(),
   /** A simulated cell ends at the first measurement that reaches the target. Its schedule stays that of the whole run. */
   stopAtTarget: z.boolean().optional(),
   /** Their number, from 1 on, or a list. The same for every arm, because differences are paired. */

@@ -7,13 +7,13 @@ import { type Problem, problemsIn, wrongValue } from '../../core/settings/proble
 import { sha256Of } from '../../core/sha256.ts'
 import type { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import type { linksSchema } from '../../network/simulation/links.ts'
-import { checkSpecification } from '../../run/specification/check.ts'
 import { type Override, overridden, overrideError } from '../../run/specification/overrides.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { yamlSource } from '../../run/specification/yaml-source.ts'
-import { LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
+import { costToTarget, LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
 import { type Recording, readRecording, recordingOf } from '../trace/recording.ts'
+import { checkRun } from './check-run.ts'
 import {
   type Changes,
   type ExperimentDefinition,
@@ -61,6 +61,8 @@ export interface Experiment extends Omit<ExperimentDefinition, 'seeds' | 'arms' 
   treatments: readonly Treatment[]
   /** Those of arms that are not to run: the report has their cells that finished earlier. */
   others?: readonly Treatment[]
+  /** The same for seeds that are not to run. */
+  otherSeeds?: readonly number[]
   /** As it was written. */
   text: string
 }
@@ -195,7 +197,7 @@ function checkSettings(
     return {
       problems: [wrongValue(['links', 'stepMs'], undefined, 'the milliseconds that a step of the `command` takes')],
     }
-  const run = checkSpecification(stated)
+  const run = checkRun(stated, program || settings.mixing ? undefined : settings.peers)
   if ('specification' in run) {
     const replayed = {
       compute: compute.kind === 'trace' ? recordings(compute.path).compute : compute,
@@ -237,7 +239,11 @@ function contradiction(definition: ExperimentDefinition): Problem | undefined {
     return wrongValue(['arms', odd, 'candidates'], counts[odd], expected)
   }
   if (counts[0]! > 1 && !tuning) return wrongValue(['tuning'], undefined, 'a mapping, because the arms have candidates')
-  return unknownMeasure(definition) ?? (definition.stopAtTarget ? needOfWholeRuns(definition) : undefined)
+  return (
+    unknownMeasure(definition) ??
+    wrongTarget(definition) ??
+    (definition.stopAtTarget ? needOfWholeRuns(definition) : undefined)
+  )
 }
 
 /** A metric may have any name, so only what looks like a mistyped measure is refused before a cell has run. */
@@ -252,12 +258,24 @@ function unknownMeasure({ measure, better }: ExperimentDefinition): Problem | un
     : undefined
 }
 
+/** A script's scores may have any range. */
+function wrongTarget({ target, measure = 'loss', command }: ExperimentDefinition): Problem | undefined {
+  const refused = (expected: string) => wrongValue(['target'], target, expected)
+  if (target === undefined)
+    return costToTarget(measure) ? refused(`a number, as the measure is "${measure}"`) : undefined
+  const { name } = measuredScore({ measure })
+  if (command) return undefined
+  if (name === 'accuracy' && !(target > 0 && target <= 1))
+    return refused('an accuracy above 0 and at most 1, as `measure` names that metric')
+  return name === LOSS.name && !(target > 0 && target <= 100) ? refused('a loss above 0 and at most 100') : undefined
+}
+
 /** What an experiment asks for that cells cannot tell if they stop at the target. */
 function needOfWholeRuns({ target, tuning, margin, measure }: ExperimentDefinition): Problem | undefined {
   const refused = (when: string) => wrongValue(['stopAtTarget'], true, `false ${when}`)
   if (target === undefined) return refused('without a `target`')
   if (tuning || margin) return refused(`with \`${tuning ? 'tuning' : 'margin'}\`, which compares the losses at the end`)
-  return measure && !measure.endsWith('to target') ? refused(`with the measure "${measure}"`) : undefined
+  return measure && !costToTarget(measure) ? refused(`with the measure "${measure}"`) : undefined
 }
 
 function unknownCondition(

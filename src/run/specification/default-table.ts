@@ -9,7 +9,7 @@ import { hasFrozenA, PRIVATE_MOMENTUM, PRIVATE_RUN, PRIVATE_TIMEOUT, privateRate
 import { runFeatures } from './run-features.ts'
 import { DEFAULT_STEPS, type RunSpecification } from './schema.ts'
 import { obstacleToPacing, obstacleToWholeModel, siteSettings, trainsTogether } from './sites.ts'
-import { isUnset } from './unset-keys.ts'
+import { isUnset, settingAt } from './unset-keys.ts'
 
 /** The runs in the directory. A default that has changed since their release keeps its former value, so that the same command resumes them. */
 type Stored = readonly RunSpecification[]
@@ -107,6 +107,27 @@ function beganUnpooled(
   const earlier = [...stored.filter(canPool), ...trained.filter(({ sites }) => !sites)]
   return earlier.some(each => each.averaging.algorithm === averaging.algorithm && !('secondMoment' in each.averaging))
 }
+
+/** A rule that gives new runs of these algorithms their paper's setting. Masked groups need a least size, which a grid does not keep. */
+function asInPaper(key: string, value: unknown, algorithms: readonly string[]): DefaultRule {
+  return {
+    stage: 'start',
+    key,
+    value: (run, { stored = [], trained = [] }) => {
+      const { algorithm } = run.averaging
+      const hadOther = [...stored, ...trained].some(
+        each => each.averaging.algorithm === algorithm && settingAt(each, key) !== value,
+      )
+      return when(algorithms.includes(algorithm) && !runFeatures(run).secure && !hadOther, value)
+    },
+  }
+}
+
+/** An algorithm with a paper's name follows that paper. Up to release 0.7.0, these clipped their partners or drew random groups. */
+export const PAPER_DEFAULTS: readonly DefaultRule[] = [
+  asInPaper('averaging.aggregation', 'mean', ['choco', 'noloco', 'easgd', 'sparta', 'push-sum']),
+  asInPaper('averaging.grid', true, ['moshpit']),
+]
 
 /** The rules apply in this order. */
 export const DEFAULTS: readonly DefaultRule[] = [
@@ -252,6 +273,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
     },
   },
   { stage: 'start', key: 'averaging', value: defaultAveraging },
+  ...PAPER_DEFAULTS,
   {
     stage: 'start',
     key: 'averaging.every',

@@ -1,0 +1,36 @@
+"""Gives all arms and sites of `murmur experiment` the same start. Outside an experiment, nothing here has an effect."""
+
+import hashlib
+import json
+import os
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from torch import Tensor
+
+MOST_SITES = 64
+
+
+def is_in_experiment() -> bool:
+    return all(os.environ.get(name) for name in ("MURMUR_EXPERIMENT", "MURMUR_SEED", "MURMUR_SITE"))
+
+
+def seed_site() -> None:
+    """Runs on import, so that a script without a seed of its own builds the same model in every arm."""
+    if is_in_experiment():
+        import torch
+
+        torch.manual_seed(int(os.environ["MURMUR_SEED"]) * MOST_SITES + int(os.environ["MURMUR_SITE"]))
+
+
+def record_start(directory: Path, tensors: Iterable["Tensor"], examples: int | None) -> None:
+    """Tells the experiment with which model and how many examples this site begins."""
+    checksum, parameters = hashlib.sha256(), 0
+    for tensor in tensors:
+        own = tensor.to_local() if hasattr(tensor, "to_local") else tensor
+        checksum.update(repr(own.detach().flatten()[:64].tolist()).encode())
+        parameters += own.numel()
+    start = {"parameters": parameters, "checksum": checksum.hexdigest()[:16], "examples": examples}
+    (directory / "start.json").write_text(json.dumps(start), encoding="utf-8")

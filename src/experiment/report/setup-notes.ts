@@ -1,0 +1,40 @@
+import type { CellRecord } from '../cell-record.ts'
+import type { Analysis } from './analysis.ts'
+
+/** Warns where arms may differ for another reason than their settings suggest: unused data, or other initial weights. */
+export function setupWarnings({ records }: Analysis): string[] {
+  const partial = records.filter(record => heldPartitions(record) < (record.data?.partitions ?? 0))
+  const unused = Map.groupBy(partial, record => `${heldPartitions(record)} of ${record.data!.partitions}`)
+  const begun = Map.groupBy(
+    records.filter(({ start }) => start),
+    ({ seed, conditions, start }) => JSON.stringify([seed, conditions, start!.parameters]),
+  )
+  const unlike = [...begun.values()].filter(cells => new Set(cells.map(({ start }) => start!.checksum)).size > 1)
+  return [
+    ...Array.from(
+      unused,
+      ([share, cells]) =>
+        `The peers of ${armsOf(cells)} held only ${share} partitions, so the rest of the data was never trained on. Without data.partitions, they cover it once.`,
+    ),
+    ...(unlike.length > 0
+      ? [
+          `The arms ${armsOf(unlike.flat())} did not all begin from the same weights. Seed the script's model with MURMUR_SEED.`,
+        ]
+      : []),
+  ]
+}
+
+/** "20 sites on 20 of 20 partitions", for each way in which cells divided the data. */
+export function describeCoverage(records: readonly CellRecord[]): string {
+  const ways = records.flatMap(record => {
+    const { partitions, sites = [] } = record.data ?? {}
+    const who = sites.length === 1 ? '1 site' : `${sites.length} sites`
+    return partitions ? `${who} on ${heldPartitions(record)} of ${partitions} partitions` : []
+  })
+  return [...new Set(ways)].join('; ')
+}
+
+const heldPartitions = ({ data }: CellRecord): number => new Set(data?.sites.map(({ partition }) => partition)).size
+
+const armsOf = (cells: readonly CellRecord[]): string =>
+  new Intl.ListFormat('en-GB').format(new Set(cells.map(({ arm }) => arm)))
