@@ -13,7 +13,6 @@ peers: 5
 timeLimit: 2000
 run:
   model: { layers: 1, width: 16, heads: 2, context: 16 }
-  data: { paths: [], partitions: 10 }
   batch: 16
   steps: 120
   shards: 1

@@ -16,7 +16,6 @@ run:
   shards: 1
   evaluation: { every: 1000000000, batches: 4 }
   heartbeat: { interval: 2, timeout: 10 }
-  data: { paths: [], partitions: 8 }
   steps: 300
   schedule: { kind: constant, warmup: 30 }
   optimizer: { learningRate: 0.03 }

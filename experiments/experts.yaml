@@ -13,7 +13,6 @@ samples: 10
 peers: 4
 run:
   model: { layers: 2, width: 64, heads: 4, context: 128 }
-  data: { paths: [], partitions: 4 }
   batch: 4
   steps: 500
   averaging: { every: 20 }

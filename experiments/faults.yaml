@@ -12,7 +12,7 @@ peers: 256
 timeLimit: 3600
 run:
   model: { layers: 1, width: 16, heads: 1, context: 16 }
-  data: { paths: [], partitions: 16 }
+  data: { partitions: 16 }
   batch: 2
   steps: 30
   optimizer: { learningRate: 0.01 }

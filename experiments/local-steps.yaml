@@ -13,7 +13,6 @@ samples: 20
 peers: 8
 run:
   model: { layers: 1, width: 16, heads: 2, context: 16 }
-  data: { paths: [], partitions: 8 }
   batch: 64
   shards: 1
   schedule: { kind: cosine, warmup: 30, final: 0.02 }

@@ -1,9 +1,9 @@
 name: non-iid
-question: How much higher is the loss if every peer has its own kind of text?
+question: How much higher is the loss if every peer has its own chapters?
 description: >-
-  Every peer gets equal chunks of all sources, or shares of each source drawn from a Dirichlet distribution (alpha 0.1): most of
-  some sources, nothing of others.
-across: { text: [mixed, of its own kind] }
+  Every peer gets equal chunks of all chapters of Moby-Dick, or shares of each chapter drawn from a Dirichlet distribution (alpha 0.1): most of
+  some chapters, nothing of others. That is a mild difference; `fedavg` has a severe one.
+across: { text: [mixed, own chapters] }
 baseline: all-reduce
 margin: 0.01
 seeds: 5
@@ -16,7 +16,6 @@ run:
   evaluation: { every: 1000000000, batches: 4 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 10 }
-  data: { paths: [], partitions: 8 }
   steps: 300
   sites: {}
   schedule: { kind: cosine, warmup: 30 }
@@ -35,4 +34,4 @@ arms:
 conditions:
   text:
     mixed: {}
-    of its own kind: { run: { data: { partition: dirichlet, alpha: 0.1 } } }
+    own chapters: { run: { data: { partition: dirichlet, alpha: 0.1 } } }

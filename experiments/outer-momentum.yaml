@@ -11,7 +11,6 @@ peers: 4
 run:
   steps: 300
   model: { layers: 1, width: 16, heads: 2, context: 16 }
-  data: { paths: [], partitions: 4 }
   batch: 16
   optimizer: { learningRate: 0.03 }
   schedule: { kind: cosine, warmup: 20, final: 0.02 }

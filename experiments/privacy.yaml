@@ -14,7 +14,6 @@ run:
   evaluation: { every: 1000000000, batches: 2 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 10 }
-  data: { paths: [], partitions: 4 }
   steps: 150
   schedule: { kind: cosine, warmup: 15 }
   optimizer: { learningRate: 0.03 }

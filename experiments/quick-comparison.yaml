@@ -13,7 +13,6 @@ samples: 12
 peers: 4
 run:
   model: { layers: 1, width: 16, heads: 2, context: 16 }
-  data: { paths: [], partitions: 4 }
   batch: 48
   steps: 120
   shards: 1

@@ -12,7 +12,7 @@ seeds: 3
 samples: 12
 run:
   model: { layers: 1, width: 32, heads: 2, context: 32 }
-  data: { paths: [], partitions: 16 }
+  data: { partitions: 16 }
   batch: 2
   steps: 200
   optimizer: { learningRate: 0.003 }

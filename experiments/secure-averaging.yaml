@@ -15,7 +15,6 @@ run:
   evaluation: { every: 1000000000, batches: 4 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 10, timeout: 60 }
-  data: { paths: [], partitions: 8 }
   steps: 200
   schedule: { kind: constant, warmup: 30 }
   optimizer: { learningRate: 0.03 }

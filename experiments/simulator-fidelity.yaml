@@ -12,7 +12,6 @@ samples: 16
 peers: 2
 run:
   model: { layers: 2, width: 48, heads: 4, context: 48 }
-  data: { paths: [], partitions: 2 }
   batch: 8
   steps: 400
   optimizer: { learningRate: 0.003 }

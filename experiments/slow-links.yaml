@@ -15,7 +15,6 @@ run:
   batch: 4
   steps: 300
   shards: 4
-  data: { paths: [], partitions: 8 }
   evaluation: { every: 1000000000, batches: 24 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 20 }

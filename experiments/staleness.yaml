@@ -15,7 +15,6 @@ run:
   evaluation: { every: 1000000000, batches: 4 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 10 }
-  data: { paths: [], partitions: 8 }
   steps: 300
   schedule: { kind: cosine, warmup: 30 }
   optimizer: { learningRate: 0.03 }

@@ -18,7 +18,6 @@ run:
   evaluation: { every: 1000000000, batches: 4 }
   checkpoint: { every: 1000000000 }
   heartbeat: { interval: 2, timeout: 10 }
-  data: { paths: [], partitions: 8 }
   steps: 300
   sites: { pace: free }
   schedule: { kind: constant, warmup: 30 }

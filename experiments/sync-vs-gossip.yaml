@@ -14,7 +14,6 @@ samples: 20
 peers: 8
 run:
   model: { layers: 1, width: 16, heads: 2, context: 16 }
-  data: { paths: [], partitions: 8 }
   batch: 64
   steps: 500
   shards: 1
@@ -25,7 +24,8 @@ run:
 compute: { base: 100 }
 links: { kind: wan }
 # Each rate had the lowest final loss on seed 1000, in factors of two, with a worse one on each side. Only "no averaging" has the
-# lowest that was tried. After changing the run, tune again: `tuning: {seed: 1000, candidates: [{run: {optimizer: {learningRate: 0.06}}}, ...]}`.
+# lowest that was tried. That search trained on the documentation of murmur's dependencies, with clipping and random Moshpit groups,
+# and has not been repeated on Moby-Dick. To tune again: `tuning: {seed: 1000, candidates: [{run: {optimizer: {learningRate: 0.06}}}, ...]}`.
 arms:
   - name: all-reduce
     run:

@@ -46,6 +46,44 @@ def test_an_unchanged_script_runs_with_the_settings_of_its_arm():
     assert "Loss against steps" in Path("my results/report.html").read_text()
 
 
+UNSEEDED = """
+import os, torch, murmur_mesh
+site = int(os.environ["MURMUR_SITE"])
+model = torch.nn.Linear(4, 1, bias=False)
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
+loss = lambda: ((model.weight - site) ** 2).mean()
+with murmur_mesh.start(model, optimizer, evaluate=lambda: loss().item(), total_steps=3, examples=5 + site) as swarm:
+    with open("starts.txt", "a") as file:
+        print(model.weight.tolist(), file=file)
+    for _ in swarm.batches(range(3)):
+        optimizer.zero_grad()
+        loss().backward()
+        optimizer.step()
+        swarm.step(loss())
+"""
+
+
+def test_all_arms_and_sites_start_alike_and_an_arm_without_a_common_model_is_not_ranked():
+    Path("unseeded.py").write_text(UNSEEDED)
+    arms = [
+        {"name": "local", "run": {"averaging": {"algorithm": "local-sgd", "every": 2}}},
+        {"name": "apart", "run": {"averaging": {"algorithm": "none"}}},
+    ]
+    command = shlex.join([sys.executable, "unseeded.py"])
+    result = run(arms=arms, command=command, run={"steps": 3, "heartbeat": {"timeout": 30}})
+    assert result.returncode == 0, result.stderr
+    starts = Path("starts.txt").read_text().splitlines()
+    assert starts == 4 * starts[:1]
+    assert "ended with different models: apart" in result.stdout
+    local, apart = json.loads(Path("my results/cells.json").read_text())
+    assert local["start"] == apart["start"]
+    assert [site["examples"] for site in local["data"]["sites"]] == [5, 6]
+    assert local["beforeFinalMean"]["lossMean"] < local["samples"][-1]["lossMean"]
+    for cell in Path("my results").glob("runs/*"):
+        assert events(cell / "site-0", "step")[0]["by"] < events(cell / "site-1", "step")[0]["by"]
+    assert sys.executable not in Path("my results/report.html").read_text()
+
+
 @pytest.mark.parametrize(
     ("changes", "message"),
     [

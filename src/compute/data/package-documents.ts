@@ -5,8 +5,8 @@ import { MurmurError } from '../../core/errors.ts'
 import type { CorpusDocument } from './corpus-document.ts'
 
 /**
- * The dependencies whose documentation and type declarations are the training text of a run with empty `data.paths`, as in the
- * experiments. The list is fixed, so that a new dependency does not change the data of runs.
+ * The dependencies whose documentation and type declarations are the training text of a run with empty `data.paths`.
+ * The list is fixed, so that a new dependency does not change the data of runs.
  */
 export const documentedPackages: readonly string[] = [
   '@libp2p/circuit-relay-v2',

@@ -14,6 +14,8 @@ export interface Key extends KeyDocumentation {
   optional: boolean
   /** The keys below this one, or below each item of a list; several variants where `discriminator` decides, the default one first. */
   variants: readonly Variant[]
+  /** The mappings that a key takes beside plain names. Such a key is documented as a single value, so it has no `variants`. */
+  longForms?: readonly Variant[]
   /** What stands under each name of a mapping whose names are free. */
   entry?: Key
   /** The rule for those names. */
@@ -55,12 +57,15 @@ export function keyTree(schema: z.ZodType): Key {
   return readKey('', z.toJSONSchema(schema, { io: 'input', metadata: keyDocumentation }) as JsonSchema, true)
 }
 
+/** The mappings that a key's value may be. */
+export const mappingsAt = (key: Key): readonly Variant[] => key.longForms ?? key.variants
+
 /** The keys that apply below `key` for this value: those of the variant it chooses, or of the default one. */
 export function chosenVariant(key: Key, value: unknown): Variant | undefined {
-  const chosen = key.variants.find(({ discriminator }) => {
+  const chosen = mappingsAt(key).find(({ discriminator }) => {
     return discriminator && (value as Record<string, unknown> | null)?.[discriminator.key] === discriminator.value
   })
-  return chosen ?? key.variants[0]
+  return chosen ?? mappingsAt(key)[0]
 }
 
 /** The key at a path in a value, as far as the path leads. Items of lists are described by their list's key. */
@@ -78,7 +83,9 @@ export function keyAt(root: Key, path: readonly PropertyKey[], value: unknown): 
 
 function readKey(name: string, schema: JsonSchema, required: boolean): Key {
   const item = itemOf(schema)
-  const variants = mappingsOf(item ?? schema).map(readVariant)
+  const mappings = mappingsOf(item ?? schema).map(readVariant)
+  const takesNames = schema.anyOf?.some(one => one.enum) && mappings.length > 0
+  const variants = takesNames ? [] : mappings
   const { additionalProperties: entry } = schema
   return {
     name,
@@ -92,6 +99,7 @@ function readKey(name: string, schema: JsonSchema, required: boolean): Key {
     expectedItem: item && expectation(item, []),
     expectedName: schema.propertyNames && expectation(schema.propertyNames, []),
     variants,
+    ...(takesNames && { longForms: mappings }),
     ...(typeof entry === 'object' && Object.keys(entry).length > 0 && { entry: readKey('', entry, true) }),
   }
 }
@@ -118,7 +126,7 @@ function readVariant(schema: JsonSchema): Variant {
 function expectation(schema: JsonSchema, variants: readonly Variant[]): string {
   if (variants.length > 0 && schema.type !== 'array') return 'a mapping of keys'
   if (schema.anyOf) return schema.anyOf.map(one => expectation(one, [])).join(', or ')
-  if (schema.type === 'object') return 'a mapping of keys'
+  if (schema.type === 'object' || schema.oneOf) return 'a mapping of keys'
   if (schema.const !== undefined) return schema.const
   if (schema.enum) return `one of ${schema.enum.join(', ')}`
   if (schema.type === 'array') {

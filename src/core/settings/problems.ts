@@ -1,6 +1,7 @@
 import { closest, distance } from 'fastest-levenshtein'
 import type * as z from 'zod'
-import { chosenVariant, type Key, keyAt, keyTree } from './key-tree.ts'
+import { chosenVariant, type Key, keyAt, keyTree, mappingsAt } from './key-tree.ts'
+import { isMapping } from './merge.ts'
 
 /** What is wrong with a specification, first the place and then the sentence. */
 export interface Problem {
@@ -27,6 +28,15 @@ function problemsOf(issue: z.core.$ZodIssue, root: Key, value: unknown): Problem
     return issue.keys.map(name => unknownKey([...issue.path, name], root, value))
   }
   if (issue.code === 'invalid_key') return [wrongName(issue.path, root, value)]
+  // Whoever wrote a mapping in place of a name needs to hear what is wrong inside it.
+  if (
+    issue.code === 'invalid_union' &&
+    keyAt(root, issue.path, value).longForms &&
+    isMapping(valueAt(value, issue.path))
+  )
+    return issue.errors
+      .at(-1)!
+      .flatMap(inner => problemsOf({ ...inner, path: [...issue.path, ...inner.path] }, root, value))
   if (issue.code === 'custom') {
     const given = issue.params ? issue.params.value : valueAt(value, issue.path)
     return [wrongValue(issue.path, given, issue.message)]
@@ -65,7 +75,7 @@ function wrongName(path: readonly PropertyKey[], root: Key, whole: unknown): Pro
 
 /** The values of a key that chooses what its neighbours mean; none if it is no such key. */
 function variantsAt(path: readonly PropertyKey[], root: Key, value: unknown): string[] {
-  return keyAt(root, path.slice(0, -1), value).variants.flatMap(variant => variant.discriminator?.value ?? [])
+  return mappingsAt(keyAt(root, path.slice(0, -1), value)).flatMap(variant => variant.discriminator?.value ?? [])
 }
 
 function unknownKey(path: readonly PropertyKey[], root: Key, whole: unknown): Problem {
@@ -73,7 +83,7 @@ function unknownKey(path: readonly PropertyKey[], root: Key, whole: unknown): Pr
   const parent = keyAt(root, parents, whole)
   const variant = chosenVariant(parent, valueAt(whole, parents))
   const siblings = variant?.keys.map(key => key.name) ?? []
-  const owners = parent.variants
+  const owners = mappingsAt(parent)
     .filter(other => other.keys.some(key => key.name === path.at(-1)))
     .flatMap(({ discriminator }) => discriminator ?? [])
   const suggestion = owners[0] ? undefined : suggest(String(path.at(-1)), parents, siblings, root)

@@ -57,8 +57,10 @@ export function analyse(planned: ReportSpecification, records: readonly CellReco
     group.records.toSorted((a, b) => names.indexOf(a.arm) - names.indexOf(b.arm) || a.seed - b.seed),
   )
   const countsSteps = records.length > 0 && records.every(({ summary }) => summary.countsSteps)
+  const held = records.flatMap(({ data }) => data?.sites[0] ?? [])
+  const countsImages = held.length > 0 && held.every(({ classes }) => classes)
   return {
-    specification: { ...specification, countsSteps },
+    specification: { ...specification, countsSteps, countsImages },
     records: inOrder,
     common,
     varying,

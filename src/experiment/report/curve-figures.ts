@@ -32,6 +32,12 @@ export const overTokens: Horizontal = {
   axis: () => ({ label: 'tokens, all peers', format: formatCount }),
 }
 
+export const overImages: Horizontal = {
+  ...overTokens,
+  title: 'images',
+  axis: () => ({ label: 'images, all peers', format: formatCount }),
+}
+
 export const overAllSteps: Horizontal = {
   ...overTokens,
   title: 'steps of all sites',
@@ -187,11 +193,11 @@ const labelOf = (arm: ArmResult): string => (countApart(arm) > 0 ? `${arm.name} 
 export const ROUNDING = 1e-13
 
 /** Consensus distance against tokens, on a logarithmic axis. */
-export function consensusFigure(group: GroupResult): LineChart | undefined {
+export function consensusFigure(group: GroupResult, over = overTokens): LineChart | undefined {
   const distance: Read = ({ consensusDistance, relativeConsensusDistance }) =>
     relativeConsensusDistance > ROUNDING ? consensusDistance : 0
-  const { lines, absent } = linesOf(group, overTokens, sample => (distance(sample) > 0 ? distance(sample) : Number.NaN))
-  const x = horizontal(lines, overTokens)
+  const { lines, absent } = linesOf(group, over, sample => (distance(sample) > 0 ? distance(sample) : Number.NaN))
+  const x = horizontal(lines, over)
   if (!x) return undefined
   return {
     title: 'Consensus distance',

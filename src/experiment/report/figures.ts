@@ -15,6 +15,7 @@ import {
   metricFigure,
   overAllSteps,
   overBytes,
+  overImages,
   overSteps,
   overTime,
   overTokens,
@@ -22,7 +23,7 @@ import {
   worstSiteFigure,
 } from './curve-figures.ts'
 import { idleFigure, stalenessFigure } from './exchange-figures.ts'
-import { type ReportSpecification, VIRTUAL } from './report-specification.ts'
+import { lossUnit, type ReportSpecification, VIRTUAL } from './report-specification.ts'
 
 /** A figure of the report, drawn at any width: for a page, a phone or a file. */
 export interface Figure {
@@ -53,13 +54,11 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
   if (mixesAlone(group)) return lines('consensus-distance', mixingFigure(group))
   const losses = (id: string, over: typeof overSteps) => {
     const chart = lossFigure(group, over, targetIn(LOSS), command !== undefined)
-    return lines(
-      id,
-      chart && command ? { ...chart, y: { ...chart.y, label: 'validation loss, mean over sites' } } : chart,
-    )
+    const label = `validation loss${command ? ', mean over sites' : lossUnit(specification, ' (*)')}`
+    return lines(id, chart && { ...chart, y: { ...chart.y, label } })
   }
   const costs = {
-    tokens: specification.countsSteps ? overAllSteps : overTokens,
+    tokens: specification.countsSteps ? overAllSteps : specification.countsImages ? overImages : overTokens,
     time: overTime(timeLabel),
     bytes: overBytes,
   }
@@ -82,7 +81,7 @@ export function groupFigures(group: GroupResult, specification: ReportSpecificat
     ...group.arms.flatMap(arm =>
       lines(`sites-${arm.name}`, sitesFigure(arm, costs.tokens, measured)).map(each => ({ ...each, arm: arm.name })),
     ),
-    ...lines('consensus-distance', consensusFigure(group)),
+    ...lines('consensus-distance', consensusFigure(group, costs.tokens)),
     ...forests(currencies.map(currency => [`equal-${currency}`, differenceFigure(group, specification, currency)])),
     ...forests(
       (Object.keys(ratioIds) as RatioName[]).map(name => [ratioIds[name], ratioFigure(group, specification, name)]),

@@ -94,7 +94,12 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
       { title: 'bytes per peer and step', cell: arm => mean(arm.bytesPerPeerPerStep, formatBytes) },
       ...(specification.countsSteps
         ? []
-        : [{ title: 'bytes per token', cell: (arm: ArmResult) => mean(arm.bytesPerToken, formatBytes) }]),
+        : [
+            {
+              title: inUnit(specification, 'bytes per token'),
+              cell: (arm: ArmResult) => mean(arm.bytesPerToken, formatBytes),
+            },
+          ]),
       { title: 'idle', cell: arm => mean(arm.idleShare, formatPercent) },
       { title: 'exchanges', cell: describeExchanges },
       { title: 'staleness, median / 95% / max', cell: describeStaleness },

@@ -1,10 +1,10 @@
 /** The start of an absolute path on any platform, or of one below the home folder. */
-const ROOT = String.raw`(?:file://|~|[A-Za-z]:)?[\\/]`
+const ROOT = String.raw`(?:(?:file://)?/|(?:~|[A-Za-z]:)[\\/]|\\\\)`
 
 /** A path in quotes may hold any character. Another one has spaces only between two of its separators. */
 const QUOTED = String.raw`(?<=")${ROOT}[^"\n]+(?=")|(?<=')${ROOT}[^'\n]+(?=')`
 const WORD = String.raw`[^\s"',:;()[\]{}=\\/]+`
-const BARE = String.raw`(?<=^|[\s=,([{<>"']|:(?!//))${ROOT}+(?:${WORD}(?: (?!-)${WORD}){0,3}[\\/]+)*${WORD}`
+const BARE = String.raw`(?<=^|[\s=,([{<>"']|:(?!//))${ROOT}\\?(?:${WORD}(?: (?!-)${WORD}){0,3}[\\/]+)*${WORD}`
 
 const PATH = new RegExp(`${QUOTED}|${BARE}`, 'g')
 

@@ -4,13 +4,13 @@ import { type Measured, measuredScore } from '../score.ts'
 export const VIRTUAL = 'virtual time'
 
 /** A script's loss has whatever unit its `evaluate` gives it. @param form with `*` for the unit */
-export function lossUnit({ command }: ReportSpecification, form: string, unit = 'nats per token'): string {
-  return command ? '' : form.replace('*', unit)
+export function lossUnit(specification: ReportSpecification, form: string, unit = 'nats per token'): string {
+  return specification.command ? '' : form.replace('*', inUnit(specification, unit))
 }
 
-/** One of the report's own phrases, with "steps" for "tokens" where a script counted none. */
-export const inUnit = ({ countsSteps }: ReportSpecification, phrase: string): string =>
-  countsSteps ? phrase.replace('token', 'step') : phrase
+/** One of the report's own phrases, with "steps" for "tokens" where a script counted none, or with "images". */
+export const inUnit = ({ countsSteps, countsImages }: ReportSpecification, phrase: string): string =>
+  phrase.replace('token', countsSteps ? 'step' : countsImages ? 'image' : 'token')
 
 /** "target loss" or "target accuracy". */
 export const targetName = (specification: Measured): string => `target ${measuredScore(specification).name}`
@@ -47,6 +47,7 @@ export interface ReportSpecification extends Measured {
   readonly command?: string
   /** Found in the records by `analyse`. */
   readonly countsSteps?: boolean
+  readonly countsImages?: boolean
   /** Sentences below the answer. */
   readonly findings?: readonly string[]
 }

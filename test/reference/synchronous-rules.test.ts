@@ -1,0 +1,85 @@
+import test from 'ava'
+import { ALGORITHM_NAMES, traitsOf } from '../../src/core/combinations/algorithms.ts'
+import { random } from '../../src/core/random.ts'
+import { parseSpecification } from '../../src/run/specification/parse.ts'
+import { resolveDefaults } from '../../src/run/specification/resolve-defaults.ts'
+import { runPython, withPython } from '../support/references.ts'
+import { trainLoops, type VirtualLoop } from '../support/virtual-loops.ts'
+
+/** The last steps follow the last round, so that the final mean matters. The model's last value is a statistic, which stays. */
+const [STEPS, LENGTH, KEPT] = [22, 241, 60]
+const EXAMPLES = [5, 300, 100, 900]
+
+const CASES = [
+  { algorithm: 'all-reduce', every: 5 },
+  { algorithm: 'all-reduce', every: 5, weights: 'examples' },
+  { algorithm: 'local-sgd', every: 5 },
+  { algorithm: 'local-sgd', every: 5, weights: 'examples' },
+  { algorithm: 'local-sgd', every: 5, weights: 'examples', compressor: 'top-k', fraction: 1 },
+  { algorithm: 'diloco', every: 5 },
+  { algorithm: 'noloco', every: 5 },
+  { algorithm: 'moshpit', every: 3, groupSize: 2 },
+  { algorithm: 'd-psgd', every: 1 },
+  { algorithm: 'd-psgd', every: 1, topology: { edges: [0, 1, 2, 3].map(node => [node, (node + 1) % 4]) } },
+  { algorithm: 'choco', every: 1, fraction: (KEPT - 0.25) / LENGTH, gamma: 0.3, codec: 'float32' },
+]
+
+/** A site that descends a quadratic of its own, and notes its parameters before each step. */
+function quadraticSite(examples: number) {
+  const stream = random(examples)
+  const curvature = Array.from({ length: LENGTH }, (_, i) => (i < LENGTH - 1 ? 0.5 + stream.next() : 0))
+  const target = curvature.map(() => 3 * stream.normal())
+  const path: number[][] = []
+  let note: () => Promise<Float32Array>
+  const wrap: VirtualLoop['wrap'] = (loop, time) => {
+    note = async () => {
+      const values = new Float32Array(LENGTH)
+      await loop.read(0, values)
+      path.push([...values])
+      return values
+    }
+    return {
+      ...loop,
+      plan: { steps: STEPS, examples },
+      gradients: true,
+      evaluate: () => 1, // No site refuses the final mean.
+      async run({ from, until, averageGradient }, onStep, signal) {
+        for (let step = from + 1; step <= Math.min(until, STEPS) && !signal.aborted; step++) {
+          await time.sleep(100)
+          const gradient = (await note()).map((value, i) => curvature[i]! * (value - target[i]!))
+          await averageGradient?.(gradient)
+          await loop.add(0, gradient, -0.1)
+          onStep({ step, loss: 1 })
+        }
+      },
+    }
+  }
+  return { curvature, target, path, wrap, note: () => note() }
+}
+
+test('every built-in synchronous algorithm has a case', t => {
+  const synchronous = ALGORITHM_NAMES.filter(algorithm => traitsOf({ algorithm }).synchronous && algorithm !== 'module')
+  t.deepEqual([...new Set(CASES.map(({ algorithm }) => algorithm))], synchronous)
+})
+
+for (const { weights = 'equal', ...written } of CASES) {
+  withPython(`a new run of ${JSON.stringify(written)} with ${weights} weights follows NumPy at every step`, async t => {
+    const { averaging } = resolveDefaults(parseSpecification(JSON.stringify({ averaging: written })), { start: {} })
+    const sites = EXAMPLES.map(quadraticSite)
+    await trainLoops(Object.fromEntries(sites.map(({ wrap }, i) => ['abcd'[i], { wrap }])), {
+      averaging,
+      'sites.weights': weights,
+    })
+    for (const site of sites) await site.note()
+    t.is(sites[0]!.path.length, STEPS + 1)
+    const deviation = await runPython<number>('synchronous_rules.py', {
+      ...written,
+      kept: KEPT,
+      weights: EXAMPLES.map(examples => (weights === 'equal' ? 1 : examples)),
+      curvature: sites.map(({ curvature }) => curvature),
+      target: sites.map(({ target }) => target),
+      paths: sites.map(({ path }) => path),
+    })
+    t.true(deviation < 1e-5, `off by ${deviation}`)
+  })
+}
