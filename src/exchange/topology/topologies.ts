@@ -14,7 +14,7 @@ import { star } from './star.ts'
 import { Topology, type TopologyContext } from './topology.ts'
 import { torus } from './torus.ts'
 
-const fixedGraphs = { torus, 'random-regular': randomRegular, edges: edgeList }
+const fixedGraphs = { edges: edgeList, torus, 'random-regular': randomRegular }
 
 /** Those in which a peer finds its neighbours without agreeing on a round. A new topology is its file and a line here or below. */
 export const partnerTopologies = {
