@@ -7,7 +7,9 @@ import { runPython, withPython } from '../support/references.ts'
 import { trainLoops, type VirtualLoop } from '../support/virtual-loops.ts'
 
 /** The last steps follow the last round, so that the final mean matters. The model's last value is a statistic, which stays. */
-const [STEPS, LENGTH, KEPT] = [22, 241, 60]
+const [STEPS, LENGTH] = [22, 241]
+/** A quarter of the values that top-k sees, which are 257 with the layout's padding. */
+const KEPT = 65
 const EXAMPLES = [5, 300, 100, 900]
 
 const CASES = [
@@ -21,7 +23,7 @@ const CASES = [
   { algorithm: 'moshpit', every: 3, groupSize: 2 },
   { algorithm: 'd-psgd', every: 1 },
   { algorithm: 'd-psgd', every: 1, topology: { edges: [0, 1, 2, 3].map(node => [node, (node + 1) % 4]) } },
-  { algorithm: 'choco', every: 1, fraction: (KEPT - 0.25) / LENGTH, gamma: 0.3, codec: 'float32' },
+  { algorithm: 'choco', every: 1, fraction: 0.25, gamma: 0.3, codec: 'float32' },
 ]
 
 /** A site that descends a quadratic of its own, and notes its parameters before each step. */

@@ -140,7 +140,13 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
     const loop = loopOf(id, site, models[id], time, 1000 * (specification.time ?? Infinity))
     const need = new MemoryNeed({ record() {} }, { specification, layout, free: { memory: 1e12, disk: 1e12 } })
     const trainer = new ExternalHost(
-      { trainer: site.wrap?.(loop, time) ?? loop, clock: time, need, scratch: length => new Float32Array(length) },
+      {
+        trainer: site.wrap?.(loop, time) ?? loop,
+        clock: time,
+        need,
+        averagesGradients: specification.averaging.algorithm === 'all-reduce',
+        scratch: length => new Float32Array(length),
+      },
       { layout, spans: matchTensors(layout, loop) },
     )
     if (resumed) await trainer.restore(resumed)

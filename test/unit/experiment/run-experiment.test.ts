@@ -120,7 +120,7 @@ test('a run of one arm reports the finished cells of the others', async t => {
   t.is(first.records.length, 4)
   const { records, cells } = await run(directory, { experiment: MIXING, arms: ['hypercube'] })
   t.is(records.length, 8)
-  t.deepEqual([...new Set(cells.map(({ record }) => record.arm))], ['hypercube'])
+  t.deepEqual([...new Set(cells.map(({ record }) => record.arm))], ['hypercube', 'ring'])
 })
 
 test('reports an arm that cannot run and continues with the others', async t => {

@@ -124,7 +124,7 @@ const wrong: [yaml: string, where: string, says: RegExp][] = [
   [
     'model: {kind: mlp}\ndata: {kind: images, images: a, labels: b, partition: document}',
     '2:55',
-    /`data.partition` to be one of iid, dirichlet, got "document"$/,
+    /`data.partition` to be one of iid, dirichlet, classes, got "document"$/,
   ],
   ['model: {kind: cnn}', '1:1', /`data.kind` to be images, which model.kind cnn needs, got "text"$/],
   ['model: {kind: module}', '1:1', /`model.module` to be a text .*, got nothing$/],
