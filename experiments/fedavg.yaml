@@ -27,10 +27,9 @@ compute: { base: 200, stragglers: { probability: 0 } }
 links: { kind: uniform, latency: 20, up: 100 }
 tuning:
   candidates:
-    - run: { optimizer: { learningRate: 0.015 } }
-    - run: { optimizer: { learningRate: 0.03 } }
     - run: { optimizer: { learningRate: 0.06 } }
     - run: { optimizer: { learningRate: 0.12 } }
+    - run: { optimizer: { learningRate: 0.24 } }
 arms:
   - name: FedAvg
     run:
@@ -39,7 +38,6 @@ arms:
       optimizer: { kind: sgd, momentum: 0 }
       gradientClip: 0
     candidates:
-      - run: { optimizer: { learningRate: 0.2 } }
       - run: { optimizer: { learningRate: 0.4 } }
       - run: { optimizer: { learningRate: 0.8 } }
       - run: { optimizer: { learningRate: 1.6 } }
