@@ -23,7 +23,7 @@ export const NOT_DRAWN: readonly Feature[] = [
   ...(['browser', 'webgpu', 'cuda', 'tensorflow', 'javascript', 'pytorch'] as const),
 ]
 
-/** All-reduce weighs sites only where it adds up integers. */
+/** Weighted all-reduce runs with PowerSGD here, so that this feature is drawn too. */
 export const averagingOf = ({ algorithm, masks, weights }: Combination) => ({
   algorithm,
   ...(masks && { secure: true }),
