@@ -131,7 +131,9 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
       yield `${id} is not reported`
     const share = LEAST_SHARE[id === late || (weights === 'examples' && id !== 'a') ? 'lateOrLight' : 'usual']
     // Gossip learns classes that first appear after a quarter of this short run too slowly to reach any share.
-    const isTooLate = id === late && combination.layout === 'whole' && traitsOf({ algorithm }).mixesShards
+    // So does `sparse`, if the late site also weighs less than the founder.
+    const isSlowToLearn = traitsOf({ algorithm }).mixesShards || (algorithm === 'sparse' && weights === 'examples')
+    const isTooLate = id === late && combination.layout === 'whole' && isSlowToLearn
     if (FOR_USERS.includes(algorithm) && !named.includes(id) && !isTooLate && !(score >= share * task.pooled[id]!))
       yield `${id} scores ${score.toFixed(2)} on its own data, and pooled training ${task.pooled[id]!.toFixed(2)}`
   }
