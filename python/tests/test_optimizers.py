@@ -2,6 +2,7 @@ import os
 import signal
 import time
 from contextlib import closing
+from copy import deepcopy
 from pathlib import Path
 
 import pytest
@@ -48,10 +49,19 @@ def test_a_periodic_checkpoint_includes_the_optimizer():
     optimizer, later = (torch.optim.Adam(model.parameters()) for _ in range(2))
     with murmur_mesh.start(model, optimizer, directory="run", settings={"checkpoint.every": 5}, **LOCAL) as swarm:
         file = Path("run/optimizer.pt")
-        until(lambda: swarm.step(train_step(model, optimizer)) or (file.exists() and torch.load(file)["step"] >= 5))
+        states = {}
+
+        def is_saved():
+            swarm.step(train_step(model, optimizer))
+            states[swarm.steps] = deepcopy(optimizer.state_dict()["state"])
+            return file.exists()
+
+        until(is_saved)
+        step = torch.load(file)["step"]
         with closing(WatchedOptimizer(later, model, SITE)) as watched:  # as after SIGKILL, and catching up
             watched.resume(file.parent, swarm.steps + 3)
-    torch.testing.assert_close(later.state_dict()["state"], optimizer.state_dict()["state"])
+    torch.testing.assert_close(later.state_dict()["state"], states[step])
+    assert step % 5 == 0
 
 
 def test_sigterm_saves():

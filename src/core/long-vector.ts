@@ -14,6 +14,8 @@ export const MOST_IN_MEMORY = 2 ** 22
 export interface PagedSource {
   readonly length: number
   read(offset: number, into: Float32Array): Promise<void>
+  /** Whether a trainer's next step would change the values. @default false */
+  readonly isLive?: boolean
   /** See `withHashes`. */
   readonly hashes?: readonly RangeHash[]
   /** Frees its storage. Idempotent. */

@@ -69,6 +69,7 @@ class Connection:
         trainer["plan"]["resumes"] = not is_new and step is None
         # A joiner at step 0 takes the swarm's parameters in any case.
         has_own_state = bool(step) or (step == 0 and "invitation" not in run)
+        training.pending.settle(directory, is_final=False)
         if self._site.is_leader:
             if step or (has_own_state and not is_new):
                 trainer["progress"] = {"step": step, "tokens": 0}
@@ -79,6 +80,7 @@ class Connection:
             self.tell({"type": "private"})
         self.tell({"type": "fingerprint", "fingerprint": training.frozen.fingerprint(is_final=False)})
         self.wait(Session.has_joined)
+        training.pending.settle(self._turns.directory, is_final=True)
         fixed = self._site.share(self.session.fixed if self.session else {})
         training.state.copy_constants(fixed, has_trained=has_own_state)
         if has_own_state:
@@ -88,6 +90,7 @@ class Connection:
             for place in dict.fromkeys([directory, self._turns.directory]):
                 training.state.resume(place)
                 training.declared.resume(place, schedules=self.steps > 0)
+            training.declared.move_to(self.steps)
         training.state.begin(is_new=is_new)
         if self._optimizer and not (has_own_state or self._turns.has_new_optimizer):
             self._optimizer.resume(self._turns.directory, self.steps)

@@ -47,7 +47,9 @@ class DeclaredState:
         if self.objects and not self.has_diverged():
             states = {name: _plain(each.state_dict()) for name, each in self.objects.items()}
             places = {name: _plain(schedule.place()) for name, schedule in self._schedules.items()}
-            save_file({"objects": states, "places": places}, directory / self._file, "The declared state")
+            per_step = [name for name, schedule in self._schedules.items() if schedule.counts_steps]
+            content = {"objects": states, "places": places, "per_step": per_step}
+            save_file(content, directory / self._file, "The declared state")
 
     def resume(self, directory: Path, *, schedules: bool = True) -> None:
         """All ranks call this together. A new round keeps all but its schedules."""
@@ -88,6 +90,8 @@ class DeclaredState:
                 _load(self.objects[name], saved, origins, name)
             elif schedules:
                 self._schedules[name].restore(saved["objects"][name], *saved["places"][name])
+                if name in saved.get("per_step", ()):
+                    self._schedules[name].assume_steps()
 
 
 def load_declared(objects: Mapping[str, Stateful], directory: Path) -> None:
@@ -144,10 +148,18 @@ class _Schedule:
         self._count, self._in_a_row = scheduler.last_epoch, 0
         self._first = copy.deepcopy((scheduler.state_dict(), *self.place()))
 
+    @property
+    def counts_steps(self) -> bool:
+        return self._in_a_row >= 2
+
+    def assume_steps(self) -> None:
+        """An earlier session has shown that the scheduler counts steps."""
+        self._in_a_row = 2
+
     def place(self) -> tuple[int, list[dict[str, Any]]]:
         """Its step, and what it has set in the optimizer, which `load_state_dict` does not set again."""
         groups = self._scheduler.optimizer.param_groups
-        is_mid_step = self._in_a_row >= 2 and self._scheduler.last_epoch > self._count
+        is_mid_step = self.counts_steps and self._scheduler.last_epoch > self._count
         return self.step + is_mid_step, [{key: each[key] for key in SCHEDULED & each.keys()} for each in groups]
 
     def count_step(self) -> None:
@@ -155,7 +167,7 @@ class _Schedule:
         self.step, self._count = self.step + 1, self._scheduler.last_epoch
 
     def move_to(self, step: int) -> None:
-        if step == self.step or self._in_a_row < 2 or isinstance(self._scheduler, ReduceLROnPlateau):
+        if step == self.step or not self.counts_steps or isinstance(self._scheduler, ReduceLROnPlateau):
             return
         count = self._count + step - self.step
         if step < self.step:

@@ -20,14 +20,14 @@ def save_file(content: object, path: Path, what: str) -> None:
             temporary.write_bytes(content)
         else:
             torch.save(content, temporary)
-        _rename(temporary, path)
+        rename(temporary, path)
     except (OSError, RuntimeError) as error:
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
         warn(f"{what} could not be saved: {error}")
 
 
-def _rename(temporary: Path, path: Path) -> None:
+def rename(temporary: Path, path: Path) -> None:
     """Waits up to a minute while Windows refuses because another program, such as a virus scanner, has either open."""
     for _ in range(600 if os.name == "nt" else 0):
         with suppress(PermissionError):

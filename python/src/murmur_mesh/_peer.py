@@ -20,7 +20,7 @@ import numpy as np
 
 from ._errors import MurmurError
 from ._node import murmur_command
-from ._requests import KINDS, Request, Requests, StateRequest
+from ._requests import KINDS, STATE_KINDS, Request, Requests, StateRequest
 from ._transfer import Floats
 from ._worker.shared_memory import SharedMemory
 
@@ -160,8 +160,8 @@ class Peer:
                 fields |= {key: message[key] for key in Request._fields if key in message}
                 read = self._requests.answer(Request(kind, **fields), values)
                 self.send({"type": "reply", "id": message["id"]}, None if shared else read)
-            case "save-state" | "load-state" as kind if self._requests:
-                request = StateRequest(kind == "load-state", Path(message["folder"]))
+            case kind if kind in STATE_KINDS and self._requests:
+                request = StateRequest(kind, Path(message.get("folder", "")), message.get("step", 0))
                 self._requests.states.append((request, lambda: self.send({"type": "reply", "id": message["id"]})))
             case "evaluate":
                 self.evaluations.append(message["id"])

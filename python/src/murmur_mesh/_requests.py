@@ -22,6 +22,7 @@ from ._sharding import own_rank
 from ._transfer import Floats
 
 KINDS = ("read", "add", "write", "read-moment", "mix-moment", "add-moment", "read-gradient", "write-gradient")
+STATE_KINDS = ("save-state", "load-state", "checkpoint", "rest")
 CODES = (*KINDS, "leaving", "closed")
 # A site without partners asks for nothing between two checkpoints.
 IDLE = timedelta(days=365)
@@ -38,10 +39,11 @@ class Request(NamedTuple):
 
 
 class StateRequest(NamedTuple):
-    """To save or load the site's local tensors and declared state, in the folder beside a kept model."""
+    """One of `STATE_KINDS`, which only the loop's thread can answer, between two steps."""
 
-    loads: bool
+    kind: str
     folder: Path
+    step: int
 
 
 class Requests:

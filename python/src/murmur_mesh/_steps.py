@@ -17,6 +17,7 @@ from ._optimizer_state import updated_by
 from ._pooling import Pooling
 from ._session import Session
 from ._sums import Sums
+from ._termination import update
 from ._training import Training
 from ._transfer import is_capturing
 from ._turns import Turns
@@ -100,6 +101,13 @@ class Steps:
             self._turns.commit_moments()
         self._returned_at += time.perf_counter() - began
         self._training.reloads.is_found()  # a swap that was undone in place is no longer seen after the update
+        if self._optimizer and not self._optimizer.average:
+            self._begin_update()
+
+    def _begin_update(self) -> None:
+        # Of several ranks, one that went on would wait in a collective for one that has stopped.
+        if self._site.size == 1:
+            update.begin()
 
     def _after_update(self, optimizer: Optimizer) -> None:
         sites = self._turns.known.get("scaling", {}).get("pooledSites", 1)
@@ -117,6 +125,7 @@ class Steps:
         began = time.perf_counter()
         is_taken = self._sums.average(updated, scale, awaits_others=self.has_invited)
         self._returned_at += time.perf_counter() - began
+        self._begin_update()
         return is_taken
 
     def count_step(self) -> None:
@@ -128,6 +137,7 @@ class Steps:
             training.batches.mark(self._connection.steps + 1)
         has_reloaded, is_mid_run = self._take_reload(), self._connection.has_trained
         if not self._connection.has_trained:
+            update.end()  # the wait for other sites may be long
             self._connection.wait(Session.may_begin)
             self._connection.has_trained = True
             self._reported_at = time.perf_counter() - step_seconds
@@ -151,6 +161,7 @@ class Steps:
         self._reported_at = now
         if self._connection.session:
             self._connection.session.report(int(tokens), measurements)
+        update.end()
         self._connection.wait(Session.may_continue)
         training.declared.move_to(self._connection.steps)
 

@@ -57,7 +57,6 @@ class Swarm:
         self._training = training = Training(model, optimizer, options)
         self._site, self._optimizer = training.site, training.optimizer
         self._turns = Turns(training)
-        self._checkpoints = 0
         self._overrun: Overrun | None = None
         self._script = Script(has_block=False)
         self._ends_itself = self._has_proposed = False
@@ -195,9 +194,6 @@ class Swarm:
         if is_overdue:
             self.close()
             self._overrun = Overrun(self._script, self._training.entries, self.directory, self._why_ended())
-        elif (written := self._turns.known.get("status", {}).get("checkpoints", 0)) != self._checkpoints:
-            self._checkpoints = written
-            self._training.save(self.directory, self.steps if written > 1 else None)  # the first precedes all steps
         self._steps.start_timing()
 
     def swapped(self) -> AbstractContextManager[None]:

@@ -10,6 +10,8 @@ from ._site import Site
 
 # For ranks to reach their next update. torchrun, Slurm and Kubernetes kill after 30 seconds.
 GRACE_SECONDS = 10.0
+# For a single rank to get from its update to `swarm.step`.
+UPDATE_SECONDS = 5.0
 
 # The process id of each open swarm.
 _open: list[int] = []
@@ -21,6 +23,37 @@ def exit_on_sigterm() -> Callable[[], None]:
     if _may_set_handlers() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
         signal.signal(signal.SIGTERM, _on_signal)
     return _restore
+
+
+class _Update:
+    """Puts off SIGTERM from the optimizer's update until its step is counted, so that a whole step is saved."""
+
+    def __init__(self) -> None:
+        self._is_under_way = False
+        self._timer: threading.Timer | None = None
+
+    def begin(self) -> None:
+        self._is_under_way |= _may_set_handlers()
+
+    def end(self) -> None:
+        if _may_set_handlers():
+            self._deliver()
+
+    def puts_off_signal(self) -> bool:
+        if self._is_under_way and not self._timer:
+            self._timer = threading.Timer(UPDATE_SECONDS, self._deliver)
+            self._timer.start()
+        return self._is_under_way
+
+    def _deliver(self) -> None:
+        self._is_under_way = False
+        timer, self._timer = self._timer, None
+        if timer:
+            timer.cancel()
+            os.kill(os.getpid(), signal.SIGTERM)
+
+
+update = _Update()
 
 
 class Preemption:
@@ -94,9 +127,11 @@ def _on_signal(number: int, _: object) -> None:
         signal.raise_signal(number)
     # Schedulers signal every process, and launchers pass it on again. Neither that nor the error that DataLoader
     # raises for a dead worker may interrupt the saving.
-    signal.signal(number, _on_repeat)
     if hasattr(signal, "SIGCHLD"):  # not on Windows
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    if update.puts_off_signal():
+        return
+    signal.signal(number, _on_repeat)
     raise SystemExit(128 + number)
 
 
@@ -108,6 +143,7 @@ def _restore() -> None:
     del _open[-1:]
     if not _open and _may_set_handlers() and signal.getsignal(signal.SIGTERM) in (_on_signal, _on_repeat):
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    update.end()
 
 
 def _may_set_handlers() -> bool:

@@ -21,6 +21,7 @@ from ._moments import Moments
 from ._optimizer import Optimizers, WatchedOptimizer
 from ._options import Options, directory_of
 from ._parameters import Parameters
+from ._pending import PendingFiles
 from ._privacy import Privacy
 from ._reloads import Reloads
 from ._requests import Requests
@@ -48,6 +49,7 @@ class Training:
         self.parameters = Parameters(vector_entries(entries), self.directory)
         self.state = SiteState(entries, site)
         self.declared = DeclaredState(options.pop("state", None) or {}, site)
+        self.pending = PendingFiles(site)
         self.batches: Batches[Any] | None = None
         self._batches_file = site.own_file("batches.pt") if site.size > 1 else "batches.pt"
         self.frozen = Frozen(self.model, entries, roles, site)
@@ -84,6 +86,7 @@ class Training:
             "scalesSteps": True,
             "evaluatesFirst": True,
             "recovers": True,
+            "checkpoints": True,
         }
 
     def batches_of(self, loader: Iterable[Any] | Callable[[int], Iterable[Any]], resumed: Path | None) -> Batches[Any]:
@@ -139,15 +142,25 @@ class Training:
 
     def save(self, directory: Path, step: int | None) -> None:
         """What the peer's checkpoint lacks; without a step, not the optimizer. Makes no collective call."""
+        self.pending.commit(directory)
+        self._write(directory, step)
+        # A loop that is leaving takes no more turns, and the peer's last checkpoint needs its state too.
+        while self.requests.is_leaving and self.requests.states and self.requests.states[0][0].kind != "load-state":
+            request, _ = self.requests.states.popleft()
+            if request.kind == "save-state":
+                self.save_beside(request.folder)
+
+    def save_for_checkpoint(self, directory: Path, step: int) -> None:
+        """Saves the same for the checkpoint that the peer is about to write."""
+        self._write(self.pending.open(directory, step), step)
+
+    def _write(self, directory: Path, step: int | None) -> None:
         self.state.save(directory)
         self.declared.save(directory)
         if self.batches and step is not None:
             self.batches.save(directory / self._batches_file)
         if self.optimizer and step is not None:
             self.optimizer.save(directory, step)
-        # A loop that is leaving takes no more turns, and the peer's last checkpoint needs its state too.
-        while self.requests.is_leaving and self.requests.states and not self.requests.states[0][0].loads:
-            self.save_beside(self.requests.states.popleft()[0].folder)
 
     def save_beside(self, folder: Path) -> None:
         """The peer makes the folder, and removes it with its model."""

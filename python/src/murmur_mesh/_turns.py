@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +48,8 @@ class Turns:
         self.steps = 0
         self.known: dict[str, dict[str, Any]] = {}
         self.order: str | None = None
+        self._checkpoints = 0  # that the peer has written
+        self._saved_step: int | None = None
 
     @property
     def directory(self) -> Path:
@@ -55,6 +58,7 @@ class Turns:
     def start(self) -> None:
         """The site has resumed its own state, which a rollback during the join may now replace."""
         self.has_started = True
+        self._training.save(self.directory, None)  # after NaN, local tensors need an earlier state
         with self._training.changing():
             self._keep(self._training.site.share(self._state_requests()))
 
@@ -71,6 +75,7 @@ class Turns:
                 self.steps, self.known, self.order = turn.steps, turn.known, turn.order
                 self._spread(turn)
                 self._keep(turn.states)
+                self._notice_checkpoint()
                 if turn.evaluation is not None:
                     self._evaluate(turn.evaluation)
                 if turn.model:
@@ -100,6 +105,8 @@ class Turns:
             self.session.wait_for_news()
 
     def _lead(self, session: Session, condition: Condition) -> _Turn | MurmurError:
+        # Requests come first, so that the loop has heard of a `hold` or another model that was sent before them.
+        states = self._state_requests()
         # The commit comes last, so that it has all that the peer sent before it let the loop go on or evaluate.
         try:
             is_last = condition(session)
@@ -110,7 +117,9 @@ class Turns:
         # A request that came together with "ready" waits until start() has returned.
         if session.peer and session.peer.evaluations and not (is_last and condition is Session.has_joined):
             evaluation = session.peer.evaluations.popleft()
-        states = self._state_requests()
+        if model:  # the optimizer follows it only at the end of this turn
+            states = list(takewhile(lambda request: request.kind != "checkpoint", states))
+        is_last = is_last and len(states) == len(self._state_requests())
         changed, mixed = self._training.parameters.commit(), self._training.moments.commit()
         # A copy: news between two turns must not send the leader into a collective that the other ranks skip.
         known = dict(session.known)
@@ -144,14 +153,25 @@ class Turns:
     def _keep(self, requests: list[StateRequest]) -> None:
         training = self._training
         for request in requests:
-            if request.loads:
-                training.go_back(request.folder, self.directory)
-            else:
-                training.save_beside(request.folder)
+            match request.kind:
+                case "load-state":
+                    training.go_back(request.folder, self.directory)
+                case "save-state":
+                    training.save_beside(request.folder)
+                case "checkpoint" if request.step != self._saved_step:  # the ending writes its step several times
+                    training.save_for_checkpoint(self.directory, request.step)
+                    self._saved_step = request.step
+                case "rest":
+                    training.parameters.renew_copies(everything=True)
             training.site.sum(0)  # the peer may move the folder only when all ranks have written
             if self.session:
                 _, reply = training.requests.states.popleft()
                 reply()
+
+    def _notice_checkpoint(self) -> None:
+        if self.has_started and (written := self.known.get("status", {}).get("checkpoints", 0)) != self._checkpoints:
+            self._checkpoints = written
+            self._training.pending.settle(self.directory, is_final=False)
 
     def _evaluate(self, request: int) -> None:
         try:
@@ -168,6 +188,7 @@ class Turns:
         """The peer has written another model. Moments that came with it are committed in the next turn."""
         training, steps = self._training, model.get("momentSteps")
         self.moves += self.has_started and "step" in model
+        self._saved_step = None
         if not (steps or model.get("reset")):
             return
         self.has_new_optimizer = True

@@ -43,6 +43,7 @@ const trainerSchema = tensorListSchema.extend({
   gradients: z.boolean().optional(),
   recovers: z.boolean().optional(),
   keepsState: z.boolean().optional(),
+  checkpoints: z.boolean().optional(),
   evaluates: z.boolean().default(false),
   evaluatesFirst: z.boolean().optional(),
   progress: z.object({ step: count, tokens: count }).optional(),
@@ -103,7 +104,8 @@ export type PeerRequest =
   | { type: 'add-moment'; moment: keyof Moments; offset: number }
   | { type: 'read-gradient'; offset: number; length: number }
   | { type: 'write-gradient'; offset: number }
-  | { type: 'evaluate' }
+  | { type: 'evaluate' | 'rest' }
+  | { type: 'checkpoint'; step: number }
   | { type: 'save-state' | 'load-state'; folder: string }
 
 /** What came with another model: the optimizer starts afresh, or has the moments of a site that has made these steps. */

@@ -1,6 +1,7 @@
 import { readSync, writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { abortable } from '../../core/abortable.ts'
+import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Moments, SumName, SumOutcome } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
@@ -62,10 +63,14 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly recover: ExternalTrainer['recover']
   readonly onMoments: ExternalTrainer['onMoments']
   readonly siteState: ExternalTrainer['siteState']
+  readonly onCheckpoint: ExternalTrainer['onCheckpoint']
+  readonly stepsWhenReady = true
   /** Called when the program withdraws its site for good. */
   onLeave: (() => Promise<void>) | undefined
   readonly #frames: Frames
   readonly #lost = new AbortController()
+  /** Fires when the loop has ended without the final mean, and so answers nothing that waits for the end of a step. */
+  readonly #stopped = new AbortController()
   readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
   #peer: LoopListener | undefined
   /** They may come before the peer has opened the run. */
@@ -76,6 +81,8 @@ export class RemoteTrainer implements ExternalTrainer {
   #replacing: OptimizerNews | undefined
   /** The loop's, as far as is known; undefined until it is ready. */
   #step: number | undefined
+  /** The last step that the loop has reported since `run` was called, which may be after that has resolved. */
+  #made: number | undefined
   #isSecure = false
   /** The client's shared memory, which one request uses at a time. */
   readonly #memory: FileHandle | undefined
@@ -116,6 +123,7 @@ export class RemoteTrainer implements ExternalTrainer {
         load: async folder => void ask({ type: 'load-state', folder }),
       }
     }
+    if (announced.checkpoints) this.onCheckpoint = (...checkpoint) => this.#checkpoint(...checkpoint)
     if (announced.moments) this.readMoment = (...read) => this.#readMoment(...read)
     if (announced.addsMoments) this.addMoment = (...change) => this.#addMoment(...change)
     if (announced.scalesSteps) this.scaleSteps = scaling => frames.send({ type: 'scaling', ...scaling })
@@ -206,6 +214,7 @@ export class RemoteTrainer implements ExternalTrainer {
     }
     signal.addEventListener('abort', end)
     this.#release(steps.from)
+    this.#made = undefined
     this.#running = { ...steps, onStep, end }
     this.#permit(steps.until)
     await abortable(promise, this.lost)
@@ -230,6 +239,25 @@ export class RemoteTrainer implements ExternalTrainer {
       running.until = until
       return
     }
+  }
+
+  async halt(signal: AbortSignal): Promise<number | undefined> {
+    if (this.onCheckpoint && this.recover && !this.#stopped.signal.aborted) {
+      this.#replace({})
+      await abortable(this.#askLoop({ type: 'rest' }), signal).catch(discard('waiting for the end of a step'))
+    }
+    return this.#made
+  }
+
+  async #checkpoint(step: number, { isReplaced }: { isReplaced: boolean }): Promise<void> {
+    // The loop must first give its optimizer the state that goes with the new model.
+    if (isReplaced && !this.#isFinished) this.#release(step)
+    await this.#askLoop({ type: 'checkpoint', step })
+  }
+
+  /** Also resolves when the loop has stopped or died. */
+  async #askLoop(request: PeerRequest): Promise<void> {
+    await abortable(this.#ask(request), this.#stopped.signal).catch(discard('asking the loop'))
   }
 
   #permit(until: number): void {
@@ -298,6 +326,7 @@ export class RemoteTrainer implements ExternalTrainer {
           this.#awaited.delete(message.id)
           break
         case 'step':
+          this.#made = message.step
           if (!this.#running || (message.model ?? this.#model) !== this.#model) break
           this.#step = message.step
           this.#running.onStep(message)
@@ -330,6 +359,7 @@ export class RemoteTrainer implements ExternalTrainer {
           await this.onLeave?.()
           break
         case 'stop':
+          this.#stopped.abort('the loop has stopped')
           onStop()
       }
     }

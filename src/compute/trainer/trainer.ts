@@ -88,6 +88,18 @@ export interface SiteState {
 /** Unlike a snapshot, `read` accepts NaN, which a joiner's uninitialized memory may hold. */
 export interface PagedParameters extends PagedVector {
   step: number
+  /** Set if the loop makes steps before its first `run`: as soon as the peer has joined, or all along. */
+  readonly stepsUnasked?: 'once-joined' | 'already' | undefined
+  /** Keeps the loop between two steps, so that all pages are of one step. A running loop may make a few more steps first. */
+  hold?(): Promise<HeldLoop>
+}
+
+export interface HeldLoop {
+  readonly step: number
+  /** Has the loop save its optimizer and its position in the data for a checkpoint of this step. */
+  saveOwnState(): Promise<void>
+  /** Lets the loop go on. Idempotent. */
+  release(): void
 }
 
 interface Scheduling {

@@ -64,6 +64,8 @@ export class SharedSum {
   readonly #notes: Map<PeerId, Notes>[]
   readonly #claims = new Map<PeerId, Claims>()
   readonly #turns = new Semaphore(1)
+  /** For each copy that awaits its turn: the updates that were pending when it was asked for. */
+  readonly #awaitedCopies: ReadonlySet<Update>[] = []
 
   constructor(components: SparseComponents) {
     const { parts, clock } = components
@@ -154,17 +156,23 @@ export class SharedSum {
   fold(part: Part): Promise<SharedSum['pending'][number]> {
     return this.#turns.run(async () => {
       this.hashes.delete(this.version)
-      const updates = this.pending[part.index]!.splice(0)
+      const [pending, [copied]] = [this.pending[part.index]!, this.#awaitedCopies]
+      const updates = pending.splice(0, copied ? pending.filter(each => copied.has(each)).length : pending.length)
       await this.#addUp(part, this.of(part), updates)
       this.changed.notifyAll()
       return updates
     })
   }
 
-  /** Copies the model with all its updates. */
+  /** Copies the model with the updates that it has now, so that a checkpoint holds none of a later step. */
   copy(into: LongVector): Promise<LogCounts> {
+    const asked = { of: this.version, version: structuredClone(this.version), updates: new Set(this.pending.flat()) }
+    this.#awaitedCopies.push(asked.updates)
     return this.#turns.run(async () => {
-      const [version, pending] = [structuredClone(this.version), this.pending.map(updates => [...updates])]
+      this.#awaitedCopies.shift()
+      const wasReset = asked.of !== this.version
+      const version = wasReset ? structuredClone(this.version) : asked.version
+      const pending = this.pending.map(updates => updates.filter(each => wasReset || asked.updates.has(each)))
       this.hashes.set(version, this.hashes.get(this.version))
       const buffer = new Float32Array(Math.max(...this.#c.parts.map(({ length }) => length)))
       for (const part of this.#c.parts) {

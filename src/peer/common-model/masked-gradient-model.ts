@@ -3,7 +3,7 @@ import type { GradientReducer } from '../../core/parameters.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
-import { adoptModel, type ModelState, saveModel } from '../../run/checkpoint/model-state.ts'
+import { adoptModel, copyModel, type ModelState } from '../../run/checkpoint/model-state.ts'
 import type { CandidateSource, Origin } from './common-model.ts'
 import { GradientModel } from './gradient-model.ts'
 import { GroupWait, NEGLIGIBLE } from './group-wait.ts'
@@ -74,7 +74,7 @@ export class MaskedGradientModel extends GradientModel {
     const [{ trainer, member }, { progress }] = [this.c, this]
     progress.sums.add({ contributors: [] })
     if (this.#last || member.isLeftOut || !trainer.paged) return
-    this.#last = { ...(await saveModel(trainer)), lineage: progress.models.lineage }
+    this.#last = { ...(await copyModel(trainer)), lineage: progress.models.lineage }
     this.#end()
   }
 

@@ -55,12 +55,14 @@ export class ReplicatedModel extends AveragedModel {
     const [{ paged }, { final }] = [trainer, replica]
     if (final)
       return {
-        ...(paged ? bareState(paged.step) : await trainer.save()),
+        ...(paged ? bareState(paged.step) : (own ?? (await trainer.save()))),
         ...this.#named(final.parameters, final.version),
       }
     const state = paged
       ? { ...bareState(paged.step), parameters: scratchOf(trainer, paged.length) }
-      : await trainer.save()
+      : own?.parameters instanceof Float32Array
+        ? { ...own, parameters: own.parameters }
+        : await trainer.save()
     // A lone trainer may have made a step meanwhile.
     if (replica.isBehindTrainer) return state
     return {

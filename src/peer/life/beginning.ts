@@ -39,6 +39,7 @@ export async function awaitFirstStep(site: LocalSite, signal: AbortSignal): Prom
   member.membership.update({ quorum: quorum > 1 ? quorum : undefined })
   life.enter('waiting')
   await measured
+  await site.checkpointing.beforeSteps()
   components.trainer.onJoined?.()
   warnIfUnheard(site)
 

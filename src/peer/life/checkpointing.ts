@@ -30,6 +30,11 @@ export class Checkpointing implements SiteService {
     this.#every = every
   }
 
+  /** See `CheckpointWriter.beforeSteps`. */
+  async beforeSteps(): Promise<void> {
+    await this.#c.writer.beforeSteps().catch(this.#warn)
+  }
+
   onTraining(signal: AbortSignal): void {
     if (this.#stopSignal) return
     this.#stopSignal = signal

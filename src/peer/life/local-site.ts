@@ -101,7 +101,7 @@ export class LocalSite {
       },
       specification,
     )
-    const writer = new CheckpointWriter(site)
+    const writer = new CheckpointWriter({ ...site, restoring: () => this.restorePoints.restoring })
     const restorePoints = (): RestorePoints => this.restorePoints
     this.checkpointing = new Checkpointing({ ...site, writer, restorePoints }, specification.checkpoint.every)
     const { setAside, background: checkpoint } = this.checkpointing

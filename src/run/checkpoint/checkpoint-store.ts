@@ -20,6 +20,8 @@ interface PeerProgress {
 
 /** Keeps a loop's own state with its models. */
 export interface KeptSiteState {
+  /** Has the loop save its state before its next step, beside the checkpoint that is about to be written. */
+  saveFor?(step: number): Promise<void>
   /** Apart from saving, so that no loop is held while a file server pauses. @returns saves the state for the next best model */
   prepareCandidate(): Promise<() => Promise<void>>
   dropCandidate(): Promise<void>

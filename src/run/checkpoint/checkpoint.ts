@@ -52,7 +52,7 @@ export async function writeCheckpoint(
   state: PagedCheckpoint,
   init: WriteCheckpointInit,
 ): Promise<WrittenCheckpoint> {
-  const path = join(directory, fileName(state.step))
+  const path = join(directory, checkpointName(state.step))
   const temporary = `${path}${TEMPORARY}`
   try {
     await makeDirectory(directory)
@@ -156,7 +156,7 @@ export async function versionNear(directory: string, run: string, step: number):
 
 const TEMPORARY = '.tmp'
 
-function fileName(step: number): string {
+export function checkpointName(step: number): string {
   return `checkpoint-${String(step).padStart(10, '0')}.safetensors`
 }
 

@@ -91,7 +91,6 @@ export function checkpointStore(
         { ...constant, ...state },
         { keep, replacesNewer },
       )
-      await siteState?.saveBeside(written.path)
       for (const { message } of problems) warn(telemetry, 'checkpoint-kept', message)
       return written
     },

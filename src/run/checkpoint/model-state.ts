@@ -17,8 +17,15 @@ export const bareState = (step: number): Omit<TrainerState, 'parameters'> => ({
   batches: random(step).save(),
 })
 
-/** A built-in trainer's is valid until its next `save`. */
+/** Copies the state of one step. A built-in trainer's copy is valid until its next `save`. */
 export async function saveModel(trainer: PeerTrainer): Promise<ModelState<LongVector>> {
+  if (!trainer.paged?.hold) return await copyModel(trainer)
+  const held = await trainer.paged.hold()
+  return { ...(await copyModel(trainer).finally(held.release)), step: held.step }
+}
+
+/** The same for a loop that stands still already, also within a step. */
+export async function copyModel(trainer: PeerTrainer): Promise<ModelState<LongVector>> {
   if (!trainer.paged) return await trainer.save()
   return { ...bareState(trainer.paged.step), parameters: await copyOf(trainer, liveModel(trainer)) }
 }
@@ -53,16 +60,17 @@ export async function copyOf(trainer: PeerTrainer, from: LongSource): Promise<Lo
   return copy
 }
 
-/** The trainer's state for reading at once. A model too large to copy is read where it lies. */
+/** The trainer's state for reading at once. A model too large to copy is read where it lies, so its loop must stand still. */
 export async function currentModel(trainer: PeerTrainer): Promise<ModelState> {
   const { paged } = trainer
   return paged && paged.length > MOST_IN_MEMORY
     ? { ...bareState(paged.step), parameters: liveModel(trainer) }
-    : await saveModel(trainer)
+    : await copyModel(trainer)
 }
 
 const liveModel = (trainer: PeerTrainer): LongSource => ({
   length: trainer.layout.length,
+  isLive: true,
   read: async (offset, into) => void (await trainer.snapshot(offset, into as Float32Array<SharedArrayBuffer>)),
 })
 

@@ -200,7 +200,8 @@ export class RunDirectory {
   async #isUntrained(): Promise<boolean> {
     try {
       const names = await readdir(this.paths.checkpoints)
-      return names.every(name => name.endsWith('.tmp')) // half written when a process was killed
+      // A process that was killed may have left half a checkpoint, or only its loop's state.
+      return names.every(name => name.endsWith('.tmp') || name.endsWith('.local'))
     } catch (error) {
       throw storageError('read', this.paths.checkpoints, error)
     }

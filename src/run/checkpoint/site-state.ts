@@ -4,7 +4,7 @@ import type { SiteState } from '../../compute/trainer/trainer.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory, storageError } from '../../core/storage.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
-import { listCheckpoints, stateFolderOf } from './checkpoint.ts'
+import { checkpointName, listCheckpoints, stateFolderOf } from './checkpoint.ts'
 import { readProgress } from './checkpoint-file.ts'
 import type { KeptSiteState } from './checkpoint-store.ts'
 import { nearestTo } from './rollback-target.ts'
@@ -43,6 +43,16 @@ export class SiteStateFolders implements KeptSiteState {
     this.#telemetry = telemetry
     this.#candidate = join(this.#root, 'best', 'candidate.local')
     this.#reserved = join(this.#root, 'rollback', 'ordered.local')
+  }
+
+  async saveFor(step: number): Promise<void> {
+    const checkpoints = join(this.#root, 'checkpoints')
+    const names = await filesIn(checkpoints)
+    const wanted = [...names, checkpointName(step)].map(stateFolderOf)
+    // A checkpoint that was never completed has left its folder behind.
+    for (const name of names)
+      if (/^checkpoint-\d+\.local$/.test(name) && !wanted.includes(name)) await remove(join(checkpoints, name))
+    await this.saveBeside(join(checkpoints, checkpointName(step)))
   }
 
   /** Does not wait for the loop, which may be paused or leaving. */

@@ -1,5 +1,6 @@
 import type {
   Evaluation,
+  HeldLoop,
   PagedParameters,
   PeerTrainer,
   ScoreInit,
@@ -10,6 +11,8 @@ import type {
 import { abortable } from '../../../core/abortable.ts'
 import { createArena } from '../../../core/arena.ts'
 import type { Clock } from '../../../core/clock.ts'
+import { withDeadline } from '../../../core/deadline.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
 import { copyLong, type LongVector, type PagedVector, release } from '../../../core/long-vector.ts'
@@ -43,6 +46,9 @@ const LOSS_TOLERANCE = 0.5
 /** A step may fall between the two. With a partner's first moment over a faint second one, it would be huge. */
 const MOMENTS = ['second', 'first'] as const
 
+/** An interrupted loop gets this long to end its step, which is half of the least time for a last checkpoint. */
+const HALT_MS = 5000
+
 const DISCARDED = {
   nan: 'The model holds NaN or infinity',
   reload: 'The loop loaded other weights',
@@ -56,6 +62,8 @@ interface HostComponents {
   /** Whether the run does. @default false */
   averagesGradients?: boolean
   averaging?: RunSpecification['averaging']
+  /** Steps between two checkpoints. */
+  checkpointEvery?: number
   scratch(length: number): LongVector
 }
 
@@ -91,11 +99,14 @@ export class ExternalHost implements PeerTrainer {
   readonly #rests = new LoopRests()
   readonly #finished = new AbortController()
   #diverged = new AbortController()
+  readonly #checkpointEvery: number | undefined
+  /** How its last `run` has left the loop, unless the peer has replaced its model since. */
+  #loop: 'new' | 'resting' | 'interrupted' | 'replaced' = 'new'
   #reports = 0
   #previousEnd: number | undefined
 
   constructor(
-    { trainer, clock, scratch, need, averagesGradients, averaging }: HostComponents,
+    { trainer, clock, scratch, need, averagesGradients, averaging, checkpointEvery }: HostComponents,
     { layout, spans }: { layout: ParameterLayout; spans: readonly Span[] },
   ) {
     this.layout = layout
@@ -106,6 +117,7 @@ export class ExternalHost implements PeerTrainer {
     this.#spans = new SpanMap(spans)
     this.scratch = scratch
     this.#need = need
+    this.#checkpointEvery = checkpointEvery
     this.#averaging = averaging
     this.#isSecure = averaging !== undefined && rulesOf({ averaging }).isMasked
     if (averaging && rulesOf({ averaging }).needsEqualState)
@@ -123,9 +135,12 @@ export class ExternalHost implements PeerTrainer {
     this.paged = {
       length: layout.length,
       step: trainer.progress?.step ?? 0,
+      ...(trainer.stepsWhenReady && { stepsUnasked: trainer.progress ? 'already' : 'once-joined' }),
+      hold: () => this.#hold(),
       read: (offset, into) => this.#turns.run(() => this.#read(offset, into)),
       write: async (offset, values) => {
         await this.#rests.end()
+        if (this.#loop !== 'new') this.#loop = 'replaced'
         if (offset === 0 && this.#diverged.signal.reason?.details.cause === 'reload') this.#note({ hasReloaded: true })
         this.statistics?.overlap(offset, values, (part, common) => common.set(part))
         return this.#turns.run(() => this.#spans.write(offset, values, (own, part) => trainer.write(own, part)))
@@ -190,7 +205,7 @@ export class ExternalHost implements PeerTrainer {
     if (this.paged.step < until && !over.aborted) this.#finished.abort('the loop has finished')
   }
 
-  /** @returns whether the loop was asked to stop early, for `score` */
+  /** @returns whether the loop has stopped because it was asked to, and not because it has finished */
   async #runToRest(
     steps: Omit<Parameters<ExternalTrainer['run']>[0], 'from'>,
     onStep: (report: StepReport) => void,
@@ -206,15 +221,42 @@ export class ExternalHost implements PeerTrainer {
       if (rests.isWanted) pause()
       else if (trainer.pause) rests.onWanted = pause
     }
-    await rests.end()
-    await trainer.run(
-      { ...steps, from: this.paged.step },
-      count,
-      trainer.pause ? over : AbortSignal.any([over, paused.signal]),
-    )
-    rests.onWanted = undefined
-    if (!over.aborted && (paused.signal.aborted || this.paged.step >= steps.until)) rests.begin()
-    return paused.signal.aborted
+    // A loop in another process hears of a pause some steps late, so it is told of a checkpoint's step beforehand.
+    const every = trainer.pause && this.#checkpointEvery
+    const until = Math.min(steps.until, every ? every * (Math.floor(this.paged.step / every) + 1) : Infinity)
+    await rests.run(async () => {
+      if (over.aborted) return
+      const signal = trainer.pause ? over : AbortSignal.any([over, paused.signal])
+      await trainer.run({ ...steps, from: this.paged.step, until }, count, signal)
+      this.#loop = over.aborted ? 'interrupted' : 'resting'
+    }, over)
+    const isResting = paused.signal.aborted || this.paged.step >= until
+    if (isResting && !over.aborted) rests.begin()
+    return isResting
+  }
+
+  async #hold(): Promise<HeldLoop> {
+    const release = await this.#rests.hold()
+    const [trainer, loop] = [this.#trainer, this.#loop]
+    const step = (loop === 'interrupted' ? await this.#halt() : undefined) ?? this.paged.step
+    const saveOwnState = async (): Promise<void> => {
+      if (loop === 'new') return
+      const saving = trainer.onCheckpoint?.(step, { isReplaced: loop === 'replaced' })
+      // Any other loop may be busy for long, and a peer that is told to stop has little time.
+      if (loop === 'resting') await saving
+      else saving?.catch(discard("saving the loop's state"))
+    }
+    return { step, saveOwnState, release }
+  }
+
+  async #halt(): Promise<number | undefined> {
+    let halting: Promise<number | undefined> | undefined
+    return await withDeadline(this.#clock, HALT_MS, 'halting the loop', undefined, async signal => {
+      halting = this.#trainer.halt?.(signal)
+      return await halting
+    })
+      .catch(() => halting)
+      .catch(discard('halting the loop'))
   }
 
   /** Needs only `read`, `write` and `evaluate` of the loop. Exchanges wait meanwhile, as they do for the built-in trainer's validation. */

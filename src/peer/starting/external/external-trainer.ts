@@ -118,6 +118,18 @@ export interface ExternalTrainer extends ExternalModel {
   run(steps: ExternalSteps, onStep: (step: ExternalStep) => void, signal: AbortSignal): Promise<void>
   /** Asks `run` to resolve soon, with the loop at rest between two steps. @default its signal fires when it reports a step */
   pause?(): void
+  /**
+   * For a loop that trains on after the signal of `run` has fired: stops it between two steps, until the next `run`. Gives up waiting
+   * when this signal fires. @returns its last step, if it has made any in that `run`. @default the loop rests when `run` resolves
+   */
+  halt?(signal: AbortSignal): Promise<number | undefined>
+  /** Whether the loop begins a step after `onReady`, or with `progress` even sooner, without waiting for `run`. @default false */
+  readonly stepsWhenReady?: boolean | undefined
+  /**
+   * Saves what the loop needs to resume at this step, such as its optimizer. The peer completes its checkpoint afterwards, unless it
+   * has just written another model (`isReplaced`). @default the loop saves nothing
+   */
+  onCheckpoint?: ((step: number, model: { isReplaced: boolean }) => Promise<void>) | undefined
   /** Goes with each kept model, and comes back on a rollback. @default it has none */
   readonly siteState?: SiteState | undefined
   /** The validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */

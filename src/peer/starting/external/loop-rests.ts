@@ -1,15 +1,50 @@
 import { abortable } from '../../../core/abortable.ts'
+import { discard } from '../../../core/debug-log.ts'
 
-/** Gives one task at a time a user's loop that stands still between two steps, and keeps it there. */
+/** Keeps a user's loop still between two steps: for any number of readers, or for one task that may change its parameters. */
 export class LoopRests {
   /** Set while the running loop can be asked to stop soon. */
   onWanted: (() => void) | undefined
   #isResting = false
   #waiting: (() => void) | undefined
   #task: Promise<unknown> | undefined
+  #steps: Promise<unknown> | undefined
+  readonly #holds = new Set<Promise<void>>()
 
   get isWanted(): boolean {
-    return this.#waiting !== undefined
+    return this.#waiting !== undefined || this.#holds.size > 0
+  }
+
+  /** Resolves when the steps under way have ended. No others begin until the returned function is called. */
+  async hold(): Promise<() => void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#holds.add(promise)
+    this.onWanted?.()
+    await this.#steps
+    await this.#task
+    return () => {
+      this.#holds.delete(promise)
+      resolve()
+    }
+  }
+
+  /** Makes steps once nobody holds the loop. Also waits for those who hold it afterwards, since a round would change what they read. */
+  async run(steps: () => Promise<void>, signal: AbortSignal): Promise<void> {
+    await this.end()
+    while (this.#holds.size > 0 && !signal.aborted) await this.#released(signal)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#steps = promise
+    try {
+      await steps()
+    } finally {
+      this.onWanted = undefined
+      resolve()
+    }
+    if (this.#holds.size > 0) await this.#released(signal)
+  }
+
+  async #released(signal: AbortSignal): Promise<void> {
+    await abortable(Promise.all(this.#holds), signal).catch(discard('waiting for a checkpoint'))
   }
 
   /** @param signal ends the wait for a rest. A task that has begun is awaited */

@@ -105,6 +105,7 @@ export async function openExternal(
       need,
       averagesGradients,
       averaging: specification.averaging,
+      checkpointEvery: specification.checkpoint.every,
       scratch: length => scratchVector(root, length),
     },
     { layout, spans },

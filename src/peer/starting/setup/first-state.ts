@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { copyTensors } from '../../../compute/replica/named-tensors.ts'
 import type { PeerTrainer, TrainerState } from '../../../compute/trainer/trainer.ts'
 import { alignStored } from '../../../core/aligned-layout.ts'
@@ -5,7 +6,7 @@ import { isExpert, withoutExperts } from '../../../core/expert-layout.ts'
 import { sharedFloats } from '../../../core/parameters.ts'
 import { partOf } from '../../../core/part-layout.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
-import { latestCheckpoint, latestPaged } from '../../../run/checkpoint/checkpoint.ts'
+import { latestCheckpoint, latestPaged, stateFolderOf } from '../../../run/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts'
 import { adoptModel, inMemory } from '../../../run/checkpoint/model-state.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
@@ -30,6 +31,8 @@ export async function resume(
   for (const { message } of found.problems) {
     warn(telemetry, 'checkpoint-damaged', message)
   }
+  // The loop's latest state belongs to the damaged checkpoint.
+  if (found.problems.length > 0) await trainer.siteState?.load(resolve(stateFolderOf(found.path)))
   // The snapshot of a running swarm has no optimizer state.
   const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
   if (trainer.paged) await adoptModel(trainer, alignStored(trainer.layout, found.state.parameters), found.state.step)

@@ -1,3 +1,4 @@
+import type { HeldLoop } from '../../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { release } from '../../../core/long-vector.ts'
 import { allFinite } from '../../../core/vector.ts'
@@ -7,7 +8,7 @@ import {
   type StoreOf,
   type TokenCounts,
 } from '../../../run/checkpoint/checkpoint-store.ts'
-import type { ModelState } from '../../../run/checkpoint/model-state.ts'
+import { type ModelState, saveModel } from '../../../run/checkpoint/model-state.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
@@ -21,7 +22,11 @@ interface WriterComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   scorecard: Scorecard
+  /** Resolves when a loop has been given the state that belongs to a rollback. */
+  restoring(): Promise<void> | undefined
 }
+
+type SiteCheckpoint = Parameters<StoreOf<ModelState>['write']>[0]
 
 /** How far the site and its run are. */
 interface Standing {
@@ -31,10 +36,12 @@ interface Standing {
   saved: SavedProgress | undefined
 }
 
-/** Gathers a training peer's state for its store. One write at a time. */
+/** Gathers a training peer's state of one step for its store. One write at a time. */
 export class CheckpointWriter {
   readonly #c: WriterComponents
   #dueAt = Infinity
+  /** The first checkpoint of a loop that steps unasked is of its starting model, or else follows one of its first steps. */
+  #first: { model: ModelState | undefined } | 'postponed' | undefined
 
   constructor(components: WriterComponents) {
     this.#c = components
@@ -49,9 +56,28 @@ export class CheckpointWriter {
     this.#dueAt = -Infinity
   }
 
+  /** Call this before the trainer hears that the site has joined: a loop may then begin a step that the first checkpoint must not see. */
+  async beforeSteps(): Promise<void> {
+    const { trainer, progress, checkpoints } = this.#c
+    if (!trainer.paged?.stepsUnasked) return
+    this.#first = 'postponed'
+    if (trainer.paged.stepsUnasked === 'already') return
+    await checkpoints.kept?.siteState?.saveFor?.(trainer.paged.step)
+    this.#first = { model: progress.common.isReplicated ? undefined : await saveModel(trainer) }
+  }
+
   /** @param taken @default the current state */
   async save(taken?: ModelState): Promise<void> {
-    await this.#c.progress.common.saveWith(() => this.#write(taken))
+    const [{ trainer, progress }, first] = [this.#c, this.#first]
+    this.#first = undefined
+    if (first === 'postponed') return this.markDue()
+    const loop = !first && trainer.paged?.hold ? await trainer.paged.hold() : undefined
+    try {
+      await progress.common.saveWith(() => this.#write(first?.model ?? taken, loop))
+    } finally {
+      loop?.release()
+      release(first?.model?.parameters)
+    }
   }
 
   /** Sets aside a whole checkpoint of the model that a rollback gives up, so that another order can return to it. */
@@ -61,30 +87,46 @@ export class CheckpointWriter {
   }
 
   /** @returns the checkpoint's step */
-  async #write(taken: ModelState | undefined): Promise<number> {
+  async #write(taken: ModelState | undefined, loop: HeldLoop | undefined): Promise<number> {
     const { clock, checkpoints, telemetry, member, scorecard } = this.#c
     const start = clock.now()
     this.#dueAt = start + CHECKPOINTS.ms
-    const written = await this.#withState(taken, async state => ({
-      step: state.step,
-      ...(await pagedStore(checkpoints).write({ ...state, ...(member.hasGoneBack && { replacesNewer: true }) })),
-    }))
+    const written = await this.#withState(taken, async frozen => {
+      const state = loop ? await this.#withLoop(frozen, loop) : frozen
+      const replaces = member.hasGoneBack && { replacesNewer: true }
+      return { step: state.step, ...(await pagedStore(checkpoints).write({ ...state, ...replaces })) }
+    })
     this.#dueAt += Math.max(0, (clock.now() - start) / CHECKPOINTS.share - CHECKPOINTS.ms)
     await scorecard.save()
     telemetry.record({ type: 'checkpoint', ...written, ms: clock.now() - start })
     return written.step
   }
 
-  async #withState<T>(
-    taken: ModelState | undefined,
-    write: (state: Parameters<StoreOf<ModelState>['write']>[0]) => Promise<T>,
-  ): Promise<T> {
-    const { member, progress } = this.#c
+  /** Has the loop save its own state, and lets it go on as soon as its parameters have been read. */
+  async #withLoop(state: SiteCheckpoint, loop: HeldLoop): Promise<SiteCheckpoint> {
+    const [{ step }, { parameters }] = [loop, state]
+    await this.#c.restoring()
+    await this.#c.checkpoints.kept?.siteState?.saveFor?.(step)
+    await loop.saveOwnState()
+    if (parameters instanceof Float32Array || !parameters.isLive) {
+      loop.release()
+      return { ...state, step }
+    }
+    const read = async (offset: number, into: Float32Array): Promise<void> => {
+      await parameters.read(offset, into)
+      if (offset + into.length === parameters.length) loop.release()
+    }
+    return { ...state, step, parameters: { ...parameters, read } }
+  }
+
+  async #withState<T>(taken: ModelState | undefined, write: (state: SiteCheckpoint) => Promise<T>): Promise<T> {
+    const { trainer, member, progress } = this.#c
     const before = this.#standing()
-    const frozen = await progress.common.freeze(taken)
-    // A user's loop trains on during the copy, which has the step at which it began. A rollback or resume needs the progress of that step.
+    const own = taken ?? (trainer.paged ? undefined : await trainer.save())
+    // The built-in trainer goes on while the common model is copied. A rollback or resume needs the progress of the saved step.
     const { tokens, othersTokens, saved } =
-      frozen.step === before.step && member.progress.step > before.step ? before : this.#standing()
+      own?.step === before.step && member.progress.step > before.step ? before : this.#standing()
+    const frozen = await progress.common.freeze(own)
     const { logs, ...state } = frozen
     // Pages are checked as they are read.
     if (!logs && state.parameters instanceof Float32Array && !allFinite(state.parameters))
