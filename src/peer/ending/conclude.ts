@@ -175,7 +175,7 @@ function missingOthers(
 function ownAbsence(self: string, member: SwarmMember, { progress, ending }: ConcludeInit): MissingSite[] {
   const site = progress.roster.named(self)
   if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
-  if (progress.isLate) return [{ ...site, reason: 'late' }]
+  if (progress.lateJoin.isTooLate) return [{ ...site, reason: 'late' }]
   if (ending.isMean && ending.isEarly) return [{ ...site, reason: 'stopped-early' }]
   const reason = progress.history.lackOf(self)
   if (reason) return [{ ...site, reason }]

@@ -1,6 +1,5 @@
 // The promise to a site: the final model has learned what only that site knows, or the result names the site.
 import { PartTrainers } from '../../../src/compute/trainer/part-trainers.ts'
-import { traitsOf } from '../../../src/core/combinations/algorithms.ts'
 import { expertName, trainedShards } from '../../../src/core/expert-layout.ts'
 import { outlived } from '../../../src/experiment/simulation/abortable-clock.ts'
 import { timedGraph } from '../../../src/experiment/simulation/timed-graph.ts'
@@ -19,6 +18,8 @@ import { STEPS, settingsOf, type Task, taskOf } from './tasks.ts'
 const FOR_USERS = ['pairwise', 'fragments', 'sparse', 'all-reduce']
 /** Shares of pooled training's score on what only one site knows. Pooled training has every site's data all along, in equal parts. */
 const LEAST_SHARE = { usual: 0.75, lateOrLight: 0.6 }
+/** A result must not name a site that reaches this share. */
+const LEARNED = 0.9
 /** The defaults of these algorithms mix over thousands of steps. */
 const FOR_SHORT_RUN: Partial<Record<Combination['algorithm'], object>> = {
   sparta: { fraction: 0.5, every: 2 },
@@ -130,11 +131,9 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
     )
       yield `${id} is not reported`
     const share = LEAST_SHARE[id === late || (weights === 'examples' && id !== 'a') ? 'lateOrLight' : 'usual']
-    // Gossip learns classes that first appear after a quarter of this short run too slowly to reach any share.
-    // So does `sparse`, if the late site also weighs less than the founder.
-    const isSlowToLearn = traitsOf({ algorithm }).mixesShards || (algorithm === 'sparse' && weights === 'examples')
-    const isTooLate = id === late && combination.layout === 'whole' && isSlowToLearn
-    if (FOR_USERS.includes(algorithm) && !named.includes(id) && !isTooLate && !(score >= share * task.pooled[id]!))
+    if (FOR_USERS.includes(algorithm) && named.includes(id) && score >= LEARNED * task.pooled[id]!)
+      yield `${id} is called missing, but scores ${score.toFixed(2)}`
+    if (FOR_USERS.includes(algorithm) && !named.includes(id) && !(score >= share * task.pooled[id]!))
       yield `${id} scores ${score.toFixed(2)} on its own data, and pooled training ${task.pooled[id]!.toFixed(2)}`
   }
   const ages = new Set(Object.values(play.checkpoints).map(({ optimizerAge }) => optimizerAge))

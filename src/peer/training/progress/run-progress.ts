@@ -11,7 +11,7 @@ import { obstacleToPacing, type Pace, trainsTogether } from '../../../run/specif
 import type { CommonModel } from '../../common-model/common-model.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import { Majority } from '../../recovery/majority.ts'
-import { isForgotten, ModelVersionTracker } from '../../recovery/model-version-tracker.ts'
+import { ModelVersionTracker } from '../../recovery/model-version-tracker.ts'
 import { PeerModelTracker } from '../../recovery/peer-model-tracker.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
@@ -24,6 +24,7 @@ import { EarlyEnd } from './early-end.ts'
 import { Following } from './following.ts'
 import type { LagCause } from './lag.ts'
 import { Lag } from './lag.ts'
+import { LateJoin } from './late-join.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES, type PacePolicy } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
@@ -71,6 +72,7 @@ export class RunProgress {
   readonly history: ModelVersionTracker
   readonly models: PeerModelTracker
   readonly earlyEnd: EarlyEnd
+  readonly lateJoin: LateJoin
   readonly mixing: Mixing
   readonly divergences: Divergences
   readonly onLagging: ProgressComponents['onLagging']
@@ -82,8 +84,6 @@ export class RunProgress {
   reloadedAt: SiteReport['reloadedAt']
   /** See `SiteReport.doneWithin`. */
   doneWithin = 0
-  /** Whether this site first joined when the run was almost over. */
-  isLate = false
   /** Hash of the run's starting model, if this site has had it. */
   start: string | undefined
   #validation: SiteReport['validation']
@@ -189,6 +189,12 @@ export class RunProgress {
     }
     this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure, onStopAgreed }, init)
     this.#scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
+    // Summed gradients learn a late site's data as fast as pooled training would.
+    const othersLosses = (): number[] =>
+      disclosure.allows('training') && !common.sharesSteps
+        ? roster.withData.flatMap(({ peer }) => membership.get(peer)?.loss ?? [])
+        : []
+    this.lateJoin = new LateJoin({ telemetry, othersLosses })
     this.log = new ProgressLog({ ...components, plan, roster })
     this.#weights = new WeightWarnings({ ...components, plan, roster }, run)
     this.deliveries = new Deliveries({
@@ -258,13 +264,7 @@ export class RunProgress {
     const { plan } = this
     const { resumed } = this.#init
     this.#publish()
-    this.isLate = !resumed && this.pace.sites !== 'replaceable' && isForgotten(0, plan.done)
-    if (this.isLate)
-      warn(
-        this.#c.telemetry,
-        'joined-late',
-        `This site joined at ${Math.floor(100 * plan.done)}% of the run, too late for its data to count. It still gets the model`,
-      )
+    if (!resumed && this.pace.sites !== 'replaceable') this.lateJoin.onJoined(plan.done)
     this.#weights.onJoined(this.common.hasRounds)
   }
 
@@ -305,6 +305,7 @@ export class RunProgress {
     plan.onStep(report)
     this.#scaler.onStep(report.gradientNorm)
     this.deliveries.onStep()
+    this.lateJoin.onStep(report.loss)
     const { done } = plan
     // A step in which the machine slept leaves the parameters stale, though the clock has kept up.
     const hasSlept =
@@ -340,6 +341,7 @@ export class RunProgress {
   onFinished(): void {
     this.#training.abort('finished')
     this.comparison.onFinished()
+    this.lateJoin.onFinished()
     if (this.roster.isLarge) this.#following.update()
     this.#publish()
     if (this.pace.mode !== 'free') this.log.note({ now: true })

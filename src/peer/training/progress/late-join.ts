@@ -1,0 +1,61 @@
+import { median } from '../../../core/median.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { isForgotten } from '../../recovery/model-version-tracker.ts'
+
+/** A site is late once this share of the run is over. */
+const LATE = 0.1
+
+/** A site's loss is the median of so many steps, and is high beyond this multiple of the others' (docs/internals/thresholds.md). */
+const FIRST = { steps: 3, times: 2 }
+const LAST = { steps: 10, times: 1.25 }
+
+interface LateJoinComponents {
+  telemetry: Telemetry
+  /** The other sites' training losses. A site that withholds its own gets none, since the verdict would tell of it. */
+  othersLosses(): number[]
+}
+
+/** Decides whether a site has joined too late for the model to learn its data. */
+export class LateJoin {
+  isTooLate = false
+  readonly #c: LateJoinComponents
+  /** Set while the losses have yet to decide. */
+  #joinedAt: number | undefined
+  readonly #losses: number[] = []
+  #othersLoss = 0
+
+  constructor(components: LateJoinComponents) {
+    this.#c = components
+  }
+
+  /** Called when a site with its own data joins for the first time. @param done the share of the run that is over */
+  onJoined(done: number): void {
+    if (isForgotten(0, done)) this.#declare(done, 'too late for its data to count. It still gets the model')
+    else if (done >= LATE) this.#joinedAt = done
+  }
+
+  onStep(loss: number): void {
+    if (this.#joinedAt === undefined || !Number.isFinite(loss)) return
+    if (this.#losses.push(loss) > LAST.steps) this.#losses.shift()
+    this.#othersLoss = median(this.#c.othersLosses()) || this.#othersLoss
+    // A model that fits this site's data from the start has learned the same from the others.
+    if (this.#losses.length === FIRST.steps && !this.#isAbove(FIRST.times)) this.#joinedAt = undefined
+  }
+
+  onFinished(): void {
+    if (this.#joinedAt === undefined || !this.#isAbove(LAST.times)) return
+    const losses = `${median(this.#losses).toPrecision(3)}, and the others' at ${this.#othersLoss.toPrecision(3)}`
+    const cause = 'with data that was new to the model, and too few steps were left to learn it'
+    this.#declare(this.#joinedAt, `${cause}: its training loss ends at ${losses}`)
+  }
+
+  #isAbove(times: number): boolean {
+    return this.#othersLoss > 0 && median(this.#losses) > times * this.#othersLoss
+  }
+
+  #declare(done: number, why: string): void {
+    this.isTooLate = true
+    this.#joinedAt = undefined
+    warn(this.#c.telemetry, 'joined-late', `This site joined at ${Math.floor(100 * done)}% of the run, ${why}`)
+  }
+}
