@@ -63,6 +63,7 @@ export class FragmentExchanges implements ExchangeProtocol {
       longest: longest.range,
       find: header => this.#find(header),
       onNews: range => this.#onNews(range),
+      onOverflow: dropped => this.#recorder.overflowed(dropped, this.#publisher.count),
       onFailure: (link, { id, shard = components.shards[0]!.name, outcome }) => {
         if (link.mayReport(this.#publisher.count)) this.#recorder.missed(link, { id, shard, ms: 0 }, outcome)
         if (outcome === 'invalid') link.close(new MurmurError({ code: 'MESSAGE_INVALID', message: 'Not a fragment' }))

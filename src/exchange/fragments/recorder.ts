@@ -3,7 +3,7 @@ import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, AveragingCounters, ExchangeOutcome } from '../averager.ts'
 import { exchangeEvent } from '../exchange-event.ts'
 import type { Link, Verdict } from './link.ts'
-import type { Mixed } from './mixer.ts'
+import type { Mixed, Received } from './mixer.ts'
 
 interface Subject {
   /** The id of the publication, among its publisher's. */
@@ -20,6 +20,7 @@ export class Recorder {
   readonly #c: Pick<AveragerComponents, 'telemetry' | 'transport'>
   readonly #counters: AveragingCounters
   readonly #takeBytes: (link: Link) => number
+  readonly #loggedOverflows = new WeakMap<Link, number>()
 
   /** @param takeBytes returns the bytes that have come from a neighbour since the last call */
   constructor(
@@ -45,6 +46,19 @@ export class Recorder {
   /** Records that a neighbour's publication never became usable. */
   missed(link: Link, subject: Subject, outcome: ExchangeFailure): void {
     this.#received(link, subject, { outcome })
+  }
+
+  /**
+   * Counts a publication that this peer had no room for as refused. A neighbour can cause any number of those, so the log gets only
+   * one for each of this peer's own `publications`.
+   */
+  overflowed({ link, id, header: { shard } }: Received, publications: number): void {
+    const logged = this.#loggedOverflows.get(link) ?? 0
+    if (logged > publications) this.#counters.dropped.busy = (this.#counters.dropped.busy ?? 0) + 1
+    else {
+      this.#loggedOverflows.set(link, logged + 1)
+      this.missed(link, { id, shard, ms: 0 }, 'busy')
+    }
   }
 
   /** Records that no link to a chosen neighbour could be opened. */

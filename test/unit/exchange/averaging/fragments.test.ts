@@ -259,6 +259,27 @@ test('a flood of incomplete publications does not fill the log', async t => {
   await swarm.stop()
 })
 
+test('shards that find no room are counted as refused, and do not fill the log', async t => {
+  const swarm = await swarmOf({ peers: 2, groups: Array(8).fill(100), shards: 8, initial, factory: whole() })
+  await swarm.exchange()
+  // A trainer that is busy gives no values, so nothing can be mixed.
+  const [host, busy] = [swarm.hosts[1]!, Promise.withResolvers<void>()]
+  const snapshot = host.snapshot.bind(host)
+  host.snapshot = (...range) => busy.promise.then(() => snapshot(...range))
+  const coded = { codec: 'float32', moments: 'none', length: 100, start: 0, degree: 1 } as const
+  const content = new Uint8Array(publicationBytes(coded))
+  for (let id = 10; id < 110; id++) {
+    const header = { ...coded, shard: `shard-${1 + (id % 7)}`, sequence: id, readAt: swarm.clock.now() }
+    const data = encodeFragment({ id, index: 0, bytes: content.length, header, content })
+    await swarm.peers[0]!.transport.publish(fragmentTopic('run', 'peer-000'), data)
+  }
+  await swarm.clock.advance(10)
+  t.is(swarm.peers[1]!.averager.counters.dropped.busy, 96)
+  t.is(swarm.events(1).filter(({ outcome }) => outcome === 'busy').length, 2)
+  busy.resolve()
+  await swarm.stop()
+})
+
 test('implausible values are refused, and the other neighbours are still mixed', async t => {
   const swarm = await swarmOf({ peers: 3, initial, factory: whole() })
   swarm.hosts[2]!.values.fill(1e6)
