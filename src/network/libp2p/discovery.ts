@@ -6,6 +6,7 @@ import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
+import { remember } from '../../core/remember.ts'
 import type { Problems } from '../problems.ts'
 import { Quota } from '../quota.ts'
 import { converse } from '../request.ts'
@@ -47,6 +48,9 @@ const STEADY_MS = 60_000
 /** Peers without a connection whose addresses are remembered: up to 80 kB each. */
 const MOST_PAST_PEERS = 256
 
+/** A peer that has some of the neighbours it wants dials a lost one once in so many intervals, since most have left for good. */
+const RETURN_EVERY = 6
+
 /** Finds neighbours: at bootstrap addresses, by multicast, and by asking connected peers. */
 export class Discovery {
   readonly #node: MurmurNode
@@ -58,6 +62,8 @@ export class Discovery {
   readonly #running = new Set<Promise<void>>()
   #signal = AbortSignal.abort()
   readonly #asking = new Set<PeerId>()
+  /** libp2p reports a peer only when it first finds it, so these stay worth dialling until they have been connected. */
+  readonly #unmet = new Map<PeerId, true>()
   /** Who last answered at each bootstrap address. */
   readonly #introducers = new Map<Multiaddr, PeerId>()
 
@@ -82,6 +88,7 @@ export class Discovery {
     })
     const past = new PastPeers(MOST_PAST_PEERS, this.#init.isMember ?? (() => true))
     const unwatch = this.#transport.watch(({ peer, connected }) => {
+      this.#unmet.delete(peer)
       const forgotten = connected ? past.returned(peer) : past.left(peer)
       if (forgotten) this.#run(this.#node.peerStore.delete(peerIdFromString(forgotten)))
     })
@@ -170,9 +177,9 @@ export class Discovery {
   }
 
   async #askNowAndThen(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
+    for (let round = 1; !signal.aborted; round++) {
       await this.#clock.sleep(this.#init.intervalMs * (2 / 3 + (this.#random.next() * 2) / 3), signal)
-      this.#run(this.#returnToKnown(signal))
+      this.#run(this.#returnToKnown(round, signal))
       const connected = this.#transport.connected()
       const introducers = [...this.#introducers.values()].filter(peer => connected.includes(peer))
       const asked = new Set([...introducers, ...this.#random.shuffle(connected).slice(0, 1)])
@@ -180,17 +187,20 @@ export class Discovery {
     }
   }
 
-  /** When all connections to a run were lost, nobody is left to ask, and the peer by which this one joined may be gone. */
-  async #returnToKnown(signal: AbortSignal): Promise<void> {
-    const wanted = this.#wanted()
-    if (wanted === 0 || wanted < this.#init.neighbours) return
+  /** After a partition, no neighbour knows the other side, and the peer by which this one joined may be gone. */
+  async #returnToKnown(round: number, signal: AbortSignal): Promise<void> {
+    const isAlone = this.#wanted() === this.#init.neighbours
+    const wanted = isAlone ? this.#wanted() : Math.min(this.#wanted(), Number(round % RETURN_EVERY === 0))
+    if (wanted === 0) return
     const { isMember = () => true } = this.#init
     const connected = this.#transport.connected()
     const known = (await this.#node.peerStore.all()).map(({ id, addresses }) => ({
       id: id.toString(),
       addresses: addresses.map(({ multiaddr }) => multiaddr.toString()),
     }))
-    const lost = this.#random.shuffle(known.filter(({ id }) => isMember(id) && !connected.includes(id)))
+    const lost = this.#random.shuffle(
+      known.filter(({ id }) => (isMember(id) || this.#unmet.has(id)) && !connected.includes(id)),
+    )
     await Promise.allSettled(lost.slice(0, wanted).map(each => this.#connect(each, signal)))
   }
 
@@ -236,6 +246,8 @@ export class Discovery {
   }
 
   async #onDiscovered(found: PeerInfo, signal: AbortSignal): Promise<void> {
+    if (!this.#transport.connected().includes(String(found.id)))
+      remember(this.#unmet, String(found.id), true, MAX_PEERS)
     const enough = this.#transport.connected().length >= this.#init.neighbours
     const wanted = this.#node.services.pubsub.getTopics().length === 0 ? !enough : this.#wanted() > 0
     if (!wanted || found.multiaddrs.length === 0) return

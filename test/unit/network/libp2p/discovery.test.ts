@@ -1,5 +1,7 @@
 import { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
+import { AdmissionGate } from '../../../../src/network/admission.ts'
 import { createBootstrapNode } from '../../../../src/network/libp2p/bootstrap-node.ts'
 import { temporaryIdentity } from '../../../../src/network/libp2p/identity.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../../../src/network/libp2p/transport.ts'
@@ -116,6 +118,35 @@ test.serial(
     t.pass()
   },
 )
+
+test.serial('the sides of a partition find each other, although each peer has kept a neighbour', async t => {
+  let isSplit = false
+  const peers: Transport[] = []
+  for (let i = 0; i < 4; i++) {
+    const admission = new AdmissionGate(({ peer }) => !isSplit || peer === peers[i ^ 1]!.id)
+    peers.push(await peer(t, { admission }))
+  }
+  for (const each of peers.slice(1)) await each.dial(peers[0]!.addresses()[0]!, signal)
+  await allConnected(peers)
+  isSplit = true
+  interrupt()
+  await until(async () => peers.every((each, i) => each.connected().join() === peers[i ^ 1]!.id))
+  await sleep(1000) // dials from the moment without any neighbour must not be what heals it
+  isSplit = false
+  await allConnected(peers)
+  t.pass()
+})
+
+test.serial('a stranger that was found once, as by multicast, is dialled until it answers', async t => {
+  const address = `/ip4/127.0.0.1/tcp/${await reservedPort()}`
+  const privateKey = await temporaryIdentity()
+  const { id } = await libp2pTransport({ listen: [], privateKey })
+  const seeker = await peer(t, { isMember: () => false })
+  await seeker.learn(id, [`${address}/p2p/${id}`])
+  await sleep(300) // the first dial is refused meanwhile
+  await allConnected([seeker, await peer(t, { listen: [address], privateKey })])
+  t.pass()
+})
 
 test.serial('a peer that leaves makes room at its relay', async t => {
   const bootstrapNode = await createBootstrapNode({ listen, relay: { reservations: 1 } })
