@@ -46,6 +46,7 @@ interface Process {
 /** A real model, in place of the one that marks whose steps it holds. Such a run makes all its steps. */
 export interface Workload {
   specification: RunSpecification
+  /** Also gives the trainer the checkpoint from which it resumes. */
   open(process: {
     site: string
     clock: Clock
@@ -308,7 +309,7 @@ export class Play {
     const { trainer, hosts } = await this.#openTrainer(site, clock, death.signal, () => isOver)
     if (resumed) {
       const hasMoved = !resumed.hosts.includes(trainer.layout.shards[0]!.name)
-      await trainer.restore(hasMoved ? { ...(await trainer.save()), step: resumed.step } : resumed)
+      if (!this.#workload) await trainer.restore(hasMoved ? { ...(await trainer.save()), step: resumed.step } : resumed)
       this.resumed.push({ site, at: this.now, model: resumed.parameters })
     }
     const transport = this.#transportOf(site, death.signal)

@@ -13,6 +13,9 @@ const drawn = coverPairs(0, [
   'pairwise stages unmasked equal built-in sleeping',
   'pairwise whole unmasked equal built-in slow',
   'all-reduce whole unmasked equal built-in restarted',
+  'pairwise whole unmasked examples built-in restarted',
+  'pairwise stages unmasked equal built-in restarted',
+  'pairwise whole unmasked equal loop late',
 ])
 
 test('every allowed pair of choices is drawn, and every feature that concerns other peers', t => {

@@ -12,7 +12,19 @@ const BETAS = { first: 0.9, second: 0.95 }
 export const tensorsOf = ({ layout }: TrainerPool) =>
   layout.tensors.map(({ name, shape }) => ({ name, shape, role: 'trained' as const }))
 
-export async function adamLoop(pool: TrainerPool, init: PooledTrainerInit & { examples: number }) {
+/** What the loop saves by itself for a checkpoint. */
+export interface SavedAdam {
+  /** The last step that it had made, or been moved to. */
+  step: number
+  age: number
+  moments: Record<keyof typeof BETAS, Float32Array>
+}
+
+export async function adamLoop(
+  pool: TrainerPool,
+  init: PooledTrainerInit & { examples: number },
+  disk: { saved?: SavedAdam },
+) {
   let [graph, gradient] = [] as unknown as Parameters<NonNullable<PooledTrainerInit['adapt']>>
   const { parameters } = await pool.trainer({
     ...init,
@@ -24,8 +36,11 @@ export async function adamLoop(pool: TrainerPool, init: PooledTrainerInit & { ex
   const { run, config } = await pool.open(0, init.stream)
   const adam = createOptimizer(config.optimizer)(pool.layout, graph)
   const schedule = createSchedule(config.schedule)(STEPS)
-  const moments = { first: new Float32Array(parameters.length), second: new Float32Array(parameters.length) }
-  let [age, scaling] = [0, ALONE]
+  const moments = structuredClone(disk.saved?.moments) ?? {
+    first: new Float32Array(parameters.length),
+    second: new Float32Array(parameters.length),
+  }
+  let [age, made, scaling] = [disk.saved?.age ?? 0, 0, ALONE]
   /** Visits a range of a moment, bias-corrected, and stores what comes back. */
   const update = (
     name: keyof typeof BETAS,
@@ -66,6 +81,9 @@ export async function adamLoop(pool: TrainerPool, init: PooledTrainerInit & { ex
       for (const values of Object.values(moments)) values.fill(0)
       age = 0
     },
+    async onCheckpoint(step, { isReplaced }) {
+      disk.saved = structuredClone({ step: isReplaced ? step : made, age, moments })
+    },
     scaleSteps(given) {
       scaling = given
     },
@@ -78,7 +96,8 @@ export async function adamLoop(pool: TrainerPool, init: PooledTrainerInit & { ex
         const { norm, scale } = clipping(gradient, config.gradientClip, scaling.norms)
         const learningRate = config.optimizer.learningRate * schedule(step)
         await adam.update(parameters, gradient, [moments.first, moments.second], learningRate, age++, scale)
-        onStep({ step: step + 1, loss, learningRate, gradientNorm: norm, tokens: config.batch, stepMs })
+        made = step + 1
+        onStep({ step: made, loss, learningRate, gradientNorm: norm, tokens: config.batch, stepMs })
       }
     },
   }

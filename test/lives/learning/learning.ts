@@ -1,5 +1,6 @@
 // The promise to a site: the final model has learned what only that site knows, or the result names the site.
 import { PartTrainers } from '../../../src/compute/trainer/part-trainers.ts'
+import { traitsOf } from '../../../src/core/combinations/algorithms.ts'
 import { expertName, trainedShards } from '../../../src/core/expert-layout.ts'
 import { outlived } from '../../../src/experiment/simulation/abortable-clock.ts'
 import { timedGraph } from '../../../src/experiment/simulation/timed-graph.ts'
@@ -10,9 +11,11 @@ import type { RunSpecification } from '../../../src/run/specification/schema.ts'
 import type { Fault, Life } from '../life.ts'
 import { hostOf } from '../machine.ts'
 import { Play, type Workload } from '../play.ts'
-import { adamLoop, tensorsOf } from './adam-loop.ts'
+import { adamLoop, type SavedAdam, tensorsOf } from './adam-loop.ts'
 import { averagingOf, type Combination } from './combinations.ts'
+import { resumesMoments } from './moments.ts'
 import { STEPS, settingsOf, type Task, taskOf } from './tasks.ts'
+import { FinalMeanWatch, relativeLoss } from './weights.ts'
 
 /** The algorithms that must learn every site's data. The others are for research, and need only beat a lone site. */
 const FOR_USERS = ['pairwise', 'fragments', 'sparse', 'all-reduce']
@@ -30,6 +33,8 @@ const FOR_SHORT_RUN: Partial<Record<Combination['algorithm'], object>> = {
 }
 const STEP_SECONDS = 0.25
 const EXAMPLES: Record<string, number> = { a: 900, b: 600, c: 600, d: 600 }
+/** With those numbers, the first site's relative loss is at most this share of what it is with equal ones. */
+const HEAVIER_LOSS = 0.97
 
 const isCut = ({ layout }: Combination): boolean => layout === 'stages' || layout === 'slices'
 
@@ -75,17 +80,23 @@ function specificationOf(combination: Combination, task: Task): RunSpecification
 const partsOf = ({ layout }: Combination, { pools }: Task, site: string): PartTrainers =>
   new PartTrainers(pools[site] ?? pools.a!, { kind: layout === 'stages' ? 'stage' : 'slice', count: 2 })
 
-function workloadOf(combination: Combination, task: Task): Workload {
+function workloadOf(combination: Combination, task: Task, examples: Record<string, number>) {
   const specification = specificationOf(combination, task)
-  return {
+  const disks: Record<string, { saved?: SavedAdam }> = {}
+  const [finalMean, withMoments] = [new FinalMeanWatch(), new Set<string>()]
+  const workload: Workload = {
     specification,
     async open({ site, clock, time, dead, stepMs, resumed }) {
       const [pool, expert] = [task.pools[site], Object.keys(task.pools).indexOf(site)]
-      const role = { partition: 0, stream: `${site} ${time.now()}`, clock, expert, examples: EXAMPLES[site]! }
+      const role = { partition: 0, stream: `${site} ${time.now()}`, clock, expert, examples: examples[site]! }
       const timed: Parameters<typeof adamLoop>[1] = { ...role, adapt: graph => timedGraph(graph, time, stepMs, dead) }
       if (combination.trainer === 'loop') {
-        const { loop, parameters } = await adamLoop(pool!, timed)
-        return { trainer: hostOf(loop, specification, clock), parameters }
+        disks[site] ??= {}
+        const { loop, parameters } = await adamLoop(pool!, timed, disks[site])
+        const trainer = hostOf(loop, specification, clock)
+        if (resumed) await trainer.restore(resumed)
+        if (resumed && disks[site].saved?.step === resumed.step) withMoments.add(site)
+        return { trainer, parameters }
       }
       const compute = async <T>(work: () => Promise<T>, share: number): Promise<T> => {
         const result = await outlived(time.busy(work()), dead)
@@ -101,9 +112,12 @@ function workloadOf(combination: Combination, task: Task): Workload {
         ? await partsOf(combination, task, site).trainer({ ...role, part: pool ? 0 : 1, compute })
         : await pool!.trainer({ ...timed, trains: hosts?.filter(name => name.startsWith('expert')) })
       Object.assign(opened.trainer.description, { examples: role.examples })
+      if (resumed && (await resumesMoments(opened.trainer, resumed))) withMoments.add(site)
+      finalMean.watch(site, opened.trainer, opened.parameters)
       return { ...opened, hosts }
     },
   }
+  return { workload, finalMean, withMoments }
 }
 
 function* findingsOf(play: Play, combination: Combination, task: Task, scores: Record<string, number>) {
@@ -143,7 +157,9 @@ function* findingsOf(play: Play, combination: Combination, task: Task, scores: R
 
 export async function learn(combination: Combination) {
   const task = await taskOf(combination.layout)
-  const play = await new Play(lifeOf(combination, Object.keys(task.pools)), workloadOf(combination, task)).run()
+  const life = lifeOf(combination, Object.keys(task.pools))
+  const { workload, finalMean, withMoments } = workloadOf(combination, task, EXAMPLES)
+  const play = await new Play(life, workload).run()
   const hosted = [play.models.a!, play.models.x!].map((parameters, part) => ({ parameters, part }))
   const [whole] = isCut(combination) ? await partsOf(combination, task, 'a').complete(hosted) : [play.models.a!]
   // A site's text goes through the trunk and its own expert.
@@ -151,5 +167,15 @@ export async function learn(combination: Combination) {
   const [scores, loss] = [await task.score(modelFor), await task.loss(modelFor)]
   const findings = [...findingsOf(play, combination, task, scores)]
   if (!(loss < task.lossAlone)) findings.push(`the loss is ${loss}, and that of a lone site ${task.lossAlone}`)
+  for (const { kind, sites } of life.faults)
+    if (kind === 'kill' && !withMoments.has(sites)) findings.push(`${sites} resumes without its checkpoint's moments`)
+  const { algorithm, layout, weights, trainer } = combination
+  if (weights === 'examples' && layout === 'whole' && FOR_USERS.includes(algorithm)) {
+    const twin = await new Play(life, workloadOf(combination, task, { ...EXAMPLES, a: EXAMPLES.b! }).workload).run()
+    const share = (await relativeLoss(task, whole!)) / (await relativeLoss(task, twin.models.a!))
+    if (!(share < HEAVIER_LOSS)) findings.push(`more examples leave a with ${share.toFixed(2)} of its relative loss`)
+    if (trainer === 'built-in' && traitsOf({ algorithm }).mixesShards)
+      findings.push(...finalMean.findings(whole!, EXAMPLES))
+  }
   return { play, task, scores, loss, findings }
 }

@@ -8,7 +8,7 @@ import { partOf } from '../../../core/part-layout.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import { latestCheckpoint, latestPaged, stateFolderOf } from '../../../run/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts'
-import { adoptModel, inMemory } from '../../../run/checkpoint/model-state.ts'
+import { adoptModel, inMemory, type ModelState } from '../../../run/checkpoint/model-state.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import type { SwarmMemberInit } from '../../swarm-member.ts'
 import type { FirstWeights } from './first-weights.ts'
@@ -22,10 +22,7 @@ export async function resume(
   run: string,
   telemetry: Telemetry,
 ): Promise<SwarmMemberInit['resumed']> {
-  const { tensors, shards } = trainer.layout
-  // A peer may host other experts than before, or another stage.
-  const mayDiffer = shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
-  const expected = { runId: run, ...(!mayDiffer && { tensors }) }
+  const expected = { runId: run, ...(!mayDiffer(trainer) && { tensors: trainer.layout.tensors }) }
   const found = await (trainer.paged ? latestPaged : latestCheckpoint)(directory.paths.checkpoints, expected)
   if (!found) return undefined
   for (const { message } of found.problems) {
@@ -33,17 +30,29 @@ export async function resume(
   }
   // The loop's latest state belongs to the damaged checkpoint.
   if (found.problems.length > 0) await trainer.siteState?.load(resolve(stateFolderOf(found.path)))
-  // The snapshot of a running swarm has no optimizer state.
-  const isWhole = !mayDiffer && Object.keys(found.state.optimizer).length > 0
-  if (trainer.paged) await adoptModel(trainer, alignStored(trainer.layout, found.state.parameters), found.state.step)
-  else {
-    const state = { ...found.state, parameters: await inMemory(found.state.parameters) }
-    await trainer.restore(isWhole ? state : await fittedState(state, trainer))
-  }
+  await restoreCheckpoint(trainer, found.state)
   const { step, tokens, othersTokens, hosts, progress } = found.state
   const detail = `resuming from step ${step} (${found.path})`
   telemetry.record({ type: 'state', state: 'starting', detail, resumed: { step, tokens } })
   return { step, tokens, othersTokens, hosts, ...(progress && { progress }) }
+}
+
+/** A peer may host other experts than before, or another stage. */
+const mayDiffer = ({ layout }: PeerTrainer): boolean =>
+  layout.shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
+
+/** Gives the trainer all that fits it of a checkpoint, as that was read from its file. */
+export async function restoreCheckpoint(
+  trainer: PeerTrainer,
+  stored: ModelState & Pick<CheckpointState, 'tensors' | 'hosts'>,
+): Promise<void> {
+  // The snapshot of a running swarm has no optimizer state.
+  const isWhole = !mayDiffer(trainer) && Object.keys(stored.optimizer).length > 0
+  if (trainer.paged) await adoptModel(trainer, alignStored(trainer.layout, stored.parameters), stored.step)
+  else {
+    const state = { ...stored, parameters: await inMemory(stored.parameters) }
+    await trainer.restore(isWhole ? state : await fittedState(state, trainer))
+  }
 }
 
 /** What the trainer's parameters have in common with those of a checkpoint; the others keep their initial values. */
