@@ -189,7 +189,7 @@ export class RunProgress {
     }
     this.comparison = new SiteComparison({ ...components, member, roster, reports, disclosure, onStopAgreed }, init)
     this.#scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
-    // Summed gradients learn a late site's data as fast as pooled training would.
+    // Summed gradients learn most of a late site's data, even where its loss stays above the others'.
     const othersLosses = (): number[] =>
       disclosure.allows('training') && !common.sharesSteps
         ? roster.withData.flatMap(({ peer }) => membership.get(peer)?.loss ?? [])

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { trainLoops, type VirtualLoop } from '../../../../support/virtual-loops.ts'
 
-/** The loop has 60 steps, and makes two of them while its parameters are read. */
+/** The loop has 60 steps, and could make two of them while its parameters are read. */
 const slowToRead: VirtualLoop['wrap'] = (loop, clock) => ({
   ...loop,
   async read(offset, into) {
@@ -12,7 +12,7 @@ const slowToRead: VirtualLoop['wrap'] = (loop, clock) => ({
 
 // With partners, `sparse` saves its own copy of the common model, and does not read the loop.
 for (const [algorithm, others] of Object.entries<Record<string, VirtualLoop>>({ pairwise: { b: {} }, sparse: {} }))
-  test(`${algorithm}: a checkpoint's progress is that of its step, though the loop trains on during the copy`, async t => {
+  test(`${algorithm}: a checkpoint's progress is that of its step, however long the copy takes`, async t => {
     const settings = { 'averaging.algorithm': algorithm, 'checkpoint.every': 10 }
     const { checkpoints } = await trainLoops({ a: { wrap: slowToRead }, ...others }, settings)
     const steps = checkpoints.a!.map(({ step }) => step)
