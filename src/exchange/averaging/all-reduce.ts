@@ -80,6 +80,9 @@ export const allReduce = algorithm(options, init => {
     })
 })
 
+/** A member that has seen another checksum sends this in place of its own. Members between equal neighbours would otherwise step on, while the rest compare models. */
+const MODELS_DIFFER = -1
+
 /**
  * Both kinds of round have the same messages, so only the first note keeps one member's gradient out of another's parameters.
  * The second is the model's checksum: a round that breaks at its very end counts for some members, and the others are then a step behind.
@@ -88,18 +91,25 @@ export const allReduce = algorithm(options, init => {
 function marked({ mean }: GroupMean, own: number, model: Pick<AveragerComponents, 'checksum' | 'onOtherModel'> = {}) {
   return async (group: PeerGroup, values: Float32Array): Promise<number[]> => {
     const checksum = model.checksum?.()
-    const differing = new Set<string>()
+    let differs = false
     const send: PeerGroup['send'] = (to, part, sent, format, notes, until) =>
-      group.send(to, part, sent, format, checksum === undefined ? notes : [notes?.[0] ?? 0, checksum], until)
+      group.send(
+        to,
+        part,
+        sent,
+        format,
+        checksum === undefined ? notes : [notes?.[0] ?? 0, differs ? MODELS_DIFFER : checksum],
+        until,
+      )
     const codes: number[] = []
     const receive: PeerGroup['receive'] = async (...message) => {
       const notes = await group.receive(...message)
       codes.push(notes[0] ?? 0)
-      if (checksum !== undefined && (notes[1] ?? checksum) !== checksum) differing.add(message[0])
+      if (checksum !== undefined && (notes[1] ?? checksum) !== checksum) differs = true
       return notes
     }
     await mean({ ...group, send, receive }, values, own)
-    for (const peer of differing) model.onOtherModel?.(peer)
+    for (const peer of differs ? group.members : []) if (peer !== group.self) model.onOtherModel?.(peer)
     return codes
   }
 }
