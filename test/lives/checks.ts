@@ -271,6 +271,8 @@ const CHECKS: Record<string, Check> = {
     const causes = play.life.faults.map(({ kind, sites }) =>
       ['kill', 'stop'].includes(kind) ? sites.length : Number(!['full-disk', 'leave', 'remove'].includes(kind)),
     )
+    // A partition that begins in the middle of a sum leaves some sites of each side without it.
+    if (play.life.algorithm === 'all-reduce' && has(play.life, 'partition')) causes.push(1)
     for (const id of play.remaining) {
       const downloads = play.all('state', id).filter(({ state, detail }) => state === 'fetching' && !detail)
       const failed = play.failures.filter(({ site }) => site === id).length
