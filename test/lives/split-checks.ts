@@ -1,4 +1,4 @@
-import { isCalm } from './faults.ts'
+import { endsBy, isCalm } from './faults.ts'
 import { agesIn, layoutOf } from './part-trainer.ts'
 import type { Check, Play } from './play.ts'
 
@@ -31,6 +31,8 @@ export const SPLIT_CHECKS: Record<string, Check> = {
   *ends(play) {
     for (const { site, message } of play.failures) yield `${site} failed: ${message}`
     for (const id of finishers(play)) if (play.all('result', id).length === 0) yield `${id} has no result`
+    const bound = endsBy(play.life, play.orderAt)
+    for (const { by, at } of play.all('result')) if (at > bound) yield `${by} has not ended by ${Math.round(bound)} s`
     if (isCalm(play.life))
       for (const { by, message } of play.all('warning')) yield `${by} warns without a fault: ${message}`
   },

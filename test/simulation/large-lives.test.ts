@@ -4,7 +4,7 @@ import { drawLargeLife, LINGER } from '../lives/life.ts'
 import { Play } from '../lives/play.ts'
 import { explain } from '../lives/shrink.ts'
 
-for (const life of [0, 1, 5, 7, 49].map(drawLargeLife))
+for (const life of [0, 1, 5, 49, 105].map(drawLargeLife))
   test.serial(`large life ${life.seed}: ${Object.keys(life.sites).length} sites under ${life.algorithm}`, async t => {
     t.is(await explain(life, { shrinks: false }), undefined)
   })
