@@ -47,5 +47,9 @@ arms:
     run: { averaging: { algorithm: all-reduce }, sites: { weights: examples } }
   - name: pairwise
     run: { averaging: { algorithm: pairwise, secondMoment: pooled } }
+    candidates:
+      - run: { optimizer: { learningRate: 0.03 } }
+      - run: { optimizer: { learningRate: 0.06 } }
+      - run: { optimizer: { learningRate: 0.12 } }
   - name: gossipsub
     run: { averaging: { algorithm: fragments, every: auto, weight: 0.5, secondMoment: pooled } }
