@@ -27,7 +27,9 @@ const areEqual = (a: Float32Array, b: Float32Array): boolean => a.every((value, 
 
 /** A short run may end while sites are away. They then have nobody to agree with. */
 const endsTogether = (play: Play): boolean =>
-  isCalm(play.life) || play.all('result').every(({ at }) => at > calmAt(play.life) + 30)
+  isCalm(play.life) ||
+  (play.all('result').every(({ at }) => at > calmAt(play.life) + 30) &&
+    play.all('final-mean').every(({ at }) => at > calmAt(play.life) + 2 * HEARTBEAT))
 
 /** In the steps of a site, of which a fast one makes more under a deadline. */
 const tolerance = ({ life, slowestStep }: Play, id: string): number =>
@@ -57,6 +59,10 @@ const CHECKS: Record<string, Check> = {
   },
 
   *'true verdict'(play) {
+    const results = new Map(play.all('result').map(result => [result.by, result]))
+    for (const [id, { model, sharedWith }] of results)
+      for (const { peer } of sharedWith)
+        if ((results.get(peer)?.model ?? model) !== model) yield `${id} says wrongly that ${peer} has its model`
     if (!endsTogether(play)) return
     const namedBy = (id: string): string =>
       (play.all('result', id).at(-1)?.missing ?? []).map(({ peer }) => peer).join('')
