@@ -9,6 +9,9 @@ const LATE = 0.1
 const FIRST = { steps: 3, times: 2 }
 const LAST = { steps: 10, times: 1.25 }
 
+/** Small losses can differ by a large factor where all sites are served well. So many nats make the right answer a quarter less likely. */
+const LEAST_EXCESS = 0.3
+
 interface LateJoinComponents {
   telemetry: Telemetry
   /** The other sites' training losses. A site that withholds its own gets none, since the verdict would tell of it. */
@@ -50,7 +53,9 @@ export class LateJoin {
   }
 
   #isAbove(times: number): boolean {
-    return this.#othersLoss > 0 && median(this.#losses) > times * this.#othersLoss
+    return (
+      this.#othersLoss > 0 && median(this.#losses) > Math.max(times * this.#othersLoss, this.#othersLoss + LEAST_EXCESS)
+    )
   }
 
   #declare(done: number, why: string): void {

@@ -15,6 +15,7 @@ import { ModelVersionTracker } from '../../recovery/model-version-tracker.ts'
 import { PeerModelTracker } from '../../recovery/peer-model-tracker.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
 import { SiteComparison } from '../comparison/site-comparison.ts'
+import { isLeftOut } from '../comparison/vitals.ts'
 import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
 import { finalWeight, lastRoundWeight } from './contribution.ts'
 import { CurrentWait } from './current-wait.ts'
@@ -192,7 +193,7 @@ export class RunProgress {
     // Summed gradients learn most of a late site's data, even where its loss stays above the others'.
     const othersLosses = (): number[] =>
       disclosure.allows('training') && !common.sharesSteps
-        ? roster.withData.flatMap(({ peer }) => membership.get(peer)?.loss ?? [])
+        ? roster.withData.filter(site => !isLeftOut(site)).flatMap(({ peer }) => membership.get(peer)?.loss ?? [])
         : []
     this.lateJoin = new LateJoin({ telemetry, othersLosses })
     this.log = new ProgressLog({ ...components, plan, roster })

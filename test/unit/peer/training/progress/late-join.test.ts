@@ -21,6 +21,13 @@ test('a late site is told once that the model has not learned its new data', t =
 })
 
 test('a site that came in time, has like data, has caught up or cannot compare is not too late', t => {
-  for (const healthy of [{ done: 0.05 }, { first: 1.5 }, { last: 1.1 }, { others: [] }, { others: [-1] }])
+  for (const healthy of [
+    { done: 0.05 },
+    { first: 1.5 },
+    { last: 1.1 },
+    { last: 0.5, others: [0.3] },
+    { others: [] },
+    { others: [-1] },
+  ])
     t.deepEqual(warningsOf(healthy), [])
 })
