@@ -10,7 +10,7 @@ import type { Update } from '../../../../src/exchange/sparse/update.ts'
 
 test('a copy that has to wait holds no update that came after it was asked for', async t => {
   const length = 256
-  const parts = cutParts([{ name: 'all', offset: 0, length, shape: [length] }])
+  const parts = cutParts([{ offset: 0, length, shape: [length] }])
   const ports = { clock: systemClock, random: random(0), allocate: sharedFloats }
   const given = { ...ports, parts, parameters: ports, transport: { id: 'a' }, sites: () => [] }
   const [sum, part] = [new SharedSum(given as unknown as SparseComponents), parts[0]!]
