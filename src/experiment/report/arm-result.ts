@@ -97,16 +97,29 @@ export function summarizeArm({ name, index, seeds }: ArmInit, records: readonly 
 }
 
 export function finalEstimate({ complete }: ArmResult, score: Score): Estimate | undefined {
-  return finiteEstimate(Array.from(complete.values(), cell => finalScore(cell, score)))
+  return scoreEstimate(
+    score,
+    Array.from(complete.values(), cell => finalScore(cell, score)),
+  )
 }
 
 /** The worst site's final score, with its own model or after any final mean. */
 export function worstEstimate({ complete }: ArmResult, score: Score, model: 'own' | 'final'): Estimate | undefined {
-  return finiteEstimate(
+  return scoreEstimate(
+    score,
     Array.from(complete.values(), cell =>
       worstScore((model === 'own' ? ownSamples(cell) : cell.samples).at(-1)!, score),
     ),
   )
+}
+
+/** Student's interval ignores an accuracy's range, so it is cut to that. A script may report percentages, which exceed 1. */
+function scoreEstimate({ name }: Score, values: readonly number[]): Estimate | undefined {
+  const found = finiteEstimate(values)
+  if (!found?.interval || name !== 'accuracy' || values.some(value => value < 0)) return found
+  const { low, high } = found.interval
+  const most = values.some(value => value > 1) ? Infinity : 1
+  return { ...found, interval: { low: Math.max(0, low), high: Math.min(most, high) } }
 }
 
 /** The number of cells whose sites ended with different models. */

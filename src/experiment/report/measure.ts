@@ -115,12 +115,13 @@ function exponential({ mean, interval, count }: Estimate): Estimate {
   }
 }
 
-/** "0.74 nats [0.70, 0.78]": as many decimals as the interval supports, and enough to tell its ends from zero. */
+/** "0.74 nats [0.70, 0.78]": as many decimals as the interval supports, and enough to tell its ends and the mean from zero. */
 function describe({ mean, interval }: Estimate, unit: string): string {
   const { low, high } = interval ?? { low: mean, high: mean }
   const half = Math.max((high - low) / 2, Math.abs(mean) / (interval ? 100 : 20)) || 1
   const least = Math.min(...[low, high].map(Math.abs).filter(end => end > 0), half)
-  const decimals = Math.min(4, Math.max(Math.abs(mean) < 10 ? 1 : 0, Math.ceil(-Math.log10(least))))
+  const supported = Math.min(4, Math.max(Math.abs(mean) < 10 ? 1 : 0, Math.ceil(-Math.log10(least))))
+  const decimals = [0, 1, 2, 3, 4].slice(supported).find(digits => Number(mean.toFixed(digits)) !== 0) ?? supported
   const written = (value: number) =>
     value
       .toFixed(decimals)

@@ -95,7 +95,7 @@ test('the best arm may be the baseline: its lead is over the next', t => {
 test('claims no difference that the interval does not show', t => {
   t.is(
     say({ sync: slow, int8: near }),
-    'No difference in loss at equal tokens could be shown between int8 and sync: 0.00 nats [−0.10, 0.10] (3 seeds).',
+    'No difference in loss at equal tokens could be shown between int8 and sync: −0.003 nats [−0.104, 0.097] (3 seeds).',
   )
   t.regex(say({ sync: slow, int8: near }, { margin: 0.5 }), /, less than the margin of 0\.5 \(3 seeds\)\.$/)
   t.is(
@@ -114,7 +114,7 @@ test('a single seed has no interval, and the answer says what that means', t => 
 test('an arm with failed runs is not called the best', t => {
   t.is(
     say({ sync: slow, other: near, gossip: [{ losses: [1.1, 1.1] }, { losses: [0, 0, 1.1], failed: true }] }),
-    'No difference in loss at equal tokens could be shown between other and sync: 0.00 nats [−0.10, 0.10]; not compared, because not every run finished: gossip (3 seeds).',
+    'No difference in loss at equal tokens could be shown between other and sync: −0.003 nats [−0.104, 0.097]; not compared, because not every run finished: gossip (3 seeds).',
   )
   t.is(
     say({ sync: slow, gossip: clear }, { target: 1, measure: 'time to target' }),
@@ -135,7 +135,7 @@ test('under several conditions it begins with the last one', t => {
   const arms = { sync: [under('0%', slow), under('30%', slow)], gossip: [under('0%', near), under('30%', clear)] }
   t.is(
     say(arms),
-    'With 30% downtime, gossip has the lowest loss at equal tokens: 0.49 nats [0.46, 0.52] below sync; with 0% downtime, no difference in loss at equal tokens could be shown between gossip and sync: 0.00 nats [−0.10, 0.10] (3 seeds).',
+    'With 30% downtime, gossip has the lowest loss at equal tokens: 0.49 nats [0.46, 0.52] below sync; with 0% downtime, no difference in loss at equal tokens could be shown between gossip and sync: −0.003 nats [−0.104, 0.097] (3 seeds).',
   )
   t.is(
     say(arms, { across: { downtime: ['0%', '30%'] } }),
@@ -211,4 +211,10 @@ test('a pooled arm that ends early does not shorten equal time', t => {
     say(arms, { measure: 'loss at equal time' }),
     'Gossip has the lowest loss at equal time: 0.49 nats [0.46, 0.52] below sync; final values stand for pooled, which had ended earlier (3 seeds).',
   )
+})
+
+test("a wide interval neither rounds a difference to zero nor leaves an accuracy's range", t => {
+  const report = reportOf({ sync: { losses: [7, 5] }, star: { losses: [6.875, 4.625] } }, { measure: 'accuracy' })
+  t.regex(renderSummary(report).answer, /: \+0\.03 \[−0\.17, 0\.23\]/)
+  t.true(renderReport(report).get('report.html')!.includes('0.2500 [0.0000, 1.0000]'))
 })
