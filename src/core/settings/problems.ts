@@ -39,7 +39,7 @@ function problemsOf(issue: z.core.$ZodIssue, root: Key, value: unknown): Problem
       .flatMap(inner => problemsOf({ ...inner, path: [...issue.path, ...inner.path] }, root, value))
   if (issue.code === 'custom') {
     const given = issue.params ? issue.params.value : valueAt(value, issue.path)
-    return [wrongValue(issue.path, given, issue.message)]
+    return [wrongValue(issue.path, given, issue.message, issue.params?.found)]
   }
   return [wrongValue(issue.path, valueAt(value, issue.path), expectedAt(issue, root, value))]
 }
@@ -53,10 +53,13 @@ function expectedAt(issue: z.core.$ZodIssue, root: Key, value: unknown): string 
   return typeof issue.path.at(-1) === 'number' ? (key.expectedItem ?? key.expected) : key.expected
 }
 
-/** A value that is not what was expected, as in "an integer >= 1". */
-export function wrongValue(path: readonly PropertyKey[], value: unknown, expected: string): Problem {
+/**
+ * A value that is not what was expected, as in "an integer >= 1".
+ * @param found describes a list or mapping whose size would not explain the fault
+ */
+export function wrongValue(path: readonly PropertyKey[], value: unknown, expected: string, found?: string): Problem {
   const where = path.length > 0 ? `\`${pathText(path)}\`` : 'the specification'
-  const given = value === undefined ? 'nothing' : shown(value)
+  const given = found ?? (value === undefined ? 'nothing' : shown(value))
   return {
     path,
     atKey: false,

@@ -30,8 +30,11 @@ const options = settings(
 ).superRefine(({ edges }, context) => {
   if (context.issues.length > 0) return
   const lone = firstUnreachable(adjacency(nodesIn(edges), pairsIn(edges)))
-  const message = `a connected graph of peers that are numbered from 0, but no path leads from 0 to ${lone}`
-  if (lone >= 0) context.addIssue({ code: 'custom', path: ['edges'], message, params: { value: edges } })
+  if (lone < 0) return
+  const message = 'a connected graph of peers that are numbered from 0'
+  const unused = [0, lone].find(peer => !edges.flat().includes(peer))
+  const found = unused === undefined ? `no path from peer 0 to peer ${lone}` : `no edge for peer ${unused}`
+  context.addIssue({ code: 'custom', path: ['edges'], message, params: { value: edges, found } })
 })
 
 export const edgeList = configurable(
@@ -45,5 +48,5 @@ export const edgeList = configurable(
       }),
 )
 
-const nodesIn = (edges: readonly number[][]): number => 1 + Math.max(...edges.flat())
+export const nodesIn = (edges: readonly number[][]): number => 1 + Math.max(...edges.flat())
 const pairsIn = (edges: readonly number[][]): Edge[] => edges.map(([a, b]) => [a!, b!])

@@ -13,6 +13,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import { yamlSource } from '../../run/specification/yaml-source.ts'
 import { costToTarget, LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
 import { type Recording, readRecording, recordingOf } from '../trace/recording.ts'
+import { checkGraph } from './check-graph.ts'
 import { checkRun } from './check-run.ts'
 import {
   type Changes,
@@ -197,8 +198,11 @@ function checkSettings(
     return {
       problems: [wrongValue(['links', 'stepMs'], undefined, 'the milliseconds that a step of the `command` takes')],
     }
+  const ofMixing = checkGraph(settings, 'mixing', settings.peers)
+  if (ofMixing.length > 0) return { problems: ofMixing }
   const run = checkRun(stated, program || settings.mixing ? undefined : settings.peers)
-  if ('specification' in run) {
+  const problems = 'problems' in run ? run.problems : checkGraph(run.specification, 'averaging', settings.peers)
+  if ('specification' in run && problems.length === 0) {
     const replayed = {
       compute: compute.kind === 'trace' ? recordings(compute.path).compute : compute,
       links: links.kind === 'trace' ? recordings(links.path).links : links,
@@ -212,9 +216,9 @@ function checkSettings(
       },
     }
   }
-  const overrideFault = overrideError(run.problems, writtenRun, overrides)
+  const overrideFault = overrideError(problems, writtenRun, overrides)
   if (overrideFault) throw overrideFault
-  return { problems: run.problems.map(problem => ({ ...problem, path: ['run', ...problem.path] })) }
+  return { problems: problems.map(problem => ({ ...problem, path: ['run', ...problem.path] })) }
 }
 
 function noRecording(path: string): never {

@@ -187,3 +187,14 @@ test("built-in experiments train on shipped data, and fedavg's gossip has the de
     t.deepEqual(averaging, resolveDefaults(written, { start: {} }).averaging)
   }
 })
+
+test('an edge list for another number of peers is refused when the file is read', t => {
+  const topology = { kind: 'edges', edges: [1, 2].map(leaf => [0, leaf]) }
+  const runs = ['d-psgd', 'pairwise'].map(algorithm => ({ run: { averaging: { algorithm, topology } } }))
+  for (const arm of [...runs, { mixing: { topology } }]) {
+    const arms = [{ name: 'a' }, { name: 'b', ...arm }]
+    t.notThrows(() => experimentOf({ peers: 3, arms }))
+    for (const peers of [2, 4])
+      t.throws(() => experimentOf({ peers, arms }), { message: /edges` to be .* is [24], got one of peers 0 to 2$/ })
+  }
+})

@@ -49,7 +49,25 @@ test('a random regular graph is regular and connected at any size, and an expand
 test('a wrong graph is refused with its cause', t => {
   t.throws(() => graph(path, 5), { message: 'The edge list connects 4 peers, but there are 5' })
   for (const [topology, message] of [
-    [{ edges: [[1, 2]] }, /numbered from 0, but no path leads from 0 to 1/],
+    [{ edges: [[1, 2]] }, /numbered from 0, got no edge for peer 0$/],
+    [
+      {
+        edges: [
+          [0, 1],
+          [0, 3],
+        ],
+      },
+      /got no edge for peer 2$/,
+    ],
+    [
+      {
+        edges: [
+          [0, 1],
+          [2, 3],
+        ],
+      },
+      /got no path from peer 0 to peer 2$/,
+    ],
     [{ edges: [[0, -1]] }, /topology.edges.*integer >= 0/],
     [{ edges: [[0, 1, 0.5]] }, /topology.edges.*a list of 2/],
     [{ kind: 'edges' }, /`topology.edges` to be a list/],
