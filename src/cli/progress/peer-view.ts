@@ -1,7 +1,7 @@
 import { dataUnit } from '../../core/data-unit.ts'
 import { isPart } from '../../core/part-layout.ts'
 import type { Recorded } from '../../core/telemetry.ts'
-import { WARNING_FROM } from '../../dashboard/view/health.ts'
+import { healthOf, WARNED_EARLIER } from '../../dashboard/view/health.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -98,9 +98,7 @@ function plainSwarmView(line: (text: string) => void, specification: RunSpecific
     line(renderSwarmLine(swarm.state()))
   }
   let level = 'healthy'
-  const looks = watchVerdict(swarm, (text, found) => {
-    // A peer's warning has its own line, and must not hide a later problem of the same level.
-    const now = text.startsWith(WARNING_FROM) ? 'healthy' : found
+  const looks = watchVerdict(swarm, (text, now) => {
     // A problem's sentence has figures that change with every look.
     if (now !== level) line(text)
     level = now
@@ -131,14 +129,19 @@ function plainSwarmView(line: (text: string) => void, specification: RunSpecific
 /** Reports each new verdict on a swarm that is training, until the timer is cleared. */
 function watchVerdict(swarm: WatchedSwarm, report: (text: string, level: string) => void): NodeJS.Timeout {
   let verdict = ''
+  let level = 'healthy'
   const judge = () => {
-    const { health, time } = swarm.state()
+    const { peers, alerts, totals, time } = swarm.state()
+    // A log gives each warning its own line, so a verdict would only repeat it without its reason.
+    const faults = alerts.filter(({ kind }) => kind !== 'peer-warning')
+    const health = healthOf(peers, faults, totals)
     const text = healthLine(health, time)
       .map(span => span.text)
       .join('')
     if (text === verdict || !['healthy', 'warning', 'critical'].includes(health.level)) return
     verdict = text
-    report(text, health.level)
+    if (level !== 'healthy' || !text.endsWith(WARNED_EARLIER)) report(text, health.level)
+    level = health.level
   }
   return setInterval(judge, IDLE_MS).unref()
 }

@@ -69,15 +69,15 @@ export function healthOf(states: readonly PeerState[], alerts: readonly Alert[],
 
 const HEALTHY = 'Healthy'
 
-/** A verdict begins with these words if peers' warnings are all that is wrong. */
-export const WARNING_FROM = 'Warning from'
+/** A verdict ends with these words if earlier warnings are all that it has to report. */
+export const WARNED_EARLIER = 'warned earlier'
 
 /** Nothing tells whether the cause of an earlier warning is gone, so a swarm that has one is not called healthy. */
 function withoutFaults(live: readonly PeerState[], warnings: readonly Alert[]): Health {
   if (warnings[0]) return { ...reason(live, warnings, warnings[0]), level: 'warning' }
   const [first, ...others] = live.filter(peer => peer.warnings > 0)
   if (!first) return verdict('healthy', HEALTHY)
-  return verdict('healthy', `Running; ${others.length > 0 ? peers(1 + others.length) : first.name} warned earlier`)
+  return verdict('healthy', `Running; ${others.length > 0 ? peers(1 + others.length) : first.name} ${WARNED_EARLIER}`)
 }
 
 function networkLimit(states: readonly PeerState[]): string | undefined {
@@ -173,7 +173,7 @@ function reason(states: readonly PeerState[], alerts: readonly Alert[], { kind, 
 
 const SENTENCES: Readonly<Record<AlertKind, (who: string) => string>> = {
   'peer-lost': who => `${who} lost`,
-  'peer-warning': who => `${WARNING_FROM} ${who}`,
+  'peer-warning': who => `Warning from ${who}`,
   'loss-diverged': who => `Loss not finite on ${who}`,
   'loss-spike': () => 'Loss spike',
   'served-badly': () => 'The model serves a site badly',
