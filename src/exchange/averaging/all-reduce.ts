@@ -62,10 +62,10 @@ export const allReduce = algorithm(options, init => {
   const formatOf = deltaFormat({ ...init, compressor })
   const rule = groupRule(init.aggregation)
   return components =>
-    synchronousAverager(components, init, allocate => {
+    synchronousAverager(components, init, (allocate, onWeight) => {
       const parameters = groupMean(allocate, 'float32', rule)
       const plain = formatOf ? allGather(allocate, formatOf) : groupMean(allocate, codec, rule)
-      const gradients = weighGradients(plain, components.contribution)
+      const gradients = weighGradients(plain, components.contribution, onWeight)
       // Under a rule, each member keeps what a lossy codec left out of its own gradient, so models differ anyway.
       const areEqual = !rule || codec === 'float32'
       return {

@@ -36,9 +36,9 @@ export const localSgd = algorithm(options, init => {
   if (init.secure) return components => new SecureAverager(components, init)
   const formatOf = deltaFormat(init)
   return components =>
-    synchronousAverager(components, init, allocate => {
+    synchronousAverager(components, init, (allocate, onWeight) => {
       const average = meanOfChanges(allocate, init.codec, formatOf, groupRule(init.aggregation), plain =>
-        weighParameters(plain, components.contribution),
+        weighParameters(plain, components.contribution, onWeight),
       )
       return { begin: average.begin, mix: average.mean, commit: average.commit }
     })

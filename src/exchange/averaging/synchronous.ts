@@ -62,11 +62,14 @@ export interface Mixing {
 /** Vectors as long as all of this peer's parameters. */
 export type Allocate = () => Float32Array<SharedArrayBuffer>
 
+/** Takes this site's part of a weighted mean, for the run's report. */
+export type OnWeight = (weight: number) => void
+
 /** An averager that holds training up after every `every` steps until all peers have averaged. */
 export function synchronousAverager(
   components: AveragerComponents,
   init: SynchronousInit,
-  createMixing: (allocate: Allocate) => Mixing,
+  createMixing: (allocate: Allocate, onWeight: OnWeight) => Mixing,
 ): Averager {
   return new SynchronousAverager(components, init, createMixing)
 }
@@ -77,6 +80,7 @@ class SynchronousAverager implements Averager {
   readonly barriers: Barriers
   readonly reduceGradient?: GradientReducer
   readonly outer?: OuterOptimizer
+  weight: number | undefined
   readonly #self: string
   readonly #telemetry: Telemetry
   readonly #hosted: HostedValues
@@ -95,7 +99,7 @@ class SynchronousAverager implements Averager {
   constructor(
     components: AveragerComponents,
     { every, timeout }: SynchronousInit,
-    createMixing: (allocate: Allocate) => Mixing,
+    createMixing: (allocate: Allocate, onWeight: OnWeight) => Mixing,
   ) {
     this.hosts = components.shards.map(shard => shard.name)
     this.#self = components.transport.id
@@ -104,7 +108,9 @@ class SynchronousAverager implements Averager {
     const allocate = () => this.#hosted.allocate()
     this.#own = allocate()
     this.#values = allocate()
-    this.#mixing = createMixing(allocate)
+    this.#mixing = createMixing(allocate, weight => {
+      this.weight = weight
+    })
     this.#rounds = new Rounds(
       { ...components, others: sameShards(components) },
       { timeout: timeout * 1000, longest: this.#hosted.length, counters: this.counters },
