@@ -13,10 +13,11 @@ import torch
 from murmur_mesh._worker import Refusal
 from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.architecture import linear_layers, skeleton
+from murmur_mesh._worker.cut import FAMILIES, stage_skeleton
 from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
 from murmur_mesh._worker.loading import with_weights
 from murmur_mesh._worker.model import AdaptedModel
-from murmur_mesh._worker.stage import FAMILIES, AdaptedStage, stage_skeleton
+from murmur_mesh._worker.stage import AdaptedStage
 from murmur_mesh._worker.verify import pipeline_gradient, verify
 
 SIZES = {"hidden_size": 32, "intermediate_size": 32, "num_hidden_layers": 2, "vocab_size": 50, "pad_token_id": 0}
@@ -258,6 +259,6 @@ def test_a_missing_tensor_is_not_made_up():
 def test_verification_tells_a_right_gradient_from_a_wrong_one(monkeypatch):
     trials = verify()["trials"]
     assert all(trials[name]["works"] for name in ("float32", "nf4", "float32 stage", "nf4 stage")), trials
-    monkeypatch.setattr("murmur_mesh._worker.stage.AbsentBlock.forward", lambda _, stream, **__: stream.roll(1, 2))
+    monkeypatch.setattr("murmur_mesh._worker.cut.AbsentBlock.forward", lambda _, stream, **__: stream.roll(1, 2))
     monkeypatch.setattr("murmur_mesh._worker.model.trained_tokens", lambda _: 50)
     assert not any(trial["works"] for trial in verify()["trials"].values())

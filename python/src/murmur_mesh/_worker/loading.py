@@ -11,9 +11,10 @@ import transformers
 
 from . import Json, Refusal
 from .architecture import linear_layers, skeleton
+from .cut import stage_skeleton
 from .device import Plan, Sizes, find_device, make_plan
 from .model import AdaptedModel
-from .stage import AdaptedStage, stage_skeleton
+from .stage import AdaptedStage
 
 DTYPES = {
     "F64": torch.float64,

@@ -9,10 +9,11 @@ import torch
 
 from . import Json
 from .architecture import linear_layers, skeleton
+from .cut import stage_skeleton
 from .device import Plan, dtype_for, find_device
 from .loading import with_weights
 from .model import AdaptedModel
-from .stage import AdaptedStage, stage_skeleton
+from .stage import AdaptedStage
 
 TOLERANCES = {"float32": 0.01, "float16": 0.02, "bfloat16": 0.1, "nf4": 0.6}
 """Relative, of the gradient. Rounding to 4 bits changes each weight by about a tenth."""
