@@ -12,7 +12,7 @@ import torch
 
 from murmur_mesh._worker import Refusal
 from murmur_mesh._worker.__main__ import Worker
-from murmur_mesh._worker.architecture import linear_layers, skeleton
+from murmur_mesh._worker.architecture import linear_layers, mixture_note, skeleton
 from murmur_mesh._worker.cut import FAMILIES, stage_skeleton
 from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
 from murmur_mesh._worker.loading import with_weights
@@ -133,6 +133,25 @@ def test_a_base_takes_4_bits_if_one_example_would_not_fit_beside_it():
     assert (plan.weights, plan.lacking_bytes) == ("nf4", 0)
     assert make_plan(card, qwen, 11.5e9, 4, 2048, None, trained=100).weights == "bfloat16"
     assert make_plan(card, qwen, 6e9, 4, 2048, None).summary().endswith("may exceed the memory by 1.5 GB")
+
+
+def test_the_summary_says_how_little_4_bits_save_of_a_mixture():
+    granite = Sizes(1_334_628_352, 75_497_472, 172_032, 24, 49_155)
+    summary = make_plan(Device("cpu", "the CPU", False, None), granite, 7e9, 1, 96, None).summary()
+    assert "in nf4 (6% of its weights: 5.08 GB instead of 5.34)" in summary
+
+
+def test_the_start_names_what_gets_lora_in_a_mixture_and_is_silent_on_a_dense_base():
+    def note(**config):
+        model = skeleton({"num_hidden_layers": 24, "vocab_size": 49_155, "tie_word_embeddings": True, **config})
+        return mixture_note(model, [layer["name"] for layer in linear_layers(model)])
+
+    heads = {"hidden_size": 1024, "num_attention_heads": 16, "num_key_value_heads": 8, "intermediate_size": 512}
+    assert note(model_type="granitemoe", num_local_experts=32, **heads) == (
+        "The base is a mixture of experts: LoRA adapts q_proj, k_proj, v_proj, o_proj, "
+        "and the routers and experts, 91% of the weights, stay frozen"
+    )
+    assert note(model_type="llama", **heads) == ""
 
 
 @pytest.mark.parametrize("weights", [None, "bfloat16"])

@@ -132,6 +132,11 @@ test.serial('`compare` states its cost, resumes, measures each arm once, and rea
   t.notRegex(await page(other), /Did joining pay/)
 })
 
+test.serial('`plan` estimates a fine-tuning whose context and steps are given', async t => {
+  const given = ['--data', data, '--steps', '7', '--set', 'adapter.context=96']
+  t.like(await result('plan', '--base', await tinyModelFolder(t), ...given, ...cpu), { fineTuning: { steps: 7 } })
+})
+
 test.serial('`plan` estimates a fine-tuning, and a slow link lengthens it', async t => {
   const { fineTuning } = await result(
     'plan',

@@ -6,7 +6,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
-import { keepTokenizer } from '../../run/model/run-tokenizer.ts'
+import { identifyTokenizer, keepTokenizer } from '../../run/model/run-tokenizer.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
 import { requireRoom } from '../../run/specification/peer-limit.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
@@ -47,12 +47,9 @@ export async function planFineTuning(
   const directory = resources.adopt(await mkdtemp(join(tmpdir(), 'murmur-')), each =>
     rm(each, { recursive: true, force: true }),
   )
-  const { identified: specification, files } = await prepareRun(
-    context,
-    loaded.specification,
-    { path, overrides, directory },
-    options,
-  )
+  const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)
+  // A run whose length and context are given has not needed its tokenizer yet.
+  const specification = await identifyTokenizer(identified, files.tokenizerFolder ?? '.')
   if (specification.base && specification.stages) return await planStages(context, specification, options)
   const tokenizer = await keepTokenizer(runPaths(directory), specification, { directory: files.tokenizerFolder ?? '.' })
   const config = await measuringConfig(

@@ -66,6 +66,22 @@ def linear_layers(model: Any) -> list[Json]:
     return layers
 
 
+def mixture_note(model: Any, adapted: list[str]) -> str:
+    """Says which weights of a mixture of experts get LoRA, as users expect the experts to learn. Empty if dense."""
+    in_blocks = {name: each for name, each in model.named_parameters() if BLOCK.match(name) and each.dim() > 1}
+    if not any({"gate", "router", "experts"} & set(name.split(".")) for name in in_blocks):
+        return ""
+    frozen = sum(
+        each.numel()
+        for name, each in in_blocks.items()
+        if ("experts" in name.split(".") or (each.dim() == 3 and "conv" not in name))
+        and not name.removesuffix(".weight").endswith(tuple(adapted))
+    )
+    kinds = ", ".join(dict.fromkeys(name.rpartition(".")[2] for name in adapted))
+    experts = f" and experts, {frozen / model.num_parameters():.0%} of the weights," if frozen else ""
+    return f"The base is a mixture of experts: LoRA adapts {kinds}, and the routers{experts} stay frozen"
+
+
 def declared_names(config: Json, layers: list[Json]) -> Json:
     """How the class that config.json names begins the layers' names, if that class wraps the text model in others."""
     parsed = transformers.CONFIG_MAPPING[config["model_type"]].from_dict(trusted(config))

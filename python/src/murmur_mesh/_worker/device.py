@@ -122,6 +122,10 @@ class Plan:
     """Examples in a micro-batch; 0 for generation."""
     lacking_bytes: float = 0
     """By the estimate, if even the leanest plan does not fit."""
+    saving: str = ""
+    """What 4 bits save, in words. That is little where most weights are fused experts."""
+    note: str = ""
+    """A sentence about the base that follows the summary."""
 
     @property
     def weights(self) -> str:
@@ -132,12 +136,12 @@ class Plan:
         return (sizes.parameters - quantized) * self.dtype.itemsize + quantized * 4.5 / 8
 
     def summary(self) -> str:
-        parts = [f"PyTorch computes on {self.device.name}", f"with the base in {self.weights}"]
+        parts = [f"PyTorch computes on {self.device.name}", f"with the base in {self.weights}{self.saving}"]
         parts += [f"micro-batches of {self.rows}"] if self.rows else []
         parts += ["loss scaling"] if self.rows and self.dtype == torch.float16 else []
         parts += ["gradient checkpointing"] if self.checkpointing else []
         lack = f"; the longest example may exceed the memory by {self.lacking_bytes / 1e9:.2g} GB"
-        return ", ".join(parts) + (lack if self.lacking_bytes else "")
+        return ", ".join(parts) + (lack if self.lacking_bytes else "") + (f". {self.note}" if self.note else "")
 
 
 WEIGHTS_SHARE = 0.75
@@ -164,7 +168,11 @@ def make_plan(
         return plan.weight_bytes(sizes) + 4 * rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
 
     is_tight = plan.weight_bytes(sizes) > WEIGHTS_SHARE * memory or needed(min(rows, 1), True) > memory
+    unrounded = plan.weight_bytes(sizes)
     plan.four_bit = weights == "int4" or (weights != "float32" and is_tight)
+    if plan.four_bit:
+        gigabytes = f"{plan.weight_bytes(sizes) / 1e9:.3g} GB instead of {unrounded / 1e9:.3g}"
+        plan.saving = f" ({sizes.quantizable / sizes.parameters:.0%} of its weights: {gigabytes})"
     plan.checkpointing = rows > 0 and needed(rows, False) > memory
     while plan.rows > 1 and needed(plan.rows, plan.checkpointing) > memory:
         plan.rows //= 2

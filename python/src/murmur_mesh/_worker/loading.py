@@ -10,7 +10,7 @@ import torch
 import transformers
 
 from . import Json, Refusal
-from .architecture import linear_layers, skeleton
+from .architecture import linear_layers, mixture_note, skeleton
 from .cut import stage_skeleton
 from .device import Plan, Sizes, find_device, make_plan
 from .model import AdaptedModel
@@ -98,6 +98,8 @@ def load(
     used = memory["used"] + PROCESS_BYTES if device.free_bytes is None else 0
     usable = min(free, memory.get("limit", np.inf) - used)
     plan = make_plan(device, sizes, usable, rows, tokens, weights, trained, float16)
+    if lora and rows:
+        plan.note = mixture_note(empty, lora["layers"])
     if plan.weight_bytes(sizes) > free:
         needed = f"The {'stage' if stage else 'base'} needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
         raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")
