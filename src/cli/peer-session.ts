@@ -34,7 +34,15 @@ import { noteReach } from './reach-note.ts'
 import { notComparedText, reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
-import { averagingText, continuationText, epochsText, resumeText, shareText, successorText } from './start-notes.ts'
+import {
+  averagingText,
+  continuationText,
+  epochsText,
+  exposureText,
+  resumeText,
+  shareText,
+  successorText,
+} from './start-notes.ts'
 import type { OwnPage } from './web/open-page.ts'
 import type { newestModel } from './web/page-model.ts'
 import { type SharedTextOption, serveWeb } from './web-option.ts'
@@ -114,6 +122,8 @@ export async function showPeer(
         const chat = options && (await serveTrained(context, options, { specification, ...start }, resources))
         if (dashboard) dashboard.source.chat = chat
         if (page) page.offer(await modelForPages(context, { specification, ...start }, resources))
+        const exposure = exposureText(start, specification)
+        if (exposure) output.line(exposure)
         if (output.json) return
         const { resumedStep } = start
         const length = lengthFor({ shards: start.trainer.layout.shards.map(({ name }) => name) }, specification)
@@ -265,7 +275,7 @@ async function outcomeText(
       checkpoint && `checkpoint ${checkpoint.path}`,
       bestText(summary, specification, directory),
       report?.sites.some(({ after }) => after) && `\n${reportText(report, peer)}`,
-      trains && summary.report && notComparedText(summary.report, specification, directory),
+      trains && summary.report && notComparedText(report ?? summary.report, specification, { directory, self: peer }),
     ]
       .filter(Boolean)
       .join('\n')

@@ -2,6 +2,7 @@ import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
 import type { TrainingStart } from '../peer/run-role.ts'
 import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
+import { divisionOf } from '../run/specification/division.ts'
 import { stepsOfEpochs } from '../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { formatPercent } from './format.ts'
@@ -37,11 +38,21 @@ export function shareText(
   { partition, dataShare }: Pick<TrainingStart, 'partition' | 'dataShare'>,
   { data: { kind, partitions, validation } }: Pick<RunSpecification, 'data'>,
 ): string | undefined {
-  if (dataShare === 0) return `Training on the ${kind} of other peers, which stays with them`
+  if (dataShare === 0) return `Training on the activations of other peers, which can reveal their ${kind} to this one`
   if (partitions === 1 || formatPercent(dataShare) === formatPercent(1 - validation)) return undefined
   const part = `partition ${partition + 1} of ${partitions}`
   const all = `a run started with --set data.partitions=1 uses ${formatPercent(1 - validation)}`
   return `Training on ${formatPercent(dataShare)} of the ${kind}: ${part}; ${all}`
+}
+
+/** Tells a peer with data what the other hosts of a model in stages or slices can learn about it. */
+export function exposureText(
+  { dataShare }: Pick<TrainingStart, 'dataShare'>,
+  run: RunSpecification,
+): string | undefined {
+  const kind = divisionOf(run)?.kind
+  if (!kind || dataShare === 0) return undefined
+  return `The hosts of the other ${kind}s receive this site's activations and gradients, from which they can recover its text, answers included. Train only with hosts that may read it`
 }
 
 /** All peers make the same number of steps, so each has its own number of epochs. */

@@ -173,6 +173,8 @@ export interface CallsEvent extends Routed {
   failed: number
   bytesSent: number
   bytesReceived: number
+  /** The hosts of later stages that a site has not named before in this session. Its activations reach them too. */
+  laterHosts?: readonly string[] | undefined
 }
 
 /** A peer let the model of another one continue or review a text. Both record it. */

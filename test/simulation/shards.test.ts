@@ -1,7 +1,16 @@
 import { createHash } from 'node:crypto'
+import { writeFile } from 'node:fs/promises'
 import test, { type ExecutionContext } from 'ava'
+import { notComparedText } from '../../src/cli/report/report-text.ts'
+import { readProtection } from '../../src/cli/report/site-protection.ts'
+import { statementOf, statementText } from '../../src/cli/report/statement.ts'
+import { systemClock } from '../../src/core/clock.ts'
+import { AuditLog } from '../../src/run/audit/audit-log.ts'
 import type { CopyStore } from '../../src/run/checkpoint/copy-store.ts'
+import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { resultLines } from '../../src/run/records/result-text.ts'
+import { canonicalSpecification, runId } from '../../src/run/specification/run-id.ts'
+import { folderWith } from '../support/data-files.ts'
 import { mixedTextFile } from '../support/mixed-text.ts'
 import { type Host, ShardHosts } from '../support/shard-hosts.ts'
 import { tinySpecification } from '../support/swarm-in-process.ts'
@@ -43,6 +52,33 @@ async function endWithOneModel(t: ExecutionContext, ...hosts: Host[]): Promise<v
     t.is(result.sharedWith.length, hosts.length - 1)
   }
 }
+
+test.serial("a site's statement names every host of a later stage, and no report has a row for one", async t => {
+  const run = runOf({ model: { ...model, layers: 3 }, stages: 3 }, 10)
+  const { a, b, c } = await ShardHosts.play(run, async (swarm, hosts) => {
+    for (const [part, name] of (['a', 'b', 'c'] as const).entries()) await swarm.start(name, part, { quorum: 3 })
+    await endWithOneModel(t, ...Object.values(hosts))
+  })
+  const reports = [a, b, c].map(host => host.all('report').at(-1)!)
+  for (const { sites } of reports) t.is(sites.map(({ name }) => name).join(), 'a')
+
+  // The site calls only b, so its own calls alone must tell that its activations reach c.
+  const paths = runPaths(folderWith({}))
+  await writeFile(paths.specification, canonicalSpecification(run))
+  const log = new AuditLog(
+    { clock: systemClock, warn: error => t.fail(error.message) },
+    { path: paths.audit, peer: 'id-a', run: runId(run) },
+  )
+  await log.start()
+  for (const event of a.all('calls')) if (event.role === 'initiator') log.write({ ...event, time: 0, by: 'id-a' })
+  await log.close()
+  const statement = statementOf((await readProtection(paths.root, run, reports[0]))!, { isInternal: true })
+  t.regex(statementText(statement), /id-b\): received activations.*\n.*id-c\): received activations/)
+
+  const twoSites = { ...reports[0]!, sites: [reports[0]!.sites[0]!, { ...reports[0]!.sites[0]!, id: 'id-d' }] }
+  t.regex(notComparedText(twoSites, run, { directory: 'run', self: 'id-a' })!, /To find out/)
+  t.is(notComparedText(twoSites, run, { directory: 'run', self: 'id-b' }), undefined)
+})
 
 for (const [kind, form] of Object.entries(FORMS)) {
   const part = `${kind}-1`

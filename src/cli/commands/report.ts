@@ -71,7 +71,9 @@ async function showReport(
   const statement = protection && statementOf(protection, { isInternal: internal || html === undefined })
   const partners = partnersText(report, protection)
   if (html === undefined) {
-    const alone = arms ? aloneText(arms) : (demo ?? notComparedText(report, specification, path))
+    const alone = arms
+      ? aloneText(arms)
+      : (demo ?? notComparedText(report, specification, { directory: path, self: protection?.id }))
     return output.result(result, () =>
       [
         `Model ${report.model.slice(0, 16)}`,

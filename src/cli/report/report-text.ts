@@ -4,6 +4,7 @@ import { allSitesText, reportOverview } from '../../run/records/report-overview.
 import type { ReportTable } from '../../run/records/report-table.ts'
 import { NOT_COMPARED, reportTable } from '../../run/records/report-table.ts'
 import { namesText } from '../../run/records/result-text.ts'
+import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { commandName } from '../command.ts'
 import { printable } from '../progress/line.ts'
@@ -50,15 +51,17 @@ export function aloneText({ advice, tables, notes }: AloneSection): string {
 }
 
 /**
- * Says which command would compare the run with training alone. Undefined for a run of one site.
- * @param directory absent for a page, which is sent on and must not tell where this machine has the run or the program
+ * Says which command would compare the run with training alone. Undefined for a run of one site, and for a host without data.
+ * @param reader absent for a page, which is sent on and must not tell where this machine has the run or the program
  */
 export function notComparedText(
   { sites }: RunReport,
   run: RunSpecification | undefined,
-  directory?: string,
+  reader?: { directory: string; self: string | null | undefined },
 ): string | undefined {
-  if (sites.length < 2) return undefined
+  const { directory, self } = reader ?? {}
+  const isHost = run && divisionOf(run) && self && !sites.some(({ id }) => id === self)
+  if (sites.length < 2 || isHost) return undefined
   const isPage = directory === undefined
   const [murmur, path] = isPage ? ['murmur', '<run directory>'] : [commandName(), directory]
   const code = (command: string): string => (isPage ? `\`${command}\`` : command)

@@ -5,7 +5,7 @@ import type { PersonalDetails } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee, RunReport } from '../../core/run-report.ts'
 import { areMany } from '../../core/spread.ts'
 import { roundedGuarantee } from '../../peer/training/disclosure/guarantee.ts'
-import type { AuditRecord, Protection } from '../../run/audit/audit-record.ts'
+import { ACTIVATIONS, type AuditRecord, type Protection } from '../../run/audit/audit-record.ts'
 import { readAudit } from '../../run/audit/verify-audit.ts'
 import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { ROUNDS, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -29,6 +29,8 @@ export interface Recipient {
   address: string | null
   /** Requests that this site's model answered. */
   answers: number
+  /** Whether it hosts another stage or slice, and so received activations or their gradients. */
+  sawActivations: boolean
 }
 
 /** How one site protected its data in a run, and who received something. */
@@ -149,15 +151,24 @@ class AuditedRun {
         for (const { partner, count } of record.listed) this.#recipient(partner).answers += count
         break
       case 'transfers':
-        for (const { partner, address, bytes } of record.listed)
-          Object.assign(this.#recipient(partner), { address }).fetchedBytes += bytes
+        for (const { partner, address, content, bytes } of record.listed)
+          if (content === ACTIVATIONS) this.#recipient(partner).sawActivations = true
+          else Object.assign(this.#recipient(partner), { address }).fetchedBytes += bytes
     }
   }
 
   #recipient(peer: string): Omit<Recipient, 'name'> {
     const known = this.recipients.get(peer)
     if (known) return known
-    const recipient = { peer, isMember: false, exchanges: 0, fetchedBytes: 0, address: null, answers: 0 }
+    const recipient = {
+      peer,
+      isMember: false,
+      exchanges: 0,
+      fetchedBytes: 0,
+      address: null,
+      answers: 0,
+      sawActivations: false,
+    }
     if (this.recipients.size < MOST_RECIPIENTS) this.recipients.set(peer, recipient)
     else this.problem = `names more than ${MOST_RECIPIENTS} peers`
     return recipient

@@ -76,7 +76,7 @@ function detailFacts(details: PersonalDetails | null, isInternal: boolean): Fact
 
 function recipientFacts(site: SiteProtection, isInternal: boolean): Fact[] {
   const { recipients, audit, privacy, sharesMetrics, isSplit } = site
-  const direct = recipients.filter(each => each.exchanges + each.fetchedBytes + each.answers > 0)
+  const direct = recipients.filter(each => each.exchanges + each.fetchedBytes + each.answers > 0 || each.sawActivations)
   const shown = recipients.length > MOST_SHOWN ? direct.slice(0, MOST_SHOWN) : recipients
   const lines = shown.map(each => recipientText(each, isInternal))
   if (recipients.length > shown.length)
@@ -101,7 +101,7 @@ function recipientFacts(site: SiteProtection, isInternal: boolean): Fact[] {
 }
 
 function recipientText(
-  { peer, name, isMember, exchanges, fetchedBytes, address, answers }: Recipient,
+  { peer, name, isMember, exchanges, fetchedBytes, address, answers, sawActivations }: Recipient,
   isInternal: boolean,
 ): string {
   const counted = (count: number, noun: string) => count > 0 && `${count} ${noun}${count === 1 ? '' : 's'}`
@@ -112,6 +112,7 @@ function recipientText(
     fetchedBytes > 0 &&
       `fetched ${formatBytes(fetchedBytes)} of parameters${isInternal && address ? ` to ${address}` : ''}`,
     counted(answers, 'generated answer'),
+    sawActivations && 'received activations and gradients, which can reveal the text',
   ]
   return `${name ?? 'Peer'} (${shortPeer(peer)}): ${received.filter(Boolean).join(', ')}.`
 }

@@ -46,8 +46,8 @@ export async function endRun(local: LocalSite, signal: AbortSignal): Promise<voi
   const best = await restorePoints.finalScore()
   if (best) scores.best = best
   const result = await conclude(components, member, { ...init, ending, scores, kept, shards, waitMs }, signal)
-  const own = { id: transport.id, name: progress.roster.named(transport.id).name, ...scores }
-  const report = buildReport(progress, result, own, kept ?? reportStore?.report)
+  const author = { self: transport.id, own: member.hasText ? scores : undefined }
+  const report = buildReport(progress, result, author, kept ?? reportStore?.report)
   // Holders of the model have said how many of their steps it has.
   const isHolder = (id: string): boolean => progress.roster.get(id)?.report?.result?.model === result.model
   const sites = report.sites.map(site =>

@@ -37,7 +37,10 @@ const answers = z.strictObject({
   answered: count,
 })
 
-/** Requests of another member for this peer's parameters. */
+/** The `content` of transfers to the hosts of other stages or slices. A host that got them only through other hosts has a count of 0. */
+export const ACTIVATIONS = 'activations'
+
+/** What another member received from this peer, outside of exchanges. */
 const transfers = z.strictObject({ partner: name, address: name, content: name, count, bytes: count })
 
 const content = z.discriminatedUnion('type', [

@@ -1,5 +1,5 @@
-import type { AnswerEvent, ExchangeEvent, Recorded, TransferEvent } from '../../core/telemetry.ts'
-import { type AuditContent, MOST_LISTED } from './audit-record.ts'
+import type { AnswerEvent, CallsEvent, ExchangeEvent, Recorded } from '../../core/telemetry.ts'
+import { ACTIVATIONS, type AuditContent, MOST_LISTED } from './audit-record.ts'
 
 type Item<T extends 'answers' | 'exchanges' | 'membership' | 'transfers'> = Extract<
   AuditContent,
@@ -19,6 +19,7 @@ export class AuditSummary {
     if (event.type === 'exchange' && event.outcome === 'ok') this.#addExchange(event)
     else if (event.type === 'answer' && event.role === 'responder') this.#addAnswer(event)
     else if (event.type === 'transfer') this.#addTransfer(event)
+    else if (event.type === 'calls') this.#addCalls(event)
     else if (event.type === 'membership') {
       const { change, peer } = event
       this.#changes.add(String(this.#changes.size), () => ({ change, peer }))
@@ -49,12 +50,19 @@ export class AuditSummary {
     }))
   }
 
-  #addTransfer({ partner, address, content, bytes }: TransferEvent): void {
+  /** Whoever answers a call gets activations, and whoever makes it gets their gradient. Both can reveal the text. */
+  #addCalls({ partner, ms, failed, bytesSent: bytes, laterHosts = [] }: CallsEvent): void {
+    const sent = { address: '', content: ACTIVATIONS }
+    this.#addTransfer({ ...sent, partner, bytes }, ms.length + failed)
+    for (const host of laterHosts) this.#addTransfer({ ...sent, partner: host, bytes: 0 }, 0)
+  }
+
+  #addTransfer({ partner, address, content, bytes }: Omit<Item<'transfers'>, 'count'>, count = 1): void {
     this.#transfers.add(`${partner} ${content}`, before => ({
       partner,
       address: address.replaceAll(/\/p2p\/\w+/g, '').slice(0, 96),
       content,
-      count: (before?.count ?? 0) + 1,
+      count: (before?.count ?? 0) + count,
       bytes: (before?.bytes ?? 0) + bytes,
     }))
   }

@@ -183,6 +183,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     failed: count,
     bytesSent: count,
     bytesReceived: count,
+    laterHosts: z.array(text).optional(),
   }),
   z.object({
     ...stamp,

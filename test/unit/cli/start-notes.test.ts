@@ -1,5 +1,5 @@
 import test from 'ava'
-import { continuationText, epochsText, shareText } from '../../../src/cli/start-notes.ts'
+import { continuationText, epochsText, exposureText, shareText } from '../../../src/cli/start-notes.ts'
 import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
 
@@ -11,6 +11,15 @@ test('a peer that trains on a part of the data names the part and how to use all
   )
   t.is(shareText({ ...start, dataShare: 0.8 }, parseSpecification('data: {validation: 0.2}')), undefined)
   t.is(shareText(start, parseSpecification('data: {partitions: 1}')), undefined)
+})
+
+test('a site learns that the hosts of a split model can recover its text, and a host is not told otherwise', t => {
+  const staged = parseSpecification('stages: 2')
+  t.regex(exposureText({ dataShare: 0.9 }, staged)!, /other stages receive .* activations .* recover its text/)
+  t.regex(exposureText({ dataShare: 0.9 }, parseSpecification('slices: 2'))!, /other slices/)
+  t.is(exposureText({ dataShare: 0 }, staged), undefined)
+  t.is(exposureText({ dataShare: 0.9 }, parseSpecification('')), undefined)
+  t.regex(shareText({ partition: 0, dataShare: 0 }, staged)!, /can reveal their text/)
 })
 
 test('a continued run does not pass earlier steps off as epochs of its data', t => {

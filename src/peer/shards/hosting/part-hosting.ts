@@ -1,8 +1,9 @@
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import type { Clock } from '../../../core/clock.ts'
 import { median } from '../../../core/median.ts'
-import { partNames } from '../../../core/part-layout.ts'
+import { partNames, partOf } from '../../../core/part-layout.ts'
 import type { Random } from '../../../core/random.ts'
+import { remember } from '../../../core/remember.ts'
 import type { Reputation } from '../../../core/reputation.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import { AwaitedHosts } from '../../../exchange/calls/awaited-hosts.ts'
@@ -202,6 +203,9 @@ const MOVE_HEARTBEATS = 30
 
 const HEARD_HEARTBEATS = 2
 
+/** A site remembers this many hosts that it has named. It names a forgotten one again. */
+const MOST_NAMED = 1024
+
 /** Milliseconds between two looks at who is left. */
 const LOOK_MS = 250
 
@@ -210,12 +214,17 @@ const hadHost =
   (name: string): boolean =>
     Boolean(parts?.known(name).steps)
 
-/** Reports the calls that this peer makes to observers too. */
-function reportingCalls({ membership, telemetry }: PartHostingComponents): Telemetry {
+/** Reports the calls that this peer makes to observers too. A site also names the hosts that it never calls itself, for its audit log. */
+function reportingCalls({ membership, telemetry, trainer }: PartHostingComponents): Telemetry {
+  const named = new Map<PeerId, true>()
+  const newHosts = (): PeerId[] =>
+    membership.peers().flatMap(({ peer, shards }) => (partOf(shards[0] ?? '') && !named.has(peer) ? [peer] : []))
   return {
     record: event => {
-      telemetry.record(event)
-      if (event.type !== 'calls' || event.role !== 'initiator') return
+      if (event.type !== 'calls' || event.role !== 'initiator') return telemetry.record(event)
+      const laterHosts = trainer.stage?.index === 0 ? newHosts() : []
+      for (const peer of laterHosts) remember(named, peer, true, MOST_NAMED)
+      telemetry.record(laterHosts.length > 0 ? { ...event, laterHosts } : event)
       const { partner, shard, ms, failed, bytesSent, bytesReceived } = event
       const mean = ms.length > 0 ? ms.reduce((sum, each) => sum + each, 0) / ms.length : 0
       membership.reportCalls({ partner, shard, ok: ms.length, ms: mean, failed, bytesSent, bytesReceived })

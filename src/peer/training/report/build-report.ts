@@ -1,4 +1,4 @@
-import type { Incident, ReportedSite, RunReport, SiteScores } from '../../../core/run-report.ts'
+import type { Incident, RunReport, SiteScores } from '../../../core/run-report.ts'
 import type { ReportEvent, RunResult } from '../../../core/telemetry.ts'
 import { agreedBest, clearlyLowerLoss } from '../../../run/records/best-scores.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
@@ -8,11 +8,14 @@ const SITES_IN_EVENT = 32
 
 const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLate: false, withheld: false, curve: [] }
 
-/** @param earlier supplies the sites that are no longer there, if it is about the same model */
+/**
+ * @param own is undefined for a host without data, which has no row
+ * @param earlier supplies the sites that are no longer there, if it is about the same model
+ */
 export function buildReport(
   { roster, plan, earlyEnd, deliveries }: RunProgress,
   result: RunResult,
-  own: SiteScores & Pick<ReportedSite, 'id' | 'name'>,
+  { self, own }: { self: string; own: SiteScores | undefined },
   earlier: RunReport | undefined,
 ): RunReport {
   const listed = new Set([...result.sharedWith, ...result.notSharedWith, ...result.missing].map(({ peer }) => peer))
@@ -26,7 +29,8 @@ export function buildReport(
       ...(report?.result?.scores ?? { ...UNKNOWN, steps: report?.progress?.step ?? status?.step ?? null }),
     }))
   const delivered = deliveries.own && { delivery: deliveries.own }
-  const sites = [{ ...own, examples: plan.examples ?? null, ...delivered }, ...others].map(site => ({
+  const row = own && { id: self, name: roster.named(self).name, ...own, examples: plan.examples ?? null, ...delivered }
+  const sites = [...(row ? [row] : []), ...others].map(site => ({
     ...site,
     share: null,
     otherModel: result.notSharedWith.some(({ peer }) => peer === site.id),
@@ -39,13 +43,9 @@ export function buildReport(
     ? { stoppedAt: Math.max(...points.map(at => at ?? 0)), stoppedBy: 'organizer' as const }
     : { stoppedAt: stoppedAt ?? null }
   // A site that has dropped out of the run cannot deliver its model, and has no say in the choice.
-  const holders = new Set([own.id, ...result.sharedWith.map(({ peer }) => peer)])
+  const holders = new Set([self, ...result.sharedWith.map(({ peer }) => peer)])
   const bestModel = agreedBest(sites.filter(({ id, missing }) => holders.has(id) || !missing))
-  const report = mergeReports(
-    earlier,
-    { model: result.model, bestModel, ...stop, sites, shards: result.shards },
-    own.id,
-  )
+  const report = mergeReports(earlier, { model: result.model, bestModel, ...stop, sites, shards: result.shards }, self)
   if (report.bestModel || clearlyLowerLoss(report.sites)) return report
   return { ...report, sites: report.sites.map(({ best: _, ...site }) => site) }
 }
