@@ -18,7 +18,10 @@ export interface AlignmentInit {
   statisticScale: number
 }
 
-/** Statistics come last and share the last shard with trained values, so that no partner is judged by them alone. */
+/**
+ * Lays out tensors at aligned offsets, and cuts the vector into equal shards. Statistics come last and share the last
+ * shard with trained values, so that no partner is judged by them alone.
+ */
 export function layoutAligned(specs: readonly TensorSpec[], init: AlignmentInit): ParameterLayout {
   const aligned = (at: number): number => Math.ceil(at / init.block) * init.block
   const ordered = specs.toSorted((a, b) => Number(a.statistic ?? false) - Number(b.statistic ?? false))
@@ -40,7 +43,7 @@ export function layoutAligned(specs: readonly TensorSpec[], init: AlignmentInit)
   return { tensors, shards, length }
 }
 
-/** The true values of a flat vector's tensors, in parts and without padding, as files hold them. */
+/** Yields the tensors of a flat vector as files hold them: unscaled and without padding, a page at a time. */
 export async function* storedValues(
   tensors: readonly Partial<TensorSlot>[],
   vector: LongSource,
@@ -50,7 +53,7 @@ export async function* storedValues(
       yield scale ? values.map(value => value / scale) : values
 }
 
-/** The reverse: stored values as a vector of the layout. */
+/** Presents stored values as a padded and scaled vector of the layout. This is the reverse of `storedValues`. */
 export function alignStored({ tensors, length }: ParameterLayout, stored: LongSource): PagedSource {
   return {
     length,
@@ -64,7 +67,7 @@ export function alignStored({ tensors, length }: ParameterLayout, stored: LongSo
   }
 }
 
-/** What a page of a flat vector holds of each tensor, and where that is without padding. */
+/** Yields each tensor's values within a page of a flat vector, and their offset in the unpadded vector. */
 function* tensorsIn(
   tensors: readonly Partial<TensorSlot>[],
   start: number,

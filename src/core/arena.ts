@@ -29,7 +29,7 @@ export interface Simd {
   scratch: Uint8Array<SharedArrayBuffer>
 }
 
-/** Keyed by every buffer that an arena's memory has had: growing the memory creates a new buffer. */
+/** The SIMD loops of each buffer that an arena's memory has had: growing the memory creates a new buffer. */
 const simdOfBuffer = new WeakMap<ArrayBufferLike, Simd>()
 
 /**
@@ -46,7 +46,10 @@ export function simdFor(count: number, ...vectors: readonly ArrayBufferView[]): 
   return simd
 }
 
-/** @param memory memory of an arena from another thread. @default a new arena */
+/**
+ * Creates an arena, or opens another thread's.
+ * @param memory the memory of an arena from another thread. @default a new arena
+ */
 export function createArena(memory: SharedMemory | undefined = reserveMemory()): Arena {
   const loops = memory && loopsIn(memory)
   const at = memory && loops && allocate(memory, SCRATCH_BYTES)

@@ -6,7 +6,10 @@ export interface Clock {
   now(): number
   /** Milliseconds since the Unix epoch, for records and heartbeats, and to notice that the machine slept. */
   date(): number
-  /** Resolves after `ms`; rejects with the signal's reason when it fires. With `ref: false` it does not keep the process alive. */
+  /**
+   * Resolves after `ms`; rejects with the signal's reason when it fires. With `ref: false` the wait does not prevent
+   * the process from exiting.
+   */
   sleep(ms: number, signal?: AbortSignal, options?: { ref?: boolean }): Promise<void>
   /** Yields to other tasks of this thread. Takes no virtual time. */
   turn(): Promise<void>
@@ -34,9 +37,9 @@ async function sleep(ms: number, signal?: AbortSignal, options?: { ref?: boolean
   }
 }
 
-/** A clock that also calls back, at a time of its own. */
+/** A clock that can also run a task at a given time. */
 export interface Timer extends Pick<Clock, 'now' | 'sleep'> {
-  /** Returns a function that cancels the task. */
+  /** Runs `task` when `now()` reaches `at`. Returns a function that cancels the task. */
   schedule(at: number, task: () => void): () => void
 }
 

@@ -2,8 +2,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 /**
- * Frees what nothing refers to any more, such as the weights of a model after their conversion. By itself, a process that allocates little
- * may keep them for hours.
+ * Frees what nothing refers to any more, such as the weights of a model after their conversion. By itself, a process
+ * that allocates little may hold them for hours.
  */
 export function collectGarbage(): void {
   let collect: NodeJS.GCFunction | undefined

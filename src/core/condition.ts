@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts'
 
-/** A condition variable: wakes those who wait for something to change. */
+/** A condition variable: tasks wait on it until another task announces a change. */
 export class Condition {
   readonly #clock: Pick<Clock, 'sleep'>
   readonly #waiting = new Set<() => void>()

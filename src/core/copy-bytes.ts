@@ -8,7 +8,7 @@ export function copyBytes(target: Uint8Array, at: number, source: Uint8Array): v
   if (source.length > 0) Buffer.from(target.buffer, target.byteOffset + at, source.length).fill(source)
 }
 
-/** A copy in a buffer of its own, which is not shared. */
+/** Copies bytes into a new buffer that is not shared. */
 export function unsharedCopy(source: Uint8Array): Uint8Array<ArrayBuffer> {
   const copy = new Uint8Array(Buffer.allocUnsafeSlow(source.length).buffer)
   copyBytes(copy, 0, source)

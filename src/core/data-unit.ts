@@ -6,6 +6,7 @@ interface CountedRun {
   readonly data?: { readonly kind?: string | undefined } | undefined
 }
 
+/** Says what a run's `tokens` count, from its model and data. */
 export function dataUnit(run: CountedRun | undefined): DataUnit {
   if (run?.model?.kind === 'external') return 'item'
   return run?.data?.kind === 'images' ? 'image' : 'token'

@@ -23,7 +23,8 @@ export async function withDeadline<T>(
     deadline.abort(reason)
     expired.reject(reason)
   }
-  // Not `AbortSignal.any`: Node would keep its signal, and whatever the task left listening to it, until the parent fires.
+  // Node would hold a signal from `AbortSignal.any`, and whatever the task left listening to it, until the parent
+  // fires.
   const follow = () => expire(parent?.reason)
   parent?.addEventListener('abort', follow, { once: true })
   clock.sleep(ms, finished.signal).then(
@@ -39,8 +40,8 @@ export async function withDeadline<T>(
 }
 
 /**
- * `withDeadline` for tasks that own memory: it fires the task's signal as usual, but resolves only when the task has
- * ended, so that it never writes into a buffer that its owner has released.
+ * Works like `withDeadline`, but settles only when the task has ended. Use it for tasks that borrow memory, so that
+ * they never write into a buffer that its owner has released.
  */
 export async function settledDeadline<T>(
   clock: Pick<Clock, 'sleep'>,
@@ -61,5 +62,8 @@ export async function settledDeadline<T>(
   }
 }
 
-/** An explicit reason: the exception that `abort` creates by default costs more than the rest of a deadline. */
+/**
+ * The reason with which a deadline's timer is cancelled. The exception that `abort` creates by default costs more than
+ * the rest of a deadline.
+ */
 const FINISHED = 'finished'

@@ -10,7 +10,10 @@ type Logger = ((format: string, ...values: unknown[]) => void) & { enabled: bool
 /** The areas that are switched on. `debug.state?.(…)` does not even compute its arguments otherwise. */
 export const debug: Partial<Record<(typeof AREAS)[number], Logger>> = {}
 
-/** The real network brings the logger, so that other commands and simulations need not load it. */
+/**
+ * Switches on the areas that `logger` enables. The real network passes the logger in, so that other commands and
+ * simulations need not load it.
+ */
 export function openDebugLog(logger: (namespace: string) => Logger): void {
   for (const area of AREAS) {
     const log = logger(`murmur:${area}`)

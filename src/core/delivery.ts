@@ -9,17 +9,17 @@ export interface Delivery {
    * rises with the final flush.
    */
   delivered: number
-  /** What keeps the site from sending more. */
+  /** What prevents the site from sending more. */
   limit: 'none' | 'processor' | 'link'
-  /** With `link`: the peer id of the site whose link it is, which may be this site. */
+  /** The peer id of the site whose link is the limit, which may be this site. Set only if `limit` is `link`. */
   limitedBy?: string | undefined
 }
 
-/** What a site tells the others about it. */
+/** The delivery that a site reports to the others. */
 export interface SiteDelivery extends Delivery {
   /** Whether `delivered` is too little for this point of the run. */
   isLow: boolean
 }
 
-/** Milliseconds for which a site tells the same. */
+/** Milliseconds for which a site reports the same figures before it measures again. */
 export const DELIVERY_RENEWAL_MS = 10_000

@@ -1,6 +1,6 @@
 // Every name that a release had and that was replaced since. Old shapes of library arguments are in ../deprecated-api.ts.
 
-/** Model files import it, and a run pins their hash, so they cannot be edited. */
+/** The package's former name. Model files import it, and a run pins their hash, so they cannot be edited. */
 export const FORMER_PACKAGE = 'murmuration'
 
 export const REMOVED_BACKEND = {
@@ -11,13 +11,16 @@ export const REMOVED_BACKEND = {
 
 export type RemovedBackend = typeof REMOVED_BACKEND.name
 
-/** Today's name, and the one that is served beside it. */
+/** Maps a metric's current name to its former one, which is still served beside it. */
 export const FORMER_METRICS: Readonly<Record<string, string>> = {
   murmur_peer_consensus_distance: 'murmur_peer_disagreement',
   murmur_peer_last_seen_timestamp_seconds: 'murmur_peer_heard_timestamp_seconds',
 }
 
-/** Of `status --json` and the dashboard's API. `beside` is a field that tells the right objects from others with today's name. */
+/**
+ * The renamed fields of `status --json` and the dashboard's API. `beside` is a field that distinguishes the affected
+ * objects from others that have a field with today's name.
+ */
 const FORMER_FIELDS = [
   { former: 'heardAt', today: 'lastSeenAt', beside: 'presence' },
   { former: 'disagreement', today: 'consensusDistance', beside: 'presence' },

@@ -4,11 +4,12 @@
 export interface Category {
   title: string
   /**
-   * What differential privacy means for it. `public`: it does not depend on the examples. `noised`: it is computed from noisy gradients.
-   * `uncovered`: it travels outside the guarantee. `withheld`: it never travels. `refused`: neither does its feature run.
+   * What differential privacy means for this category. `public`: it does not depend on the examples. `noised`: it is
+   * computed from noisy gradients. `uncovered`: it travels outside the guarantee. `withheld`: it never travels.
+   * `refused`: it never travels, and the feature that needs it does not run.
    */
   whenPrivate: 'public' | 'noised' | 'uncovered' | 'withheld' | 'refused'
-  /** Whether it travels only from a site that shares its metrics. */
+  /** Whether the category travels only from a site that shares its metrics. */
   isMetric?: true
 }
 
@@ -32,11 +33,12 @@ export const CATEGORIES = {
 export type CategoryName = keyof typeof CATEGORIES
 
 export interface SiteChoices {
-  /** Whether it trains with differential privacy. */
+  /** Whether the site trains with differential privacy. */
   isPrivate: boolean
   sharesMetrics: boolean
 }
 
+/** Whether a site with these choices may send data of a category. */
 export function maySend(name: CategoryName, { isPrivate, sharesMetrics }: SiteChoices): boolean {
   const { whenPrivate, isMetric }: Category = CATEGORIES[name]
   if (isPrivate && (whenPrivate === 'withheld' || whenPrivate === 'refused')) return false

@@ -5,7 +5,10 @@ export const isWheel: boolean = (globalThis as { MURMUR_WHEEL?: boolean }).MURMU
 
 const ENGINE_REMEDY = 'run it with `npx murmur` in a clone of the repository, after `npm ci`'
 
-/** @throws MurmurError `BACKEND_UNAVAILABLE` in the Python wheel */
+/**
+ * Refuses a feature that needs the built-in engine, where that is left out.
+ * @throws MurmurError `BACKEND_UNAVAILABLE` in the Python wheel
+ */
 export function requireEngine(feature = 'This command'): void {
   if (!isWheel) return
   throw new MurmurError({

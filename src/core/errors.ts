@@ -49,6 +49,7 @@ export interface MurmurErrorInit {
   cause?: unknown
 }
 
+/** A failure that a user or another peer can cause, with a code that callers can check. */
 export class MurmurError extends Error {
   override readonly name = 'MurmurError'
   readonly code: ErrorCode
@@ -68,6 +69,7 @@ export interface ErrorData {
   details: Readonly<Record<string, unknown>>
 }
 
+/** Converts anything thrown to plain data. An error without a code of ours gets the code `fallback`. */
 export function errorToData(error: unknown, fallback: ErrorCode): ErrorData {
   if (error instanceof MurmurError) return { code: error.code, message: error.message, details: error.details }
   return { code: fallback, message: messageOf(error), details: {} }
@@ -81,12 +83,12 @@ export function isErrorCode(error: unknown, code: ErrorCode): error is MurmurErr
   return error instanceof MurmurError && error.code === code
 }
 
-/** Of whatever was thrown. */
+/** The message of anything thrown, which need not be an `Error`. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }
 
-/** Whatever was thrown, as an error. */
+/** Wraps a thrown value in an `Error`, unless it is one. */
 export function asError(error: unknown): Error {
   return error instanceof Error ? error : new Error(String(error))
 }

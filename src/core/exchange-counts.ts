@@ -9,7 +9,7 @@ export interface ExchangeCounts {
 
 export const noExchanges: ExchangeCounts = { tried: 0, ok: 0, failed: {} }
 
-/** The counts after another exchange. Pure. */
+/** Returns new counts that include `times` more exchanges with this outcome. */
 export function addOutcome({ tried, ok, failed }: ExchangeCounts, outcome: ExchangeOutcome, times = 1): ExchangeCounts {
   if (outcome === 'ok') return { tried: tried + times, ok: ok + times, failed }
   return { tried: tried + times, ok, failed: { ...failed, [outcome]: (failed[outcome] ?? 0) + times } }

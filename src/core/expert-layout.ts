@@ -4,7 +4,7 @@ import { layoutParameters, type ParameterLayout, type TensorSpec } from './layou
 // (`TensorSpec.expert`). A sequence takes a path: the trunk and one expert. A path has the tensors of the model without
 // experts, so the same graph computes all of them.
 
-/** The shard of an expert, by its index. */
+/** The name of an expert's shard. */
 export const expertName = (index: number): string => `expert-${index}`
 
 export const isExpert = (shard: string): boolean => /^expert-\d+$/.test(shard)
@@ -14,7 +14,7 @@ export function expertsIn(tensors: readonly { name: string }[]): string[] {
   return [...new Set(tensors.flatMap(({ name }) => /^expert-\d+(?=\.)/.exec(name) ?? []))]
 }
 
-/** A path: the trunk, then the tensors of an expert. */
+/** Lays out one path: the trunk, then the tensors of an expert. */
 export function layoutPath(specs: readonly TensorSpec[], shardCount: number | 'auto'): ParameterLayout {
   const expert = layoutParameters(specs.filter(({ expert }) => expert).map(spec => ({ ...spec, part: 'expert' })))
   return joinLayouts([
@@ -26,7 +26,7 @@ export function layoutPath(specs: readonly TensorSpec[], shardCount: number | 'a
   ])
 }
 
-/** A whole model. If some of its parts are experts, they follow the trunk, each as a shard of its own. */
+/** Lays out a whole model. If some of its parts are experts, they follow the trunk, each as a shard of its own. */
 export function layoutModel(specs: readonly TensorSpec[], shardCount: number | 'auto'): ParameterLayout {
   const [trunk, experts] = [false, true].map(are => specs.filter(({ part }) => isExpert(part) === are))
   if (experts!.length === 0) return layoutParameters(specs, shardCount)
@@ -40,9 +40,9 @@ function layoutTrunk(specs: readonly TensorSpec[], shardCount: number | 'auto'):
 }
 
 /**
- * The vector of a peer that hosts some experts: the trunk, then the tensors of each of them as a shard of their own.
+ * Lays out the vector of a peer that hosts some experts: the trunk, then one shard for each expert.
  * @param path a path's layout, or that of a state vector of its optimizer
- * @param experts indices
+ * @param experts the indices of the hosted experts
  */
 export function layoutHosted(path: ParameterLayout, experts: readonly number[]): ParameterLayout {
   const border = trunkLength(path)
@@ -61,7 +61,7 @@ export function layoutHosted(path: ParameterLayout, experts: readonly number[]):
   return joinLayouts([trunk, ...own])
 }
 
-/** One expert alone, which may be another than those in the layout. */
+/** Lays out one expert alone. All experts have the same tensors, so it need not be among those in the given layout. */
 export function expertLayout({ tensors, shards }: ParameterLayout, name: string): ParameterLayout {
   const { name: known, offset: start, length } = shards.find(shard => isExpert(shard.name))!
   const own = tensors
@@ -76,12 +76,12 @@ export function expertLayout({ tensors, shards }: ParameterLayout, name: string)
   return { tensors: own, shards: [{ name, offset: 0, length }], length }
 }
 
-/** The same vector with the names of a model without experts, each of which has its tensors. */
+/** Strips the prefix `expert-<n>.` from the tensors' names, so that they match those of a model without experts. */
 export function withoutExperts(layout: ParameterLayout): ParameterLayout {
   return { ...layout, tensors: layout.tensors.map(slot => ({ ...slot, name: slot.name.replace(/^expert-\d+\./, '') })) }
 }
 
-/** Where the expert begins in a path. */
+/** The length of the trunk, which is also the offset of the expert in a path. */
 export function trunkLength({ tensors, length }: ParameterLayout): number {
   return tensors.find(({ expert }) => expert)?.offset ?? length
 }
@@ -91,7 +91,7 @@ export function trainedShards({ shards }: ParameterLayout, experts: readonly str
   return shards.map(({ name }) => name).filter(name => !isExpert(name) || experts.includes(name))
 }
 
-/** Neighbouring shards as a vector of their own, and where it begins in the whole one. */
+/** Lays out adjacent shards as a vector of their own, and gives its offset in the whole vector. */
 export function layoutShards(
   { tensors, shards }: ParameterLayout,
   names: readonly string[],
@@ -107,6 +107,7 @@ export function layoutShards(
   return { offset, layout }
 }
 
+/** Concatenates layouts into that of one vector. */
 export function joinLayouts(layouts: readonly ParameterLayout[]): ParameterLayout {
   let start = 0
   const moved = layouts.map(({ tensors, shards, length }) => {

@@ -14,15 +14,15 @@ import { isErrno, storageError } from './storage.ts'
 
 /** Milliseconds without a renewal after which a lease has expired. */
 const LEASE_MS = 10_000
-/** Even a lease that looks older is watched this long, because the clocks of two hosts may differ. */
+/** Even a lease that looks expired is watched this long, because the clocks of two hosts may differ. */
 const SHORTEST_WATCH_MS = 3 * RENEWAL_MS
 const POLL_MS = 100
 
 /** A lock file that names the process which holds it. */
 export interface FileLock {
-  /** False once it has been released, or taken over. */
+  /** Resolves with false once the lock has been released or taken over. */
   isHeld(): Promise<boolean>
-  /** Idempotent. */
+  /** Releases the lock. Further calls do nothing. */
   release(): Promise<void>
 }
 
@@ -37,7 +37,7 @@ export interface LockInit {
 
 interface LockFile {
   text: string
-  /** Its modification time. */
+  /** The file's modification time. */
   renewed: number
 }
 
@@ -66,12 +66,12 @@ export async function tryLock(file: string, { mayBeLost, signal }: LockInit = {}
   }
 }
 
-/** The process that holds a lock, if one does. */
+/** The id of the process that a lock file names, if there is one. */
 export async function lockHolder(path: string): Promise<number | undefined> {
   return parseOwner((await read(path))?.text ?? '')?.pid
 }
 
-/** The same for a message: "process 7 on node2". */
+/** Describes a lock's holder for a message: "process 7 on node2". */
 export async function describeHolder(path: string): Promise<string> {
   return await describeOwner((await read(path))?.text ?? '')
 }
@@ -98,8 +98,8 @@ async function create(path: string, text: string): Promise<boolean> {
 }
 
 /**
- * Removal needs a second lock, named after the content. Otherwise a process that has read the stale lock could remove
- * the new lock by which another process has replaced it since.
+ * Removes a lock whose owner has ended. Removal needs a second lock, named after the content. Otherwise a process that
+ * has read the stale lock could remove the new lock by which another process has replaced it since.
  * @returns false when a live process holds the lock
  */
 async function removeStale(path: string, text: string, signal?: AbortSignal): Promise<boolean> {
@@ -120,7 +120,7 @@ async function isLive(path: string, found: LockFile, signal?: AbortSignal): Prom
   const state = await ownerState(found.text)
   if (state === 'running' || state === 'ended') return state === 'running'
   const age = Math.max(0, Date.now() - found.renewed)
-  // Counted by looks: if this process is paused along with the owner, that time says nothing.
+  // The wait is counted in polls: if this process is paused along with the owner, elapsed time says nothing.
   for (let left = Math.max(SHORTEST_WATCH_MS, LEASE_MS - age); left > 0; left -= POLL_MS) {
     await systemClock.sleep(POLL_MS, signal)
     const latest = await read(path)
@@ -129,7 +129,10 @@ async function isLive(path: string, found: LockFile, signal?: AbortSignal): Prom
   return false
 }
 
-/** @returns a function that stops watching */
+/**
+ * Watches a lock, and ends this process with an uncaught error if another process takes it over.
+ * @returns a function that stops watching
+ */
 function endIfLost(path: string, text: string): () => void {
   let looked = Date.now()
   let isSuspect = false
@@ -137,7 +140,7 @@ function endIfLost(path: string, text: string): () => void {
   const timer = setInterval(() => {
     const wasPaused = Date.now() - looked > SHORTEST_WATCH_MS
     looked = Date.now()
-    // Only then does it block, so that nothing else is written first.
+    // The check is synchronous, so that nothing else is written first. That is why it runs only in these two cases.
     if ((wasPaused || isSuspect) && isTakenOver(path, text)) {
       clearInterval(timer)
       const message = `Another process took over ${dirname(path)} while this one was paused or cut off from it, so this one stops without saving: run only one of them`
@@ -177,7 +180,10 @@ const hasText = async (path: string, text: string): Promise<boolean> => (await r
 
 const isSame = (a: LockFile, b: LockFile | undefined): boolean => a.text === b?.text && a.renewed === b.renewed
 
-/** NFS caches a file's times, but asks the server again when the file is opened. */
+/**
+ * Reads a lock file; undefined if there is none. The file is opened first, because NFS otherwise answers with cached
+ * times.
+ */
 async function read(path: string): Promise<LockFile | undefined> {
   try {
     await using file = await open(path)

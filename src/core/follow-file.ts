@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises'
 import type { Clock } from './clock.ts'
 
-/** Milliseconds between two looks. File systems differ in whether and when they announce a change. */
+/** Milliseconds between two polls. File systems differ in whether and when they announce a change. */
 const LOOK_MS = 1000
 
 /** Calls back whenever a file was written or removed, until the signal fires. Never rejects. */
@@ -13,6 +13,7 @@ export async function followFile(
 ): Promise<void> {
   let last = await stampOf(path)
   for (;;) {
+    // The sleep rejects only when the signal fires, which the next line handles.
     await clock.sleep(LOOK_MS, signal).catch(() => {})
     if (signal.aborted) return
     const stamp = await stampOf(path)
@@ -22,6 +23,7 @@ export async function followFile(
 }
 
 async function stampOf(path: string): Promise<string | undefined> {
+  // A file that is missing or unreadable has no stamp, and counts as changed when it comes back.
   const found = await stat(path).catch(() => undefined)
   return found && `${found.mtimeMs} ${found.size} ${found.ino}`
 }

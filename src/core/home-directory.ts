@@ -8,7 +8,9 @@ let substitute: string | undefined
 export function homeDirectory(): string {
   try {
     if (homedir()) return homedir()
-  } catch {} // neither HOME nor an entry in /etc/passwd
+  } catch {
+    // The user has neither HOME nor an entry in /etc/passwd, and gets the substitute below.
+  }
   substitute ??= privateFolder(join(tmpdir(), `murmur-home-${process.getuid?.()}`))
   return substitute
 }

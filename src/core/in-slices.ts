@@ -1,10 +1,10 @@
 /**
- * Values of a slice, a multiple of the codecs' blocks. Slices of a few vectors stay in the cache from one loop to the next, where whole vectors
- * would come from memory again.
+ * The number of values in a slice of a vector, a multiple of the codecs' blocks. Slices of a few vectors stay in the
+ * cache from one loop to the next, where whole vectors would come from memory again.
  */
 export const SLICE = 32 * 1024
 
-/** Equally long vectors, a slice of each at a time. */
+/** Yields the corresponding slices of equally long vectors, one slice of each at a time. */
 export function* inSlices<Vectors extends readonly [Float32Array, ...Float32Array[]]>(
   ...vectors: Vectors
 ): Generator<Vectors> {

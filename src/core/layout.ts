@@ -1,54 +1,63 @@
 import type { Grouped } from './deprecated.ts'
 
-/** A tensor of a model: a parameter that training moves, or a statistic that a layer keeps. */
+/** A tensor of a model: a parameter that training moves, or a statistic that a layer tracks. */
 export interface TensorSpec extends Grouped {
   name: string
   shape: readonly number[]
   /**
-   * The part of the model that contains it, such as `embedding` or `blocks-3`. A part is never split over two shards.
+   * The part of the model that contains the tensor, such as `embedding` or `blocks-3`. `layoutParameters` never splits
+   * a part over two shards.
    */
   part: string
   /**
-   * The optimizer does not update it, for example the moving mean of a batch normalisation. A step subtracts its
-   * gradient unscaled, whatever the learning rate, and excludes it from clipping.
+   * Whether the tensor is a statistic, such as the moving mean of a batch normalisation, which the optimizer does not
+   * update. A step subtracts its gradient unscaled, whatever the learning rate, and excludes it from clipping.
    */
   statistic?: boolean
-  /** Its gradient is always zero, so it needs neither weight decay nor the noise of differential privacy. */
+  /**
+   * Whether the tensor's gradient is always zero, so that it needs neither weight decay nor the noise of differential
+   * privacy.
+   */
   frozen?: boolean
   /**
-   * How many matrices between layers it holds side by side along its last axis: 1 for the weight of a dense layer or a
-   * convolution, 3 for queries, keys and values in one tensor. Absent for embeddings, heads, biases and gains. `muon`
-   * orthogonalises the updates of these matrices. Must divide the last axis.
+   * How many matrices between layers the tensor holds side by side along its last axis: 1 for the weight of a dense
+   * layer or a convolution, 3 for queries, keys and values in one tensor. Absent for embeddings, heads, biases and
+   * gains. `muon` orthogonalises the updates of these matrices. Must divide the last axis.
    */
   matrices?: number
-  /** Each expert of a model has its own: see `expert-layout.ts`. A model without experts has one. */
+  /**
+   * Whether each expert of a model has its own copy of the tensor: see `expert-layout.ts`. A model without experts has
+   * one copy.
+   */
   expert?: boolean
 }
 
 export interface TensorSlot extends TensorSpec {
-  /** Name of the shard that contains it. */
+  /** The name of the shard that contains the tensor. */
   shard: string
-  /** First element in the flat vector. */
+  /** The index of the tensor's first element in the flat vector. */
   offset: number
   /** Number of elements. */
   length: number
-  /** Zeros that follow it in the flat vector: see `aligned-layout.ts`. @default 0 */
+  /** The number of zeros that follow the tensor in the flat vector: see `aligned-layout.ts`. @default 0 */
   padding?: number
-  /** The flat vector holds its values times this power of two. @default 1 */
+  /** The flat vector holds the tensor's values times this power of two. @default 1 */
   scale?: number
 }
 
 /** Adjacent parts of a model: the unit of snapshots, transfers, averaging and validation. */
 export interface Shard {
-  /** Its part, or the first and the last of several: `head`, `blocks-0-1`, `embedding-to-blocks-0`. */
+  /**
+   * The name of the shard's part, or of the first and last of several: `head`, `blocks-0-1`, `embedding-to-blocks-0`.
+   */
   name: string
   offset: number
   length: number
-  /** The ranges that hold statistics, counted from its first value. @default none */
+  /** The ranges that hold statistics, counted from the shard's first value. @default none */
   statistics?: readonly (readonly [start: number, end: number])[]
 }
 
-/** Most shards of a model: every heartbeat names those that its peer hosts. */
+/** The largest number of shards in a model. It is limited because every heartbeat names those that its peer hosts. */
 export const MAX_SHARDS = 128
 
 /** The position of each tensor in a model's flat parameter vector. Each shard is one contiguous range. */
@@ -60,8 +69,8 @@ export interface ParameterLayout {
 }
 
 /**
- * Parameters of a shard where the number of shards is `auto`. Every exchange waits for steps on both sides, so small models
- * travel whole; large ones take less memory for buffers in pieces.
+ * The number of parameters in a shard where the number of shards is `auto`. Every exchange waits for steps on both
+ * sides, so small models travel whole; large ones take less memory for buffers in pieces.
  */
 const AUTO_SHARD_LENGTH = 4_000_000
 
@@ -106,7 +115,10 @@ export function withStatistics(shard: Shard, slots: readonly Omit<TensorSlot, 's
   return statistics.length > 0 ? { ...shard, statistics } : shard
 }
 
-/** Cuts inside tensors too, so that no shard is as long as a huge embedding. A tensor's `shard` is that of its first value. */
+/**
+ * Lays out tensors in shards of equal length. It cuts inside tensors too, so that no shard is as long as a huge
+ * embedding. A tensor's `shard` is that of its first value.
+ */
 export function layoutEvenly(specs: readonly TensorSpec[], shardCount: number | 'auto'): ParameterLayout {
   const { tensors, length } = layoutParameters(specs)
   const count = shardCount === 'auto' ? Math.ceil(length / AUTO_SHARD_LENGTH) : shardCount

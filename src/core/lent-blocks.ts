@@ -1,8 +1,8 @@
-/** New tokens of some kept sequences, as many of each, on their way through the blocks of a language model. */
+/** The input of some blocks of a language model: equally many new tokens for each of several cached sequences. */
 export interface BlockStep {
-  /** The first sequence. The others follow it. */
+  /** The index of the first sequence in the KV cache. The others follow it. */
   first: number
-  /** Earlier tokens of each sequence, whose keys and values are kept. What was kept behind them is overwritten. */
+  /** The number of earlier tokens of each sequence in the KV cache. Cached tokens beyond these are overwritten. */
   lengths: readonly number[]
   /** Hidden states, [sequences, new, width]. */
   states: Float32Array
@@ -10,9 +10,9 @@ export interface BlockStep {
 
 /** Some blocks of a language model that are computed elsewhere: in another thread, or by another peer. */
 export interface LentBlocks {
-  /** @returns the hidden states after the blocks, in memory of the caller's */
+  /** Computes the blocks. @returns the hidden states after them, in memory that the caller owns */
   run(step: BlockStep): Promise<Float32Array>
-  /** Absent where the keys and values are out of reach. */
+  /** Copies a prefix within the KV cache. Absent where the keys and values are out of reach. */
   copy?: ((prefix: SharedPrefix) => void) | undefined
 }
 

@@ -14,7 +14,7 @@ const CGROUP = {
 /**
  * Bytes that this process can still take under the limits of its machine, its cgroups and `ulimit -v`; undefined without /proc.
  * `process.availableMemory()` counts a container's file cache as used, so downloading a model would leave no room to load it.
- * @param root of the file system
+ * @param root the directory below which /proc and /sys are read
  */
 export function linuxFreeMemory(root = ''): number | undefined {
   const read = (path: string): string => {
@@ -31,7 +31,10 @@ export function linuxFreeMemory(root = ''): number | undefined {
   return Math.max(0, Math.min(1024 * machine, addresses - 1024 * resident, ...cgroupRoom(read)))
 }
 
-/** Of the process's group and each above it. A container may see only its own, as the root. */
+/**
+ * Yields the free bytes of the process's cgroup and of each one above it. A container may see only its own, as the
+ * root.
+ */
 function* cgroupRoom(read: (path: string) => string): Generator<number> {
   const groups = read('/proc/self/cgroup')
   const v1 = /^\d+:[^:\n]*\bmemory\b[^:\n]*:(\/.*)$/m.exec(groups)?.[1]

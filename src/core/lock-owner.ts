@@ -5,21 +5,25 @@ import { isErrno } from './storage.ts'
 /** The process that a lock file names. */
 export interface LockOwner {
   pid: number
-  /** Boot id and start time on Linux, because process ids are reused; empty elsewhere. */
+  /** The boot id and the process's start time on Linux, because process ids are reused; empty elsewhere. */
   began: string
-  /** Absent, like `namespace`, in the locks of earlier releases. */
+  /** The owner's host name. Like `namespace`, it is absent in the locks of earlier releases. */
   host?: string
-  /** Where on its host the process id is valid. */
+  /** The PID namespace in which the process id is valid. */
   namespace?: string
 }
 
-/** `unsure`: some process has its id. `elsewhere`: on another host, in another container, or from before a reboot. */
+/**
+ * Whether a lock's owner still runs. `unsure`: some process has its id. `elsewhere`: it is on another host, in another
+ * container, or from before a reboot.
+ */
 export type OwnerState = 'running' | 'ended' | 'unsure' | 'elsewhere'
 
 export async function thisProcess(): Promise<LockOwner> {
   return { pid: process.pid, began: await processBegan(process.pid), host: hostname(), namespace: await pidNamespace() }
 }
 
+/** Parses the content of a lock file; undefined if it names no process. */
 export function parseOwner(text: string): LockOwner | undefined {
   try {
     const owner = JSON.parse(text) as LockOwner
@@ -45,13 +49,13 @@ export async function ownerState(text: string): Promise<OwnerState> {
   return began === owner.began ? 'running' : 'ended'
 }
 
-/** Such as "process 7 on node2". */
+/** Describes the owner of a lock with this content, such as "process 7 on node2". */
 export async function describeOwner(text: string): Promise<string> {
   const owner = parseOwner(text)
   return owner ? `process ${owner.pid}${await placeOf(owner)}` : 'another process'
 }
 
-/** Empty if the owner's process id is valid here. */
+/** Says where the owner runs, as the end of a phrase; empty if its process id is valid here. */
 async function placeOf({ host, namespace }: LockOwner): Promise<string> {
   if (host === undefined) return ''
   if (host !== hostname()) return ` on ${host}`

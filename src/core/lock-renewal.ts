@@ -4,12 +4,15 @@ import { Worker } from 'node:worker_threads'
 /** Milliseconds between two renewals of a lock's modification time. */
 export const RENEWAL_MS = 1000
 
-/** Failed renewals in a row that are reported. One may be a virus scanner's doing. */
+/**
+ * A failure to renew is reported once it has happened this often in a row. A single one may be a virus scanner's doing.
+ */
 const FAILURES = 3
 
 /**
- * As text, so that the thread loads no module and no bundle needs an entry for it. It writes the same content again, because only a file's
- * owner may set its times, and an SMB mount gives all files one fixed owner.
+ * The program of the renewing thread. It is text, so that the thread loads no module and no bundle needs an entry for
+ * it. It writes the same content again, because only a file's owner may set its times, and an SMB mount gives all files
+ * one fixed owner.
  */
 const PROGRAM = `
 const fs = require('node:fs')
@@ -42,7 +45,7 @@ let thread: Worker | undefined
 
 /**
  * Renews a lock while it has this content. A thread does so, because the holder may compute for minutes without yielding.
- * @returns a function that stops it
+ * @returns a function that stops the renewals
  */
 export function keepRenewed(path: string, text: string): () => void {
   const lock = { path, text }
@@ -62,7 +65,11 @@ export function keepRenewed(path: string, text: string): () => void {
   }
 }
 
-/** @param listener gets the system's error code when this lock cannot be renewed @returns a function that removes it */
+/**
+ * Registers a listener for the case that a lock cannot be renewed.
+ * @param listener receives the system's error code
+ * @returns a function that removes the listener
+ */
 export function onRenewalFailure(file: string, listener: (code: string) => void): () => void {
   const path = resolve(file)
   listeners.set(path, listener)

@@ -2,8 +2,9 @@ import * as z from 'zod'
 import { sha256Of } from './sha256.ts'
 
 /**
- * Each start of a site begins a log. So many can be read, are listed one by one, and are offered to other sites. None is offered that
- * another site may have retired, because that site would add it again.
+ * Limits on the number of update logs under `sparse`, where each start of a site begins a log: how many a message may
+ * name, how many a model lists one by one, and how many a site offers to others. No log is offered that another site
+ * may have retired, because that site would add it again.
  */
 export const LOGS = { readable: 2048, listed: 512, offered: 256 }
 
@@ -13,7 +14,10 @@ export const countsByLog = z
   .record(shortHash, z.int().min(0))
   .refine(counts => Object.keys(counts).length <= LOGS.readable)
 
-/** Names the values of the model of `sparse`: its start, and how many updates of each log have been added, the latest log last. */
+/**
+ * Identifies the shared model of `sparse` by its starting point and the number of updates added from each log, the
+ * latest log last.
+ */
 export const logCounts = z.object({
   base: shortHash,
   counts: countsByLog,
@@ -22,7 +26,10 @@ export const logCounts = z.object({
 
 export type LogCounts = z.output<typeof logCounts>
 
-/** The digest is an exclusive or, so sites need not agree on which logs they retire, or when. */
+/**
+ * Folds all but the latest `listed` logs into a digest. The digest is an exclusive or, so sites need not agree on which
+ * logs they retire, or when.
+ */
 export function retireLogs(held: LogCounts, listed: number): void {
   const entries = Object.entries(held.counts)
   for (const [log, count] of entries.slice(0, Math.max(0, entries.length - listed))) {
@@ -34,7 +41,7 @@ export function retireLogs(held: LogCounts, listed: number): void {
   }
 }
 
-/** Equal for equal models. */
+/** A key that is equal for equal models, whichever logs they have retired. */
 export function countsKey(held: LogCounts): string {
   const all = { ...held, counts: { ...held.counts } }
   retireLogs(all, 0)

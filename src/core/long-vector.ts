@@ -5,10 +5,10 @@ import { startSha256 } from './sha256.ts'
 
 // Vectors as long as a model. A large one stays in a file or another process, and passes through memory a page at a time.
 
-/** Values of a page: 4 MiB. */
+/** The number of values in a page, which takes 4 MiB. */
 const PAGE = 2 ** 20
 
-/** Values up to which a copy of a model is simply held in memory. */
+/** A copy of a model with at most this many values is simply held in memory. */
 export const MOST_IN_MEMORY = 2 ** 22
 
 export interface PagedSource {
@@ -16,9 +16,9 @@ export interface PagedSource {
   read(offset: number, into: Float32Array): Promise<void>
   /** Whether a trainer's next step would change the values. @default false */
   readonly isLive?: boolean
-  /** See `withHashes`. */
+  /** Known hashes of ranges of the vector: see `withHashes`. */
   readonly hashes?: readonly RangeHash[]
-  /** Frees its storage. Idempotent. */
+  /** Frees the vector's storage. Further calls do nothing. */
   release?(): void
 }
 
@@ -40,7 +40,7 @@ export interface RangeHash extends Range {
 
 /**
  * A read-only view that carries its hashes, so that manifests, checkpoints and the result need not compute them again.
- * @param vector must not change any more
+ * @param vector values that must not change any more
  */
 export function withHashes(vector: LongSource, hashes: readonly RangeHash[] | undefined): LongSource {
   if (!hashes) return vector
@@ -72,7 +72,9 @@ export async function writeRange(into: LongVector, offset: number, values: Float
   else await into.write(offset, values)
 }
 
-/** A page is valid until the next one is asked for, and must not be changed. */
+/**
+ * Yields a range of a vector page by page. A page is valid until the next one is asked for, and must not be changed.
+ */
 export async function* pagesOf(
   vector: LongSource,
   { offset, length }: Range = { offset: 0, length: vector.length },
@@ -92,7 +94,10 @@ export async function copyLong(into: LongVector, from: LongSource): Promise<void
   for await (const [offset, page] of pagesOf(from)) await writeRange(into, offset, page)
 }
 
-/** SHA-256, without holding up heartbeats: a large model takes seconds. */
+/**
+ * Computes a vector's SHA-256. It yields between pages, because a large model takes seconds and would hold up
+ * heartbeats.
+ */
 export async function hashLong(vector: LongSource, clock: Pick<Clock, 'turn'>, range?: Range): Promise<string> {
   const known = knownHash(vector, range)
   if (known) return known

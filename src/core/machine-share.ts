@@ -30,7 +30,7 @@ export async function registerPeer(directory = peersDirectory()): Promise<FileLo
   }
 }
 
-/** An even share of the cores for each registered peer, at least one. */
+/** The number of threads for one peer: an even share of the cores among the registered peers, and at least one. */
 export async function threadShare(directory = peersDirectory(), cores = availableParallelism()): Promise<number> {
   const { live } = await registeredPeers(directory)
   return Math.max(1, Math.floor(cores / Math.max(1, live.length)))
@@ -43,7 +43,7 @@ async function registeredPeers(directory: string): Promise<{ live: string[]; end
   return { live: paths.filter((_, i) => states[i] === 'live'), ended: paths.filter((_, i) => states[i] === 'ended') }
 }
 
-/** Hosts that share a home share this folder, but not their cores. */
+/** Classifies the peer behind a lock file. Hosts that share a home share this folder, but not their cores. */
 async function stateOf(path: string): Promise<'live' | 'ended' | 'elsewhere'> {
   const state = await ownerState(await readFile(path, 'utf8'))
   if (state === 'running') return 'live'

@@ -5,20 +5,23 @@ import { MurmurError } from './errors.ts'
 import { isLocked, lockHolder, tryLock } from './file-lock.ts'
 import { makeDirectory, storageError } from './storage.ts'
 
-/** Milliseconds between two looks at the lock of the process that makes a file. */
+/** Milliseconds between two polls of the lock of the process that makes a file. */
 const POLL_MS = 200
 
 /** Milliseconds without a renewal of that lock until its process counts as stuck. */
 const STUCK_MS = 120_000
 
 export interface MadeOnce<T> {
-  /** Where the file is to be, in a folder of the cache. Its lock lies beside it. */
+  /** The file's path, in a folder of the cache. Its lock lies beside it. */
   path: string
-  /** Undefined if the file is missing or damaged. To find that out may take long: nobody looks while the file is being made. */
+  /**
+   * Opens the file; undefined if it is missing or damaged. The check may take long, because waiting processes do not
+   * repeat it while the file is being made.
+   */
   find(): Promise<T | undefined>
-  /** Two processes may run this at once, if one on another host was paused and lost the lock. */
+  /** Creates the file. Two processes may run this at once, if one on another host was paused and lost the lock. */
   make(): Promise<T>
-  /** Called again and again while another process makes it. */
+  /** Called repeatedly while another process makes the file. */
   onWaiting?(process: number | undefined): void
 }
 
@@ -36,7 +39,7 @@ export async function madeOnce<T>(clock: Clock, file: MadeOnce<T>, signal?: Abor
   }
 }
 
-/** Undefined while another process makes the file. */
+/** Makes the file under its lock. Resolves with undefined while another process makes it. */
 async function makeAlone<T>({ path, find, make }: MadeOnce<T>, signal?: AbortSignal): Promise<T | undefined> {
   const directory = dirname(path)
   await makeDirectory(directory).catch((error: unknown) => {
@@ -48,7 +51,7 @@ async function makeAlone<T>({ path, find, make }: MadeOnce<T>, signal?: AbortSig
     return (await find()) ?? (await make())
   } catch (error) {
     if (signal?.aborted) throw error
-    // Of two that make it, the first to finish takes a shared partial file away from the other.
+    // If two processes make the file, the first to finish takes their shared unfinished file away from the other.
     const found = await find()
     if (found === undefined && (await lock.isHeld())) throw error
     return found
@@ -60,7 +63,10 @@ async function makeAlone<T>({ path, find, make }: MadeOnce<T>, signal?: AbortSig
 async function untilFree<T>(clock: Clock, { path, onWaiting }: MadeOnce<T>, signal?: AbortSignal): Promise<void> {
   const lock = lockOf(path)
   let shown: number | undefined
-  /** Counted by looks, not by the clock: after a time in which this process was frozen too, the other one gets its chance. */
+  /**
+   * How long the lock has gone unrenewed. This counts polls and not time, so that the other process gets its chance
+   * after both were frozen.
+   */
   let silentMs = 0
   do {
     const process = await lockHolder(lock)

@@ -1,9 +1,12 @@
 import * as z from 'zod'
 
-/** So many fit into a message. */
+/** The largest number of sites that a version lists, so that it fits into a message. */
 export const MOST_AUTHORS = 256
 
-/** Counts of other sites lag, so work is about equal within this ratio of what two models lack, these steps a site, and this share. */
+/**
+ * The tolerances within which two models hold about equal work, since counts of other sites' steps lag: a ratio between
+ * the steps that each model alone has, and a margin of so many steps a site, but at most this share of all steps.
+ */
 const ABOUT_EQUAL = { ratio: 1.1, steps: 8, share: 0.05 }
 
 const count = z
@@ -25,18 +28,21 @@ const gapSchema = z.object({
 
 /** Says whose steps a model holds, under any algorithm. */
 export const modelVersion = z.object({
-  /** The organizer's rollback orders that it has followed. This outranks any work. */
+  /** The number of the organizer's rollback orders that the model has followed. This outranks any work. */
   rollbacks: count,
-  /** Share of the run that it has been trained for; absent where sites train freely. */
+  /** The share of the run that the model has been trained for; absent where sites train freely. */
   done: z.number().min(0).max(1).optional(),
-  /** The same in its holder's steps, unless the run has a deadline. Gaps have this unit. */
+  /** The model's progress in its holder's steps, unless the run has a deadline. Gaps have the same unit. */
   position,
   /**
-   * Only in a large swarm, where `sites` lists just the holder's neighbours: the sum, over all sites, of the share of the run that each
-   * has trained. Where sites train freely, it counts steps.
+   * The sum, over all sites, of the share of the run that each has trained; where sites train freely, of their steps.
+   * Set only in a large swarm, where `sites` lists just the holder's neighbours.
    */
   work: z.number().min(0).optional(),
-  /** By peer id: its steps in the model, the latest stretch that it missed, and whether a majority is going on without it. */
+  /**
+   * For each peer id: that site's steps in the model, the latest stretch that it missed, and whether a majority is
+   * going on without it.
+   */
   sites: z
     .record(
       z.string().max(128),

@@ -1,7 +1,7 @@
 import { random } from './random.ts'
 import { remember } from './remember.ts'
 
-/** With at most so many others, a peer talks to them all. */
+/** A peer with at most this many others talks to them all. */
 export const SMALL_SWARM = 16
 
 const MOST_REMEMBERED = 65_536
@@ -12,7 +12,10 @@ function hashOf(peer: string): number {
   return hashes.get(peer)!
 }
 
-/** The same for both peers of a pair, and unrelated for any two pairs. The factors are those of MurmurHash3. */
+/**
+ * Scores a pair of peers by their hashes. The score is symmetric, and unrelated for any two pairs. The factors are
+ * those of MurmurHash3.
+ */
 function scoreOf(a: number, b: number): number {
   const mixed = Math.imul((a + b) ^ ((a + b) >>> 16), 0x85ebca6b)
   return Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35)

@@ -10,7 +10,10 @@ export interface ParameterHost {
    * the host, so allocate once.
    */
   allocate(length: number): Float32Array<SharedArrayBuffer>
-  /** Zeros for a temporary copy of the model, on disk if it is large. With this, `snapshot` takes any array. @default memory */
+  /**
+   * Allocates zeros for a temporary copy of the model, on disk if it is large. If a host has this method, its
+   * `snapshot` takes any array. @default memory
+   */
   scratch?(length: number): LongVector
   /**
    * Copies `into.length` parameters from `offset`, all from the same step: during a step if they do not change then, else at its end.
@@ -19,19 +22,20 @@ export interface ParameterHost {
    */
   snapshot(offset: number, into: Float32Array<SharedArrayBuffer>, signal?: AbortSignal): Promise<Stamp>
   /**
-   * Shows `read` what a snapshot would copy, if that need not wait; else returns undefined and does not call it. The writer may have to
-   * wait for `read`, which must take no longer than a copy, and neither change nor keep the values.
+   * Shows `read` what a snapshot would copy, if that need not wait; else returns undefined and does not call it. The
+   * writer may have to wait for `read`, which must take no longer than a copy, and neither change the values nor hold
+   * on to them.
    */
   peek?(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined
   /**
    * Adds `scale * delta` to the parameters from `offset` at the next step boundary. Never both cancelled and applied:
    * once accepted, it is applied, and the promise resolves then. `delta` may be reused as soon as the promise resolves.
-   * @param withSlope computes `slope`, too. @default false
+   * @param withSlope whether to compute the result's `slope` too. @default false
    */
   apply(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope?: boolean): Promise<Applied>
   /**
-   * What applying a delta would do to the loss of the last step's batch. Changes nothing; costs two forward passes. Resolves with
-   * undefined where there is no such batch. Absent where nothing can be computed.
+   * Measures what applying a delta would do to the loss of the last step's batch. Changes nothing; costs two forward
+   * passes. Resolves with undefined where there is no such batch. Absent where nothing can be computed.
    */
   tryOut?(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number): Promise<Trial | undefined>
   /** Replaces values by the nearest that the parameters from `offset` can hold. Absent where those are float32. */
@@ -41,18 +45,20 @@ export interface ParameterHost {
   /** Moves the optimizer's moments towards a partner's at the next step boundary. */
   mixMoments?(offset: number, partner: Moments, shares: MomentShares): Promise<void>
   /**
-   * Adds a delta to them at the next step boundary. A late delta may exceed what is left of the second moment, so that keeps at least
-   * a quarter of itself, and an eighth of the first delta's square. @default pairs use `mixMoments`, which drops recent gradients
+   * Adds a delta to the optimizer's moments at the next step boundary. A late delta may exceed what is left of the
+   * second moment, so that moment never falls below a quarter of itself or an eighth of the first delta's square.
+   * @default pairs use `mixMoments`, which drops recent gradients
    */
   addMoments?: ((offset: number, delta: Moments) => Promise<void>) | undefined
 }
 
 /**
- * Running means of the gradient and of its square, bias-corrected so that optimizers of different ages can be compared. Where an
- * optimizer keeps only momentum, `second` holds the mean square of that tensor's momentum, which gives its scale.
+ * Running means of the gradient and of its square, bias-corrected so that optimizers of different ages can be compared.
+ * Where an optimizer has only momentum, `second` holds the mean square of that tensor's momentum, which gives its
+ * scale.
  */
 export interface Moments {
-  /** May be empty, to read or mix the second moment alone. */
+  /** The first moment. It may be empty, to read or mix the second moment alone. */
   first: Float32Array<SharedArrayBuffer>
   second: Float32Array<SharedArrayBuffer>
 }
@@ -60,7 +66,7 @@ export interface Moments {
 /** How much of the way to a partner's moments to go, each in [0, 1). */
 export type MomentShares = Record<keyof Moments, number>
 
-/** Mean losses in nats per token. */
+/** The mean loss of a batch before and after a trial delta, in nats per token. */
 export interface Trial {
   before: number
   after: number
@@ -81,15 +87,15 @@ export type GradientReducer = (
 ) => Promise<void>
 
 export interface SumInit {
-  /** @default the step's only sum, of all tensors */
+  /** Which of the step's sums this is. @default the step's only sum, of all tensors */
   name?: SumName | undefined
-  /** Called before the reducer resolves, if there was a round. */
+  /** Called before the reducer resolves, if there was an averaging round. */
   onOutcome?: ((outcome: SumOutcome) => void) | undefined
 }
 
 /** Which sum of its step a gradient is for. Only gradients with equal names are summed. */
 export interface SumName {
-  /** Sums that this step has had before, as with several optimizers. */
+  /** The number of earlier sums in this step, as with several optimizers. */
   place: number
   /** A 32-bit hash of the tensors that have a gradient; 0 for all. */
   tensors: number
@@ -106,7 +112,7 @@ export interface SumOutcome {
 
 /** The time of a read or write, in the writer's steps. */
 export interface Stamp {
-  /** Local steps finished before it. */
+  /** The number of local steps finished before the read or write. */
   step: number
 }
 
@@ -116,11 +122,14 @@ export interface Applied extends Stamp {
    * Undefined unless asked for, and where the writer cannot say.
    */
   slope?: number | undefined
-  /** The part of it that an honest partner with other data may cause. @default 0 */
+  /** The amount of `slope` that an honest partner with other data may cause. @default 0 */
   tolerance?: number
 }
 
-/** In a page that is not isolated, which has no such buffers and one thread, an ordinary one does. */
+/**
+ * A page that is not cross-origin isolated has no SharedArrayBuffer. It also has only one thread, so an ordinary buffer
+ * serves.
+ */
 const SharedBuffer = globalThis.SharedArrayBuffer ?? (ArrayBuffer as unknown as SharedArrayBufferConstructor)
 
 export function sharedFloats(length: number): Float32Array<SharedArrayBuffer> {

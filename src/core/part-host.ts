@@ -3,7 +3,7 @@ import type { ParameterLayout } from './layout.ts'
 /** Hands a micro-batch to the peers with other parts of a model. */
 export interface PartLink<Call, Result> {
   /**
-   * Reads `values` and writes `answer` until it settles, and not afterwards.
+   * Sends `values` and fills `answer`. Both vectors are in use until the promise settles, and not afterwards.
    * @throws the signal's reason
    */
   pass(
@@ -16,16 +16,16 @@ export interface PartLink<Call, Result> {
 
 /** One of several parts of a model, as the rest of its peer sees it: answers the calls of other peers, and calls them. */
 export interface PartHost<Call, Result> extends PartLink<Call, Result> {
-  /** From 0. The first part has the text. */
+  /** The part's index, counted from 0. The first part has the training data. */
   readonly index: number
   /** Number of parts. */
   readonly count: number
-  /** Values that a micro-batch has between any two parts, at most. */
+  /** The largest number of values that a micro-batch has between any two parts. */
   readonly activations: number
-  /** Micro-batches of other peers for which it has room at once. */
+  /** The number of other peers' micro-batches for which this part has room at once. */
   readonly places: number
-  /** Of the parameters of every part. */
+  /** The parameter layout of every part. */
   readonly layouts: readonly ParameterLayout[]
-  /** Says where values go from here. Without it the part cannot compute. */
+  /** Sets the link to which this part passes its values. Call it before the part computes anything. */
   connect(next: PartLink<Call, Result>): void
 }

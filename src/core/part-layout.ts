@@ -1,20 +1,20 @@
 import { layoutParameters, type ParameterLayout, type TensorSpec } from './layout.ts'
 
-/** A model that several peers share. Stages follow each other; slices are parts of every layer. */
+/** How a model is split among peers. Stages follow each other; slices each hold a share of every layer. */
 export interface Division {
   kind: 'stage' | 'slice'
   count: number
-  /** Of a base in each stage. @default stages take about equal time */
+  /** The number of the base's blocks in each stage. @default stages take about equal time */
   blocks?: readonly number[] | undefined
 }
 
-/** The shard of a stage or slice; of several, the first one. */
+/** The name of a stage or slice, which is also that of its first shard. */
 export const partName = (kind: Division['kind'], index: number): string => `${kind}-${index}`
 
 /** Whether this names a whole stage, slice or expert. */
 export const isPart = (name: string): boolean => /^(stage|slice|expert)-\d+$/.test(name)
 
-/** By index. */
+/** The names of all stages or slices, in the order of their indices. */
 export const partNames = ({ kind, count }: Division): string[] =>
   Array.from({ length: count }, (_, index) => partName(kind, index))
 
@@ -25,8 +25,8 @@ export function partOf(shard: string): number | undefined {
 }
 
 /**
- * The vector of a peer that hosts one stage or slice of a model. Its shards are named after that part, so that others find its hosts:
- * `stage-1`, `stage-1.1`, `stage-1.2`.
+ * Lays out the vector of a peer that hosts one stage or slice of a model. Its shards are named after that part, so that
+ * others find its hosts: `stage-1`, `stage-1.1`, `stage-1.2`.
  */
 export function layoutPart(specs: readonly TensorSpec[], part: string, shardCount: number | 'auto'): ParameterLayout {
   const { tensors, shards, length } = layoutParameters(specs, shardCount)

@@ -5,17 +5,17 @@ import { MurmurError } from './errors.ts'
 import { hashFile } from './hash-file.ts'
 import { storageError } from './storage.ts'
 
-/** What there is of something that is being fetched. */
+/** The bytes that have arrived so far of something that is being fetched. */
 export interface Received {
-  /** Bytes, from the beginning. */
+  /** The number of bytes received, which are contiguous from the beginning. */
   readonly length: number
   append(chunk: Uint8Array): Promise<void>
   clear(): Promise<void>
-  /** The SHA-256 of all of it. */
+  /** Computes the SHA-256 of all received bytes. */
   hash(signal: AbortSignal): Promise<string>
 }
 
-/** On the disk, where the next attempt finds it. */
+/** An unfinished download on the disk, from which the next attempt can resume. */
 export class PartialFile implements Received, AsyncDisposable {
   readonly #path: string
   readonly #file: FileHandle
@@ -39,7 +39,7 @@ export class PartialFile implements Received, AsyncDisposable {
   /** @throws MurmurError `STORAGE_FAILED` */
   async append(chunk: Uint8Array): Promise<void> {
     try {
-      // By position, so that a second process that fetches the same file does no harm.
+      // Writes name their position, so that a second process that fetches the same file does no harm.
       for (let at = 0; at < chunk.length; )
         at += (await this.#file.write(chunk, at, null, this.#length + at)).bytesWritten
     } catch (error) {
@@ -61,7 +61,11 @@ export class PartialFile implements Received, AsyncDisposable {
     await this.#file.sync()
   }
 
-  /** Before a large file fills the disk. @param variable moves its folder @throws MurmurError `STORAGE_FAILED` */
+  /**
+   * Checks that the disk has room for a file of this size. Call it before downloading a large file.
+   * @param variable the environment variable that moves the file's folder
+   * @throws MurmurError `STORAGE_FAILED`
+   */
   async requireRoom(bytes: number, variable = 'XDG_CACHE_HOME'): Promise<void> {
     const { bavail, bsize } = await statfs(this.#path)
     const [needed, free] = [bytes - this.#length, bavail * bsize]

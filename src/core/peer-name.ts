@@ -1,23 +1,28 @@
 import { MurmurError } from './errors.ts'
 
-/** Letters, digits, `.`, `_`, `-`, and spaces between them: 64 characters at most. Received names are untrusted input. */
+/**
+ * A valid peer name: at most 64 letters, digits, `.`, `_`, `-` and inner spaces. Received names are untrusted input.
+ */
 export const PEER_NAME = /^(?! )[\p{L}\p{N}._ -]{1,64}(?<! )$/u
 
-/** A peer's name from its host's, without the domain. */
+/** Derives a peer's name from a host name, without the domain. */
 export function peerNameOf(host: string): string {
   const [first = ''] = host.split('.')
   const name = first.replaceAll(/[^\p{L}\p{N}_-]/gu, '-').slice(0, 64)
   return PEER_NAME.test(name) ? name : 'peer'
 }
 
-/** Others would refuse the statuses of a peer with another kind of name. @throws MurmurError `USAGE` */
+/**
+ * Checks a name against `PEER_NAME`, because others would refuse the statuses of a peer with an invalid one. @throws
+ * MurmurError `USAGE`
+ */
 export function requirePeerName(name: string): string {
   if (PEER_NAME.test(name)) return name
   const message = `Expected \`name\` to be one to 64 letters, digits, \`.\`, \`_\`, \`-\` or inner spaces, got ${JSON.stringify(name)}`
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** An id as peers of the real mesh have it, in base 58. */
+/** The form of a peer id on the real network, in base 58. */
 export const PEER_ID = /^[1-9A-HJ-NP-Za-km-z]{46,64}$/
 
 /** What a peer is called wherever another has the same name, as sites on one machine do by default. */

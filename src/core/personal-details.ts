@@ -18,29 +18,35 @@ export interface PersonalDetails {
   found: Record<string, number>
   /** How many answers hold each kind. Absent if none does, and in records of earlier releases. */
   answers?: Record<string, number> | undefined
-  /** Whether placeholders stand in for them. */
+  /** Whether placeholders stand in for the details. */
   replaced: boolean
-  /** Whether earlier steps or rounds trained without placeholders, so that the model may hold details all the same. */
+  /**
+   * Whether earlier steps or training rounds trained without placeholders, so that the model may hold details all the
+   * same.
+   */
   trainedUnredacted: boolean
   /** Whether names were looked for. */
   namesChecked: boolean
-  /** Absent until the check has run. */
+  /** How many details the model can reproduce. Absent until that check has run. */
   completed?: CompletedDetails | undefined
 }
 
 export interface CompletedDetails {
-  /** Distinct details that were tried. */
+  /** The number of distinct details that were tried. */
   of: number
-  /** Those whose every token the model finds the most probable, after the text before them. */
+  /** The number of details whose every token the model finds the most probable, after the text before them. */
   model: number
-  /** The same for its base; null if it has none. */
+  /** The same count for the model's base; null if it has none. */
   base: number | null
 }
 
-/** Order numbers and timestamps are long numbers too, so those alone are no cause for a warning. */
+/**
+ * Whether a kind of detail justifies a warning. Long numbers alone do not, because order numbers and timestamps are
+ * among them.
+ */
 export const isPersonal = (kind: string): boolean => kind !== 'number'
 
-/** "3 phone numbers" */
+/** Words a count of details, such as "3 phone numbers". */
 export function detailCountText(kind: string, count: number): string {
   const [one, many] = Object.hasOwn(NOUNS, kind)
     ? NOUNS[kind as DetailKind]
@@ -48,7 +54,10 @@ export function detailCountText(kind: string, count: number): string {
   return `${count} ${count === 1 ? one : many}`
 }
 
-/** Validation is redacted too, so no score shows that a model writes placeholders. Undefined if no answer holds one. */
+/**
+ * Words a warning that the model learns to write placeholders; undefined if no answer holds one. Validation data is
+ * redacted too, so no score would show it.
+ */
 export function placeholdersText({
   answers = {},
   replaced,

@@ -1,9 +1,9 @@
-/** What a queue puts in order. */
+/** An item of a `PriorityQueue`. */
 export interface Queued {
   readonly at: number
   /** Breaks ties: the lower one comes first. */
   readonly sequence: number
-  /** Index in the heap; -1 outside of it. */
+  /** The item's index in the heap; -1 while it is not queued. */
   place: number
 }
 

@@ -15,18 +15,27 @@ type Audit = 'exchanges' | { sender: Role; content: TransferEvent['content'] }
 type Traits<S extends Schemas> = {
   /** The JSON messages. `ask` and `answer` in network/request.ts need a `question` and an `answer`. */
   schemas: S
-  /** `summed-gradients`: allowed only under all-reduce, where a site's parameters and optimizer are made of sums alone. */
+  /**
+   * Whether a run with secure aggregation may use it. With `summed-gradients` it may only under all-reduce, where a
+   * site's parameters and optimizer are made of sums alone.
+   */
   inSecureRun: 'allowed' | 'refused' | 'summed-gradients'
 } & Disclosed
 
-/** The category of the bytes that follow the messages, or else of the subject. Whatever carries the model must be audited. */
+/**
+ * What a protocol discloses: the category of the bytes that follow its messages, or else of the messages' subject.
+ * Whatever carries the model must be audited.
+ */
 type Disclosed = { discloses: 'model'; audit: Audit } | { discloses: Exclude<CategoryName, 'model'>; audit?: Audit }
 
 type Deadline = number | 'adaptive'
 
 type ProtocolInit<S extends Schemas, D extends Deadline> = Traits<S> & {
   id: `/murmuration/${string}`
-  /** For an answer, or in a long stream for the next sign of progress. `adaptive`: the caller derives it from link, model or settings. */
+  /**
+   * The longest wait for an answer, or in a long stream for the next sign of progress. With `adaptive`, the caller
+   * derives it from link, model or settings.
+   */
   deadlineMs: D
   /** Whether a peer contributes nothing to a swarm that speaks another version. */
   isEssential?: true
@@ -36,7 +45,7 @@ export type Protocol<S extends Schemas = Schemas, D extends Deadline = Deadline>
 
 type TopicInit = Traits<Schemas> & {
   name: string
-  /** What follows the run in the topic's id. @default the name */
+  /** The segment that follows the run id in the topic's id. @default the name */
   segment?: string
 }
 
@@ -48,6 +57,7 @@ const topics = new Map<string, Topic>()
 
 const nameIn = (id: string): string | undefined => /^\/murmuration\/([^/]+)/.exec(id)?.[1]
 
+/** Registers a stream protocol. Call it once for each id, when its module loads. */
 export function declareProtocol<S extends Schemas, D extends Deadline>(init: ProtocolInit<S, D>): Protocol<S, D> {
   if (protocols.has(init.id)) throw new Error(`${init.id} is declared twice`)
   const protocol = { ...init, name: nameIn(init.id)! }
@@ -56,6 +66,7 @@ export function declareProtocol<S extends Schemas, D extends Deadline>(init: Pro
   return protocol
 }
 
+/** Registers a gossip topic. Call it once for each topic, when its module loads. */
 export function declareTopic(init: TopicInit): Topic {
   const { segment = init.name } = init
   if (topics.has(segment)) throw new Error(`The topic ${init.name} is declared twice`)
@@ -64,7 +75,10 @@ export function declareTopic(init: TopicInit): Topic {
   return topic
 }
 
-/** An id that is derived from a declared one, as for a round's roll call or a group's final mean, is found by its name. */
+/**
+ * Finds a protocol's declaration. An id that is derived from a declared one, as for an averaging round's roll call or a
+ * group's final mean, is found by its name.
+ */
 export const findProtocol = (id: string): Protocol | undefined => protocols.get(id) ?? protocolsByName.get(nameIn(id))
 
 export function findTopic(id: string): Topic | undefined {

@@ -1,4 +1,4 @@
-/** A random UUID (RFC 9562, version 4). Not `crypto.randomUUID`, which pages without https lack. */
+/** A random UUID (RFC 9562, version 4). It does not use `crypto.randomUUID`, which pages without https lack. */
 export function randomId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16))
   bytes[6] = (bytes[6]! & 0x0f) | 0x40

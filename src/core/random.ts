@@ -47,23 +47,26 @@ export class Random {
     return t >>> 0
   }
 
-  /** Uniform in [0, 1), 32 bits of resolution. */
+  /** Draws a uniform number in [0, 1), with 32 bits of resolution. */
   next(): number {
     return this.#bits() / 4294967296
   }
 
-  /** Uniform integer in [0, n). n must be in [1, 2^32]. */
+  /** Draws a uniform integer in [0, n). n must be in [1, 2^32]. */
   integer(n: number): number {
     return Math.floor(this.next() * n)
   }
 
-  /** Standard normal, Box-Muller. */
+  /** Draws a standard normal number by the Box-Muller transform. */
   normal(): number {
     const radius = Math.sqrt(-2 * Math.log(1 - this.next()))
     return radius * Math.cos(2 * Math.PI * this.next())
   }
 
-  /** Lognormal, clipped to the bounds, which are two standard deviations from the median. They must be > 0. */
+  /**
+   * Draws a lognormal number, clipped to the bounds, which are two standard deviations from the median. They must be >
+   * 0.
+   */
   lognormal(least: number, most: number): number {
     const drawn = Math.sqrt(least * most) * (most / least) ** (this.normal() / 4)
     return Math.min(most, Math.max(least, drawn))
@@ -74,7 +77,7 @@ export class Random {
     return new Random(`${this.#name}/${label}`)
   }
 
-  /** In-place Fisher-Yates. */
+  /** Shuffles the items in place (Fisher-Yates). */
   shuffle<T>(items: T[]): T[] {
     for (let i = items.length - 1; i > 0; i--) {
       const j = this.integer(i + 1)

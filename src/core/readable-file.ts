@@ -1,4 +1,4 @@
-/** What reads any part of a file: Node's `FileHandle`, or a browser's file. */
+/** A file that can be read at any position: Node's `FileHandle`, or a browser's file. */
 export interface ReadableFile {
   stat(): Promise<{ size: number }>
   /** Fills some bytes of `into` from a position of the file. @returns how many were read, 0 at its end */

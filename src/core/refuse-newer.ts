@@ -1,11 +1,12 @@
 import { open } from 'node:fs/promises'
 import { checkTag, parseStored, type StoredFormat } from './stored-formats.ts'
 
-/** Bytes read at each end: more than a line of a log, or one of our JSON files. */
+/** The bytes read at each end of a file. This is more than a line of a log, or one of our JSON files. */
 const WINDOW = 4 * 1024 * 1024
 
 /**
- * For code that replaces or appends to a file without reading it. Of a log, the first and last lines count.
+ * Refuses a file that a newer release wrote. Call it before replacing or appending to a file without reading it. In a
+ * log, only the first and last lines are checked.
  * @throws MurmurError `FORMAT_TOO_NEW`; a file that cannot be read is left for its writer to report
  */
 export async function refuseNewer(format: StoredFormat, path: string): Promise<void> {

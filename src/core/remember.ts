@@ -1,4 +1,4 @@
-/** Puts an entry last, and forgets the first one if there are more than `most`. */
+/** Sets an entry as the newest of a bounded map, and drops the oldest one if there are more than `most`. */
 export function remember<K, V>(entries: Map<K, V>, key: K, value: V, most: number): void {
   entries.delete(key)
   entries.set(key, value)

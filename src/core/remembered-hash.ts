@@ -6,7 +6,7 @@ import { hashFile } from './hash-file.ts'
 import { sha256Of } from './sha256.ts'
 import { makeDirectory } from './storage.ts'
 
-/** A smaller file is read about as fast as its note. */
+/** A smaller file is hashed about as fast as its remembered hash is read. */
 const LEAST_BYTES = 2 ** 20
 
 /** Milliseconds within which two writes may get the same time, where a file system counts in seconds and where it is finer. */
@@ -27,7 +27,7 @@ export async function rememberedHash(path: string, signal?: AbortSignal): Promis
   return hash
 }
 
-/** For a file that this process has just verified and moved into place. */
+/** Stores the hash of a file that this process has just verified and moved into place. */
 export async function rememberHash(path: string, sha256: string): Promise<void> {
   const note = await noteOn(path)
   if (note) await write(note, sha256)
@@ -40,7 +40,10 @@ interface Note {
   isSettled: boolean
 }
 
-/** Notes lie in the user's cache, because a cluster's models are often read-only. Undefined if this file gets none. */
+/**
+ * Locates the note that holds a file's hash; undefined if this file gets none. Notes lie in the user's cache, because a
+ * cluster's models are often read-only.
+ */
 async function noteOn(file: string): Promise<Note | undefined> {
   try {
     const { ino, size, mtimeNs, ctimeNs, ctimeMs } = await stat(file, { bigint: true })

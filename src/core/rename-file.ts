@@ -2,7 +2,7 @@ import { rename, stat } from 'node:fs/promises'
 import { type Clock, systemClock } from './clock.ts'
 import { isBlockedRename } from './storage.ts'
 
-/** Milliseconds: a virus scanner may need that long for a large file. */
+/** The longest wait for a blocked rename. A virus scanner may need that long for a large file. */
 const PATIENCE_MS = 60_000
 const RETRY_MS = 100
 
@@ -12,7 +12,7 @@ export async function renameFile(from: string, to: string, clock: Clock = system
     try {
       return await rename(from, to)
     } catch (error) {
-      // Windows gives the same error for a folder in the way.
+      // Windows gives the same error for a folder in the way. A target that cannot be examined is taken for no folder.
       const target = await stat(to).catch(() => undefined)
       if (!isBlockedRename(error) || target?.isDirectory() || waited >= PATIENCE_MS) throw error
     }

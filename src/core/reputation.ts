@@ -1,55 +1,65 @@
 import type { Clock } from './clock.ts'
 import { remember } from './remember.ts'
 
-/** How much a peer can have proven: each failure halves it, so that one that always delivered may fail a few times, as while it slept. */
+/**
+ * The highest trust that a peer can earn, at one point a delivery. Each failure halves it, so a peer that always
+ * delivered may fail a few times, as while it slept.
+ */
 const MOST_TRUST = 16
 
-/** Milliseconds for which a peer is avoided that failed: doubled with every failure in a row. */
+/** Milliseconds for which a peer is avoided after a failure. The time doubles with every failure in a row. */
 const REST = { first: 5000, longest: 3_600_000 }
 
-/** Failures in a row after which a peer is replaced where it has a task of its own. */
+/** After this many failures in a row, a peer that has a task of its own is replaced. */
 const KEEPS_FAILING = 3
 
 /** Share of the time that may be lost with peers that have proven nothing yet, while there are others. */
 const TRIAL_SHARE = 0.05
 
-/** Peers remembered at most, of either kind. */
+/** The largest number of peers in each of the tables below. */
 const MOST_REMEMBERED = 4096
 
 /**
- * Milliseconds to wait for a peer's first answer: at least, and in proportion to the slowest of the latest answers. Doubled with every
- * failure in a row, so that a peer behind a slow link gets its chance.
+ * The wait for a peer's first answer: at least `least` milliseconds, and `factor` times the slowest of the latest
+ * answers. It doubles with every failure in a row, so that a peer behind a slow link gets its chance.
  */
 const PATIENCE = { least: 2000, factor: 8, remembered: 16, mostDoublings: 5 }
 
-/** A peer is silent that has not answered for so many milliseconds, and for so many times as long as the slowest of the latest answers took. */
+/**
+ * A peer counts as silent if it has not answered for `ms`, and for `factor` times as long as the slowest of the latest
+ * answers took.
+ */
 const SILENT = { ms: 500, factor: 2 }
 
 /** Milliseconds in which a peer may take up an invitation. */
 const INVITED_MS = 60_000
 
-/** Offers withdrawn in a row that count as a failure: two peers whose offers cross withdraw one now and then. */
+/** This many offers withdrawn in a row count as a failure. Two peers whose offers cross withdraw one now and then. */
 const MOST_WITHDRAWN = 3
 
 /**
- * What the other peers have proven to this one. A peer can say anything about itself, and new identities are free: partners are therefore
- * picked, answered and kept by what they have done. Every part of a peer that works with others reports to the same record.
+ * Records how the other peers have behaved towards this one. A peer can say anything about itself, and new identities
+ * are free, so partners are picked, answered and retained by what they have done. Every component that works with other
+ * peers reports to the same record.
  */
 export class Reputation {
   readonly #clock: Pick<Clock, 'now'>
-  /** Peers that delivered, the latest last. */
+  /** The trust of each peer that has delivered, the latest last. */
   readonly #trust = new Map<string, number>()
-  /** Those that failed, or are slow, the latest last. */
+  /** The peers that are avoided because they failed or are slow, the latest last. */
   readonly #resting = new Map<string, { failures: number; until: number; since: number }>()
-  /** Those that wasted this peer's time, and until when it refuses them. */
+  /** The peers that wasted this peer's time, and until when it refuses them. */
   readonly #refused = new Map<string, number>()
-  /** Until when each is invited. */
+  /** The time until which each invited peer may take up its invitation. */
   readonly #invited = new Map<string, number>()
-  /** Offers that a peer has withdrawn since it last delivered. */
+  /** The number of offers that each peer has withdrawn since it last delivered. */
   readonly #withdrawn = new Map<string, number>()
-  /** Those of which a proven peer says that they delivered. */
+  /** The peers that have delivered according to a proven peer. */
   readonly #vouchedFor = new Map<string, true>()
-  /** When the next peer that has proven nothing may be picked, and when one that asks may be answered: who asks is at least there. */
+  /**
+   * The earliest times at which an unproven peer may next be picked, and answered. They are separate because a peer
+   * that asks is at least there.
+   */
   #nextPick = 0
   #nextAnswer = 0
   readonly #answers: number[] = []
@@ -58,14 +68,14 @@ export class Reputation {
     this.#clock = clock
   }
 
-  /** The peer did its part of an exchange, a round or a transfer. */
+  /** Records that a peer did its share of an exchange, an averaging round or a transfer. */
   delivered(peer: string): void {
     this.#resting.delete(peer)
     this.#withdrawn.delete(peer)
     remember(this.#trust, peer, Math.min(MOST_TRUST, (this.#trust.get(peer) ?? 0) + 1), MOST_REMEMBERED)
   }
 
-  /** It did not, which took this peer `ms`. */
+  /** Records that a peer failed to deliver, which cost this peer `ms`. */
   failed(peer: string, ms: number): void {
     const now = this.#clock.now()
     const trust = this.#trust.get(peer) ?? 0
@@ -78,19 +88,22 @@ export class Reputation {
     remember(this.#resting, peer, { failures: failures + 1, until, since: now }, MOST_REMEMBERED)
   }
 
-  /** This peer did something else, after it had waited so long for one that may still answer. It counts where those that are there answer sooner. */
+  /**
+   * Records that this peer turned to something else after waiting `ms` for a peer that may still answer. The time
+   * counts as lost only if live peers answer sooner.
+   */
   waited(peer: string, ms: number): void {
     const isSilent = ms > Math.max(SILENT.ms, SILENT.factor * Math.max(...this.#answers))
     if (isSilent && !this.isProven(peer)) this.#nextPick = this.#afterLosing(ms, this.#nextPick)
   }
 
-  /** The peer asked for this one's time and did not use it. */
+  /** Records that a peer asked for `ms` of this one's time and did not use it. */
   wasted(peer: string, ms: number): void {
     this.#refuse(peer, ms)
     this.failed(peer, ms)
   }
 
-  /** The peer asked for this one's time and took that back soon. */
+  /** Records that a peer asked for this one's time and withdrew its offer after `ms`. */
   withdrew(peer: string, ms: number): void {
     const withdrawn = 1 + (this.#withdrawn.get(peer) ?? 0)
     remember(this.#withdrawn, peer, withdrawn, MOST_REMEMBERED)
@@ -98,18 +111,24 @@ export class Reputation {
     else this.wasted(peer, ms)
   }
 
-  /** For a while, in proportion to what it took, a peer gets no more of this one's time until it has proven something. */
+  /** Refuses an unproven peer's requests for a while, in proportion to the time that it took. */
   #refuse(peer: string, ms: number): void {
     if (!this.isProven(peer)) this.#nextAnswer = this.#afterLosing(ms, this.#nextAnswer)
     remember(this.#refused, peer, this.#clock.now() + ms / TRIAL_SHARE, MOST_REMEMBERED)
   }
 
-  /** A peer says that others delivered, which counts if it is proven itself: so peers find each other among many that do nothing. */
+  /**
+   * Records one peer's claim that others delivered, which counts only if it is proven itself. Honest peers thus find
+   * each other among many that do nothing.
+   */
   vouched(by: string, peers: readonly string[]): void {
     if (this.isProven(by)) for (const peer of peers) remember(this.#vouchedFor, peer, true, MOST_REMEMBERED)
   }
 
-  /** This peer asks another to fetch something from it, and may call that off midway. It then neither refuses nor blames that one. */
+  /**
+   * Records that this peer has asked another to fetch something from it, and may call that off midway. The invited peer
+   * is then neither refused nor blamed.
+   */
   invite(peer: string): void {
     remember(this.#invited, peer, this.#clock.now() + INVITED_MS, MOST_REMEMBERED)
   }
@@ -118,7 +137,7 @@ export class Reputation {
     return (this.#invited.get(peer) ?? 0) > this.#clock.now()
   }
 
-  /** Avoids a peer for a while that did nothing wrong. */
+  /** Avoids a peer for `ms` without counting a failure. */
   rest(peer: string, ms: number): void {
     const now = this.#clock.now()
     const { failures, until } = this.#resting.get(peer) ?? { failures: 0, until: 0 }
@@ -154,8 +173,8 @@ export class Reputation {
   }
 
   /**
-   * Those of some peers with whom to work next: all that do not rest, and while too much time was lost with peers that had proven nothing,
-   * only those that have, and those that they vouch for. If there is none, the best that there are.
+   * Selects the peers to work with next: all that are not resting. After too much time was lost with unproven peers, it
+   * selects only proven ones and those that they vouch for. If none qualifies, it returns the best that there are.
    */
   best(peers: readonly string[]): readonly string[] {
     const mayTry = this.#clock.now() >= this.#nextPick
@@ -173,7 +192,9 @@ export class Reputation {
     return peers
   }
 
-  /** The peer is there: it gave its first answer after so many milliseconds. That says nothing about what it did since it was asked. */
+  /**
+   * Records that a peer gave its first answer after `ms`. That ends its rest, unless the rest began after it was asked.
+   */
   answered(peer: string, ms: number): void {
     const askedAt = this.#clock.now() - ms
     if ((this.#resting.get(peer)?.since ?? 0) <= askedAt) this.#resting.delete(peer)

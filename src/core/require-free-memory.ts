@@ -3,9 +3,9 @@ import { MurmurError } from './errors.ts'
 import { obtainableMemory } from './free-memory.ts'
 
 /**
- * Called before a file's parameters are read.
+ * Checks that a model fits into memory. Call it before the file's parameters are read.
  * @param remedy what else the user can do; the end of a sentence
- * @throws MurmurError `USAGE` if they need more memory than is free
+ * @throws MurmurError `USAGE` if the parameters need more memory than is free
  */
 export function requireFreeMemory(path: string, needed: number, remedy = ''): void {
   const free = obtainableMemory()

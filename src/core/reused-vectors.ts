@@ -2,17 +2,17 @@ import type { ParameterHost } from './parameters.ts'
 
 type Vector = Float32Array<SharedArrayBuffer>
 
-/** Of each host, vectors whose users have ended. */
+/** For each host, the vectors that their users have released. */
 const unused = new WeakMap<ParameterHost, Vector[]>()
 
 export interface ReusedVectors {
-  /** The same parameters, with vectors of former users where their lengths fit. */
+  /** The same host, except that `allocate` reuses released vectors of the right length. */
   readonly parameters: ParameterHost
-  /** Their user has ended, and the next one may get them. */
+  /** Hands all allocated vectors back for the next user. Call it only when none of them is in use any more. */
   release(): void
 }
 
-/** For users of one host that follow each other: a host frees its memory only with itself. */
+/** Wraps a host so that successive users share its vectors, because a host frees its memory only with itself. */
 export function reusedVectors(host: ParameterHost): ReusedVectors {
   const free = unused.get(host) ?? []
   unused.set(host, free)

@@ -16,13 +16,13 @@ export interface Score {
   loss: number
   /** Share of the examples whose answer greedy decoding reproduces; null for data without answers. */
   exactMatch: number | null
-  /** Validation examples; null if unknown. */
+  /** The number of validation examples; null if unknown. */
   count: number | null
-  /** Only for long answers: how many were generated for the metrics `chrF` and `ended`. */
+  /** The number of answers generated for the metrics `chrF` and `ended`. Set only for long answers. */
   generated?: number | undefined
   /** Share of the answers that were labels which the site never uses. Present only where that suggests a conflict between sites. */
   foreignLabels?: number | undefined
-  /** Such as `tokenAccuracy`, or those that a PyTorch site names. */
+  /** Further metrics by name, such as `tokenAccuracy` or those that a PyTorch site names. */
   metrics: Record<string, number>
 }
 
@@ -34,7 +34,10 @@ export interface Incident {
   step: number
 }
 
-/** What a site has spent of differential privacy, over all rounds. Null for a user's own loop, whose accountant murmur does not see. */
+/**
+ * What a site has spent of differential privacy, over all training rounds. Null for a user's own loop, whose accountant
+ * murmur does not see.
+ */
 export interface PrivacyGuarantee {
   epsilon: number | null
   delta: number | null
@@ -42,27 +45,30 @@ export interface PrivacyGuarantee {
 
 /** The model in a site's best/ beside its final one, both measured as the validations during the run are. */
 export interface BestScore {
-  /** The hash of its parameters. */
+  /** The hash of the best model's parameters. */
   model: string
-  /** The site's own step at that time. */
+  /** The site's own step at which the best model was taken. */
   step: number
-  /** Both losses are null without validation data. */
+  /** The best model's validation loss. Like `finalLoss`, it is null without validation data. */
   loss: number | null
   finalLoss: number | null
-  /** Only for classes and short answers. */
+  /** The best model's accuracy. Like `finalAccuracy`, it is set only for classes and short answers. */
   accuracy?: number | undefined
   finalAccuracy?: number | undefined
-  /** What the site counts for in the mean of these numbers. */
+  /** The site's weight in the mean of these numbers over all sites. */
   weight: number
-  /** Whether the site could deliver it in place of the final model. */
+  /** Whether the site could deliver the best model in place of the final one. */
   isOffered: boolean
 }
 
 /** What a site tells the others at the end. */
 export interface SiteScores {
-  /** Steps that it computed itself, without those whose sum lacked its gradient; null if unknown. */
+  /** The steps that the site computed itself, without those whose sum lacked its gradient; null if unknown. */
   steps: number | null
-  /** Its mean part of the sums that it was in. Only with secure aggregation or PowerSGD, which bound the weights. */
+  /**
+   * The site's mean share of the sums that it was in. Set only with secure aggregation or PowerSGD, which bound the
+   * weights.
+   */
   weight?: number | undefined
   /** Training and validation records that could not be used. Absent if there were none, or under privacy. */
   skipped?: number | undefined
@@ -72,62 +78,68 @@ export interface SiteScores {
   measuredLate: boolean
   /** Whether `before`, `after` and `curve` stay at that site. */
   withheld: boolean
-  /** Its validation loss during the run. */
+  /** The site's validation loss during the run. */
   curve: [step: number, loss: number][]
-  /** The latest of each kind; absent if there were none. */
+  /** The latest incidents of each kind; absent if there were none. */
   incidents?: Incident[] | undefined
-  /** Absent without differential privacy. */
+  /** The privacy budget that the site has spent. Absent without differential privacy. */
   privacy?: PrivacyGuarantee | undefined
-  /** Present if it found at its last validation that the model overfits. */
+  /** Present if the site found at its last validation that the model overfits. */
   overfits?: true | undefined
-  /** A report has it only where the validation loss was clearly lower before the end. */
+  /**
+   * The score of the site's best model. A report has it only where the validation loss was clearly lower before the
+   * end.
+   */
   best?: BestScore | undefined
 }
 
 export interface ReportedSite extends SiteScores {
-  /** Its peer id. */
+  /** The site's peer id. */
   id: string
   name: string
-  /** Training examples; null if unknown. */
+  /** The number of the site's training examples; null if unknown. */
   examples: number | null
-  /** Its share of all sites' steps. */
+  /** The site's share of all sites' steps. */
   share: number | null
-  /** Whether it ended with another model than the report's, or with none. */
+  /** Whether the site ended with another model than the report's, or with none. */
   otherModel: boolean
-  /** Why the model may lack its data. */
+  /** Why the model may lack the site's data. */
   missing: MissingReason | null
-  /** Only under `sparse`. */
+  /** How much of the site's training reached the shared model. Set only under `sparse`. */
   delivery?: SiteDelivery | undefined
 }
 
 /** A stage, slice, expert or trunk of a split model, as the run ended. */
 export interface ShardResult {
   name: string
-  /** 0, or the number of the organizer's order that last reset it. */
+  /** The number of the organizer's order that last reset the shard, or 0 if none did. */
   version: number
-  /** Of this version; of a missing shard, as last heard. */
+  /** The steps that this version was trained for. For a missing shard, it is the count last heard. */
   steps: number
-  /** SHA-256 of its parameters; null if the model lacks it. */
+  /** The SHA-256 of the shard's parameters; null if the model lacks the shard. */
   hash: string | null
-  /** Who has it, or last hosted a missing one; null for the trunk, and if unknown. */
+  /** The peer that has the shard, or last hosted a missing one; null for the trunk, and if unknown. */
   host: { peer: string; name: string } | null
 }
 
 /** What each site gained from a run: docs/guides/report.md. */
 export interface RunReport {
-  /** See `RunResult.model`. */
+  /** The hash of the final model: see `RunResult.model`. */
   model: string
   /** The hash of the model in best/, if the run delivers that in place of the final one. */
   bestModel?: string | undefined
   /** Share of the run at which it ended early; null if it did not. */
   stoppedAt: number | null
-  /** Absent if early stopping ended it. */
+  /** Set if the organizer ended the run early; absent if early stopping did. */
   stoppedBy?: 'organizer' | undefined
   sites: ReportedSite[]
-  /** Only of a split model. */
+  /** The state of each shard at the end. Set only for a split model. */
   shards?: readonly ShardResult[] | undefined
 }
 
-/** Long answers that are right rarely match exactly, so a share near zero cannot tell a good model from a broken one. */
+/**
+ * Whether the exact-match score is worth showing. Long answers that are right rarely match exactly, so a share near
+ * zero cannot tell a good model from a broken one.
+ */
 export const isExactMatchTelling = ({ exactMatch, generated }: Pick<Score, 'exactMatch' | 'generated'>): boolean =>
   exactMatch !== null && (generated === undefined || exactMatch >= 0.1)

@@ -32,7 +32,7 @@ export class SecretRandom {
     this.#entropy = entropy
   }
 
-  /** Uniform in (0, 1), 53 bits of resolution. */
+  /** Draws a uniform number in (0, 1), with 53 bits of resolution. */
   next(): number {
     const at = this.#draw()
     return (this.#words[at]! * 2 ** 21 + (this.#words[at + 1]! >>> 11) + 0.5) / 2 ** 53

@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto'
 /** SHA-256 of data that comes in pieces. */
 export interface Sha256 {
   update(data: string | Uint8Array): Sha256
-  /** The hash in hexadecimal. Nothing can be added after it. */
+  /** Returns the hash in hexadecimal. `update` must not be called afterwards. */
   hex(): string
 }
 
-/** Node refuses 2 GiB in one call. */
+/** The most bytes hashed in one call, because Node refuses 2 GiB. */
 const LARGEST_UPDATE = 2 ** 30
 
 export function startSha256(): Sha256 {
@@ -23,7 +23,7 @@ export function startSha256(): Sha256 {
   return started
 }
 
-/** SHA-256 of all parts, one after the other, in hexadecimal. */
+/** The SHA-256 of the concatenated arguments, in hexadecimal. */
 export function sha256Of(...parts: readonly (string | Uint8Array)[]): string {
   const hash = startSha256()
   for (const part of parts) hash.update(part)

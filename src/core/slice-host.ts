@@ -7,19 +7,19 @@ import type { PartHost, PartLink } from './part-host.ts'
  */
 export type SliceLink = PartLink<SliceCall, void>
 
-/** The passes of a micro-batch come in their order: all layers forward, then all backward if it trains. */
+/** One pass of a micro-batch. The passes come in order: all layers forward, then all backward if it trains. */
 export type SliceCall = { id: string } & SlicePass
 
 type SlicePass =
   /** Resolves when all slices have room for the micro-batch. The vectors are not used. */
   | { pass: 'begin'; trains: boolean }
   | { pass: 'forward'; layer: number; trains: boolean }
-  /** @param loss of the micro-batch, nats per token */
+  /** `loss` is the micro-batch's loss, in nats per token. */
   | { pass: 'backward'; layer: number; loss: number }
   /** No more passes will come, because one has failed. The vectors are not used. */
   | { pass: 'end' }
 
 export interface SliceHost extends PartHost<SliceCall, void> {
-  /** Those that are cut into slices. */
+  /** The number of layers that are cut into slices. */
   readonly layers: number
 }

@@ -11,14 +11,14 @@ const BARS = ' ▁▂▃▄▅▆▇█'
 /** An outlier lies beyond a quartile by so many interquartile ranges (Tukey's "far out"), and by this share of the median. */
 const FAR = { ranges: 3, share: 0.25 }
 
-/** @param values at least one */
+/** Computes the minimum, the quartiles and the maximum of at least one value. */
 export function quartilesOf(values: readonly number[]): Quartiles {
   const sorted = Float64Array.from(values).sort()
   const at = (share: number): number => sorted[Math.round(share * (sorted.length - 1))]!
   return [at(0), at(0.25), at(0.5), at(0.75), at(1)]
 }
 
-/** Counts in equal bins from the least value to the greatest. */
+/** Counts the values in equal bins from the least to the greatest. */
 export function histogramOf(values: readonly number[]): number[] {
   const [min, max] = [Math.min(...values), Math.max(...values)]
   const bins = Array<number>(BINS).fill(0)
@@ -26,7 +26,7 @@ export function histogramOf(values: readonly number[]): number[] {
   return bins
 }
 
-/** A character for each bin. Only an empty bin is blank, so that a single outlier shows. */
+/** Draws a histogram with one character for each bin. Only an empty bin is blank, so that a single outlier shows. */
 export function histogramText(bins: readonly number[]): string {
   const most = Math.max(...bins)
   return bins.map(count => BARS[Math.ceil(((BARS.length - 1) * count) / most)]).join('')

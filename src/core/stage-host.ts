@@ -10,9 +10,14 @@ export type StageLink = PartLink<StageCall, number>
 export interface StageCall {
   /** Names the micro-batch, in all stages and at every attempt. */
   id: string
-  /** The peer with the text, where the way ends. Undefined: the peer that calls. */
+  /**
+   * The peer with the training data, to which the last stage passes the micro-batch back. @default the peer that calls
+   */
   owner?: string | undefined
-  /** False measures the loss alone: nothing is kept, and no gradient comes back. */
+  /**
+   * Whether the micro-batch is trained on. Otherwise only its loss is measured: nothing is stored, and no gradient
+   * comes back.
+   */
   trains: boolean
 }
 

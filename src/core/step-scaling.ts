@@ -1,10 +1,10 @@
 /** What a site's optimizer must know of the other sites, so that their steps add up to a step on pooled data. */
 export interface StepScaling {
-  /** @default the site clips its gradient as if it were alone */
+  /** The norms by which the sites clip together. @default the site clips its gradient as if it were alone */
   norms?: GradientNorms | undefined
   /**
-   * The sites whose steps are averaged, at least 1. With n of them, Adam's second moment takes g^2 / n + (1 - 1 / n) m^2 in place
-   * of g^2, where m is the bias-corrected first moment: a pooled batch has 1 / n of the noise.
+   * The number of sites whose steps are averaged, at least 1. With n of them, Adam's second moment takes g^2 / n + (1 -
+   * 1 / n) m^2 in place of g^2, where m is the bias-corrected first moment: a pooled batch has 1 / n of the noise.
    */
   pooledSites: number
 }

@@ -1,6 +1,9 @@
 import type { Clock } from './clock.ts'
 
-/** Milliseconds since the call, with those that the machine slept: the time since boot may stand still then, and the date goes on. */
+/**
+ * Returns a function that gives the milliseconds since this call, including any that the machine slept. The monotonic
+ * clock may stand still during sleep, but the date goes on.
+ */
 export function stopwatch(clock: Pick<Clock, 'now' | 'date'>): () => number {
   const [now, date] = [clock.now(), clock.date()]
   return () => Math.max(clock.now() - now, clock.date() - date)

@@ -38,7 +38,10 @@ export function isErrno(error: unknown, ...codes: string[]): boolean {
   return error instanceof Error && codes.includes((error as NodeJS.ErrnoException).code ?? '')
 }
 
-/** How Windows refuses to rename an open file, or to replace one. WSL and SMB pass that on to other systems. */
+/**
+ * Whether an error is Windows' refusal to rename an open file, or to replace one. WSL and SMB pass that on to other
+ * systems.
+ */
 export function isBlockedRename(error: unknown): boolean {
   return isErrno(error, 'EPERM', 'EACCES', 'EBUSY') && (error as NodeJS.ErrnoException).syscall === 'rename'
 }
@@ -59,6 +62,7 @@ export async function makeDirectory(path: string): Promise<void> {
 
 async function firstMissing(path: string): Promise<string> {
   const parent = dirname(path)
+  // A parent that cannot be examined counts as missing. The caller's `mkdir` then reports why.
   const present = await stat(parent).catch(() => undefined)
   return present || parent === path ? path : await firstMissing(parent)
 }

@@ -48,7 +48,8 @@ const LONGEST_TAG = 64
 export const formatTag = (format: StoredFormat): string => `murmuration-${format}-${FORMAT_VERSIONS[format]}`
 
 /**
- * Call it before validating, so that newer data is not taken for damage, which may be skipped or replaced.
+ * Refuses a version that this release does not know. Call it before validating, so that newer data is not taken for
+ * damage, which may be skipped or replaced.
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export function requireVersion(format: StoredFormat, path: string, version: unknown): void {
@@ -77,7 +78,7 @@ export function withoutVersion(format: StoredFormat, path: string, document: unk
   return Number.isInteger(version) && Number(version) >= 1 ? rest : document
 }
 
-/** The same for JSON text; undefined if it is not JSON. @throws MurmurError `FORMAT_TOO_NEW` */
+/** Parses JSON text and applies `withoutVersion`; undefined if it is not JSON. @throws MurmurError `FORMAT_TOO_NEW` */
 export function parseStored(format: StoredFormat, path: string, text: string): unknown {
   try {
     return withoutVersion(format, path, JSON.parse(text))

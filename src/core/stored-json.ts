@@ -5,7 +5,11 @@ import { replaceFile } from './replace-file.ts'
 import { isErrno, storageError } from './storage.ts'
 import { FORMAT_VERSIONS, parseStored, type StoredFormat } from './stored-formats.ts'
 
-/** @returns undefined if there is no such file @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+/**
+ * Reads and validates a versioned JSON file.
+ * @returns undefined if there is no such file
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
+ */
 export async function readStored<T>(format: StoredFormat, path: string, schema: z.ZodType<T>): Promise<T | undefined> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     if (!isErrno(error, 'ENOENT', 'ENOTDIR')) throw storageError('read', path, error)

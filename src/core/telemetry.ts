@@ -41,16 +41,19 @@ export type TelemetryEvent =
 export interface TransferEvent {
   type: 'transfer'
   partner: string
-  /** Where it connected from. An observer's id says nothing, since it is new each time. */
+  /** The address from which the partner connected. An observer's id says nothing, since it is new each time. */
   address: string
-  /** The name of the protocol that carried it; absent from records that an older version wrote. */
+  /** The name of the protocol that carried the transfer; absent from records that an older version wrote. */
   protocol?: string | undefined
-  /** `base`: a piece of the run's base model or teacher. */
+  /** What was sent. `base` stands for a piece of the run's base model or teacher. */
   content: 'parameters' | 'samples' | 'expert' | 'optimizer' | 'base'
   bytes: number
 }
 
-/** Under `sparse`: recorded about every ten seconds and at the end, for this site and for those that report to it. */
+/**
+ * A site's delivery under `sparse`. It is recorded about every ten seconds and at the end, for this site and for those
+ * that report to it.
+ */
 export interface DeliveryEvent {
   type: 'delivery'
   peer: string
@@ -59,7 +62,7 @@ export interface DeliveryEvent {
 
 interface WaitingEvent {
   type: 'waiting'
-  /** Absent when the wait is over. */
+  /** What the site waits for; absent when the wait is over. */
   wait?: Wait | undefined
 }
 
@@ -71,7 +74,7 @@ interface OrderEvent {
 
 interface IncidentEvent extends Incident {
   type: 'incident'
-  /** Since it began. A partition can be told from a crash only once it has healed. */
+  /** Milliseconds since the incident began. A partition can be told from a crash only once it has healed. */
   agoMs?: number | undefined
 }
 
@@ -89,7 +92,7 @@ export interface StepEvent {
   loss: number
   /** Tokens trained on so far, by this peer. */
   tokens: number
-  /** Trained on by all peers, as far as this one knows. Only in a run whose length is in tokens. */
+  /** Tokens trained on by all peers, as far as this one knows. Set only in a run whose length is in tokens. */
   swarmTokens?: number
   /** Learning rate of this step. */
   learningRate: number
@@ -99,7 +102,7 @@ export interface StepEvent {
   stepMs: number
   /** Milliseconds since the previous step ended: steps, snapshots, deltas and waiting. */
   wallMs: number
-  /** Of `wallMs`; absent if it did not wait. */
+  /** The time within `wallMs` that was spent waiting; absent if there was none. */
   waited?: Waited | undefined
   /** Epsilon that the peer has spent on its data, and its budget; absent where it does not protect it. */
   privacy?: { spent: number; of: number } | undefined
@@ -107,24 +110,27 @@ export interface StepEvent {
 
 /** Milliseconds for which training stood still. */
 export interface Waited {
-  /** For a site that is slower, or away. */
+  /** The wait for a site that is slower, or away. */
   sitesMs: number
-  /** For parameters to travel, here or at the site that holds this one up. */
+  /** The wait for parameters to travel, here or at the site that holds this one up. */
   networkMs: number
 }
 
-/** Of an event between two peers. */
+/** The route of an event between two peers. */
 interface Routed {
-  /** How they were connected when it ended; absent if unknown. */
+  /** How the peers were connected when the event ended; absent if unknown. */
   path?: 'direct' | 'relayed' | undefined
 }
 
 export interface ExchangeEvent extends Routed {
   type: 'exchange'
   role: 'initiator' | 'responder'
-  /** The same on both sides. */
+  /** The exchange's id, which is the same on both sides. */
   id: string
-  /** `ALL_PEERS` for values published to all peers. Only their receivers know staleness and distance. */
+  /**
+   * The partner's peer id, or `ALL_PEERS` for values published to all peers. Only the receivers of those know staleness
+   * and distance.
+   */
   partner: string
   shard: string
   outcome: ExchangeOutcome
@@ -134,7 +140,7 @@ export interface ExchangeEvent extends Routed {
   weight: number
   /** Root mean square of (partner's - own) parameters over the shard. */
   distance: number
-  /** Under `sparse`: this site's outer learning rate, as a mean over the parameters that it has changed. */
+  /** This site's outer learning rate, as a mean over the parameters that it has changed. Set only under `sparse`. */
   outerRate?: number | undefined
   /** Bytes of this exchange sent by this peer, headers included. */
   bytesSent: number
@@ -147,10 +153,10 @@ export interface ExchangeEvent extends Routed {
 export interface CopyEvent {
   type: 'copy'
   shard: string
-  /** Whom it asked. */
+  /** The peer that was asked. */
   partner: string
   outcome: ExchangeOutcome
-  /** Local steps for which it had used the values before. */
+  /** The local steps for which the previous copy had been in use. */
   age: number
   /** Milliseconds from start to end. */
   ms: number
@@ -168,7 +174,7 @@ export interface CallsEvent extends Routed {
   partner: string
   /** The stage that was called. After the last one, the way leads back to the first. */
   shard: string
-  /** How long each call took that succeeded, milliseconds: all later stages are in it. */
+  /** The milliseconds that each successful call took, including all later stages. */
   ms: readonly number[]
   failed: number
   bytesSent: number
@@ -185,7 +191,7 @@ export interface AnswerEvent extends Routed {
   /** The model's name at the peer that answered. */
   model: string
   outcome: ExchangeOutcome
-  /** Tokens of the text, and those that came back. */
+  /** The number of tokens in the request. `answered` counts those that came back. */
   asked: number
   answered: number
   /** Milliseconds from start to end. */
@@ -195,7 +201,7 @@ export interface AnswerEvent extends Routed {
 /** The partner of a peer that publishes to all peers. */
 export const ALL_PEERS = '*'
 
-/** The shard of a synchronous round, which averages the whole model. */
+/** The shard of a synchronous averaging round, which covers the whole model. */
 export const ALL_SHARDS = 'all'
 
 export type ExchangeOutcome = 'ok' | ExchangeFailure
@@ -233,14 +239,17 @@ export interface StatusEvent {
   type: 'status'
   peer: string
   name?: string | undefined
-  /** `serving`: it answers with a model, and trains none. */
+  /**
+   * The peer's state. A peer that is `serving` trains nothing: it answers requests, or keeps the model for absent
+   * sites.
+   */
   state: 'joining' | 'training' | 'paused' | 'lingering' | 'serving' | 'leaving'
   /** Local steps finished. */
   step: number
   tokens: number
   /** Recent training loss, nats per token; null before the first step. */
   loss: number | null
-  /** Median of its recent exchanges, in local steps. */
+  /** The median staleness of the peer's recent exchanges, in local steps. */
   staleness: number
   tokensPerSecond: number
   backend: string
@@ -248,11 +257,14 @@ export interface StatusEvent {
   shards?: readonly string[]
 }
 
-/** Where the copy is of a stage, slice or sequence-routed expert that has one host or none. Recorded when that changes. */
+/**
+ * Says which member keeps the copy of a stage, slice or sequence-routed expert that has one host or none. It is
+ * recorded when that changes.
+ */
 export interface ShardCopyEvent {
   type: 'shard-copy'
   shard: string
-  /** Null if no member has a recent one. */
+  /** The member with the copy; null if none has a recent one. */
   holder: string | null
 }
 
@@ -275,7 +287,10 @@ export interface StateEvent {
   resumed?: { step: number; tokens: number }
   /** Names of the shards that the peer hosts from now on, where they have changed. */
   shards?: readonly string[]
-  /** Given on stopping, if best/ holds a clearly better model than the final one. `isUsed` says whether commands take it by default. */
+  /**
+   * The step of the model in best/, given on stopping if that is clearly better than the final one. `isUsed` says
+   * whether commands take it by default.
+   */
   best?: { step: number; isUsed: boolean }
 }
 
@@ -284,7 +299,7 @@ export interface CheckpointEvent {
   step: number
   path: string
   bytes: number
-  /** Of the whole checkpoint, as its metadata has it. */
+  /** The SHA-256 of the whole checkpoint, as its metadata has it. */
   sha256?: string | undefined
   ms: number
 }
@@ -302,7 +317,7 @@ export interface EvaluationEvent {
 /** At the end of a run, the peers that have finished set their parameters to their mean. */
 export interface FinalMeanEvent {
   type: 'final-mean'
-  /** Whose mean it is, this one included. */
+  /** The number of peers in the mean, this one included. */
   peers: number
   /** Root mean square of this peer's parameters minus the mean. */
   distance: number
@@ -319,9 +334,9 @@ export interface NamedSite {
 /** How far a run has come whose sites train together, or which has a deadline. Recorded every few seconds. */
 export interface ProgressEvent {
   type: 'progress'
-  /** Share of the run that is over at this site, in [0, 1]. */
+  /** The share of the run that is over at this site, in [0, 1]. */
   done: number
-  /** This site's steps in all; absent with a deadline. */
+  /** The number of steps that this site will make in all; absent with a deadline. */
   steps?: number | undefined
   millisecondsLeft?: number | undefined
   /** The site that this one has lately waited for most. */
@@ -339,25 +354,31 @@ export interface MissingSite extends NamedSite {
 
 /** The model that a site ends with. */
 export interface RunResult {
-  /** SHA-256 of its parameters, as little-endian float32. Where peers hold different parts, of the lines `<name> <hash>` of `shards`. */
+  /**
+   * The SHA-256 of the model's parameters, as little-endian float32. Where peers hold different parts, it is the hash
+   * of the lines `<name> <hash>` of `shards`.
+   */
   model: string
-  /** Whether it is the mean of several sites' models. */
+  /** Whether the model is the mean of several sites' models. */
   finalMean: boolean
   /** The other sites that end with the same model. */
   sharedWith: readonly NamedSite[]
-  /** Those that end with another one, as far as is known here. */
+  /** The sites that end with another model, as far as is known here. */
   notSharedWith: readonly NamedSite[]
-  /** May include this site. */
+  /** The sites whose data the model may lack. This site may be among them. */
   missing: readonly MissingSite[]
-  /** What to do about either; null if all is well. */
+  /** What to do about missing sites or differing models; null if all is well. */
   remedy: string | null
   /** A checkpoint of the mean, if this site refused it. */
   refusedMean?: string | undefined
-  /** Only of a split model. */
+  /** The state of each shard at the end. Set only for a split model. */
   shards?: readonly ShardResult[] | undefined
 }
 
-/** Without curves, and of a large swarm only the first sites: a line of the event log is bounded. */
+/**
+ * The run's report as an event. A line of the event log is bounded, so it has no curves, and only the first sites of a
+ * large swarm.
+ */
 export interface ReportEvent extends RunReport {
   type: 'report'
   omitted: number
@@ -369,20 +390,20 @@ interface ResultEvent extends RunResult {
 
 export interface WarningEvent {
   type: 'warning'
-  /** One of docs/reference/warnings.md. Events of other releases may have others. */
+  /** A reason from docs/reference/warnings.md. Events of other releases may have others. */
   reason: string
   message: string
 }
 
-/** Recorded when the trainer is ready. */
+/** Describes the trainer. It is recorded when the trainer is ready. */
 export interface TrainerEvent {
   type: 'trainer'
-  /** Such as `onnx-cpu`. */
+  /** The backend's name, such as `onnx-cpu`. */
   backend: string
   threads: number
   /** How a LoRA base and its activations are held. */
   memory?: string | undefined
-  /** Of the model. */
+  /** The number of the model's parameters. */
   parameters: number
   tokensPerStep: number
   /** Names of the shards that the peer hosts at first. */
@@ -392,7 +413,7 @@ export interface TrainerEvent {
 /** A sample of the process's memory. */
 export interface MemoryEvent {
   type: 'memory'
-  /** Bytes of this process. */
+  /** The resident bytes of this process. */
   resident: number
   /** Bytes available to the process in all: the container's limit, or else the machine's memory. */
   limit: number
@@ -403,17 +424,17 @@ export interface MemoryEvent {
 /** What the process spent on training or serving since its previous such event. */
 export interface CostEvent {
   type: 'cost'
-  /** Trained on or generated. */
+  /** The tokens trained on or generated. */
   tokens: number
-  /** Sent. */
+  /** The bytes sent. */
   bytes: number
   /** User and system time of all threads. */
   cpuSeconds: number
-  /** Absent if unknown. */
+  /** The energy used; absent if unknown. */
   energy?: Energy | undefined
 }
 
-/** `estimate`: from a wattage that the user gave. */
+/** Where a figure for energy comes from. An `estimate` rests on a wattage that the user gave. */
 export type EnergySource = 'rapl' | 'nvidia-smi' | 'estimate'
 
 export interface Energy {
@@ -427,7 +448,7 @@ export interface Cost {
   cpuSeconds: number
   cpuSecondsPerToken: number | null
   bytesPerToken: number | null
-  /** Absent if unknown; `estimated` if any of it is. */
+  /** The energy used; absent if unknown. It is `estimated` if any of it comes from an estimate. */
   energy?: Energy & { joulesPerToken: number | null; estimated: boolean }
 }
 
@@ -435,7 +456,10 @@ export interface Cost {
 export type Recorded<E extends TelemetryEvent = TelemetryEvent> = E & {
   time: number
   by: string
-  /** In the older part of a long log: how many events it stands for. It has their totals, and a step their means. */
+  /**
+   * The number of events that this one stands for, in the older lines of a long log. It has their totals, and a step
+   * event their means.
+   */
   merged?: number | undefined
   /** Milliseconds within which events of its type were merged. */
   windowMs?: number | undefined
@@ -447,6 +471,7 @@ export interface Telemetry {
 
 export const silentTelemetry: Telemetry = { record: () => {} }
 
+/** Records a warning whose message is that of `error`, which may also be a string. */
 export function warn(telemetry: Telemetry, reason: WarningReason, error: unknown): void {
   telemetry.record({ type: 'warning', reason, message: messageOf(error) })
 }

@@ -2,15 +2,15 @@ import { flushCompileCache } from 'node:module'
 import { parentPort, Worker, workerData } from 'node:worker_threads'
 import { messageOf } from './errors.ts'
 
-/** One end between a thread and the one that started it. */
+/** One end of the channel between a thread and the one that started it. */
 export interface ThreadPort<Sent, Received> {
   postMessage(message: Sent): void
-  /** Listeners of the first turn miss nothing. */
+  /** Adds a listener. One that is added in the first turn of the event loop misses no message. */
   onMessage(listener: (message: Received) => void): void
 }
 
 export interface Thread<Sent, Received> extends ThreadPort<Sent, Received> {
-  /** Resolves when it has failed or ended; then it answers no more. */
+  /** Resolves when the thread has failed or ended, after which it answers no more. */
   readonly ended: Promise<ThreadEnd>
   /** Waits for a promise. From when it settles until the next such call, the process may end although this thread has not. */
   keepingAlive<T>(promise: Promise<T>): Promise<T>
@@ -18,24 +18,28 @@ export interface Thread<Sent, Received> extends ThreadPort<Sent, Received> {
 }
 
 export interface ThreadEnd {
-  /** To complete "The thread ...". */
+  /** How the thread ended, to complete the sentence "The thread ...". */
   how: string
   cause?: unknown
 }
 
 /**
- * Node saves compiled modules only on a clean exit, so peers that start beside this one, or after it was killed, would compile them again.
- * Each side has loaded its code by the time it gets its first message.
+ * Writes the compile cache now. Node saves compiled modules only on a clean exit, so peers that start beside this one,
+ * or after it was killed, would compile them again. Each side has loaded its code by the time it gets its first
+ * message.
  */
 const saveCompiled = (): void => flushCompileCache()
 
-/** False in pages that are not isolated. */
+/**
+ * Whether threads can share memory. The browser's version of this module sets it to false in pages that are not
+ * isolated.
+ */
 export const threadsShareMemory: boolean = true
 
 /**
  * Starts the thread whose entry is `worker` in the caller's folder, and which calls `runThread`.
- * @param name of that file among those for browsers: see web/bundle.ts
- * @param caller its `import.meta.url`
+ * @param name the entry's name in the browser's bundle: see web/bundle.ts
+ * @param caller the caller's `import.meta.url`
  */
 export function startThread<Sent, Received>(_name: string, caller: string, data: unknown): Thread<Sent, Received> {
   const extension = caller.endsWith('.ts') ? 'ts' : 'js'
@@ -55,7 +59,7 @@ export function startThread<Sent, Received>(_name: string, caller: string, data:
   }
 }
 
-/** In the thread: runs `task` with what its starter gave it. Does nothing elsewhere. */
+/** Runs `task` in a worker thread, with the data that `startThread` was given. It does nothing in the main thread. */
 export function runThread<Data, Sent, Received>(
   task: (port: ThreadPort<Sent, Received>, data: Data) => Promise<void>,
 ): void {

@@ -1,4 +1,4 @@
-/** Intervals over which the speed is averaged. */
+/** The number of intervals over which the speed is averaged. */
 const RECENT = 32
 
 /** Estimates the time of the remaining steps. It stands still during a wait, and expects only waits that have recurred. */
@@ -6,7 +6,7 @@ export class TimeLeft {
   readonly #intervals: { done: number; msPerRun: number }[] = []
   #openMs = 0
 
-  /** @param done share of the run that was made in `ms` */
+  /** Records that the share `done` of the run was made in `ms`. */
   add(ms: number, done: number): void {
     this.#openMs += ms
     if (done < 1e-9 || this.#openMs === 0) return
@@ -14,7 +14,7 @@ export class TimeLeft {
     this.#openMs = 0
   }
 
-  /** Milliseconds for a share of the run; undefined before any progress. */
+  /** Estimates the milliseconds that a share of the run takes; undefined before any progress. */
   of(share: number): number | undefined {
     const [slowest, next = slowest] = this.#intervals.toSorted((a, b) => b.msPerRun - a.msPerRun)
     if (!next) return undefined

@@ -8,7 +8,7 @@ const LOWER_BITS = 15
 const LOWER = 2 ** LOWER_BITS
 const MAGNITUDE_BITS = 0x7fffffff
 
-/** So many values are sorted faster than the histograms are cleared. */
+/** Up to this many values are sorted faster than the histograms are cleared. */
 const FEW = 1024
 
 /**

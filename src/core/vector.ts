@@ -47,7 +47,10 @@ function blendPlainly(target: Float32Array, keep: number, values: Float32Array, 
   }
 }
 
-/** NaN or infinite only if an element is: squares of float32 are far from the limits of double. */
+/**
+ * Sums the squares. The result is NaN or infinite only if an element is, because squares of float32 are far from the
+ * limits of double.
+ */
 export function sumOfSquares(values: Float32Array): number {
   const simd = simdFor(0, values)
   return simd ? simd.loops.sumOfSquares(values.byteOffset, values.length) : dotProductPlainly(values, values)
@@ -59,7 +62,10 @@ const lanes = new Float32Array(16)
 /** In a smaller sum, the squares that vanished in single precision may count. */
 const LEAST_ROUGH_SUM = 1e-30
 
-/** `sumOfSquares` in a third of the time, for a slice of a vector: the relative error is at most 4e-9 times its length. */
+/**
+ * Approximates `sumOfSquares` in a third of the time, for a slice of a vector. The relative error is at most 4e-9 times
+ * its length.
+ */
 export function roughSumOfSquares(values: Float32Array): number {
   const whole = values.length - (values.length % lanes.length)
   const simd = simdFor(0, values)
@@ -73,7 +79,7 @@ function roughSumPlainly(values: Float32Array, count: number): number {
   return lanes.reduce((sum, lane) => sum + lane, 0)
 }
 
-/** 0 for an empty vector. */
+/** Computes the root mean square, which is 0 for an empty vector. */
 export function rootMeanSquare(values: Float32Array): number {
   return Math.sqrt(sumOfSquares(values) / Math.max(1, values.length))
 }
@@ -83,7 +89,10 @@ export function dotProduct(a: Float32Array, b: Float32Array): number {
   return simd ? simd.loops.dotProduct(a.byteOffset, b.byteOffset, a.length) : dotProductPlainly(a, b)
 }
 
-/** Eight partial sums, because each addition to a single sum would wait for the previous one. */
+/**
+ * Computes the dot product with eight partial sums, because each addition to a single sum would wait for the previous
+ * one.
+ */
 function dotProductPlainly(x: Float32Array, y: Float32Array): number {
   let a = 0
   let b = 0
@@ -115,7 +124,10 @@ export function allFinite(values: Float32Array): boolean {
   return simd ? simd.loops.allFinite(values.byteOffset, values.length) === 1 : allFinitePlainly(values)
 }
 
-/** x - x is 0 for finite x and NaN otherwise. Four partial sums, for the same reason as above. */
+/**
+ * Relies on x - x being 0 for finite x and NaN otherwise. It uses four partial sums, so that additions need not wait
+ * for each other.
+ */
 function allFinitePlainly(values: Float32Array): boolean {
   let a = 0
   let b = 0

@@ -5,8 +5,8 @@ import { PriorityQueue, type Queued } from './priority-queue.ts'
 interface RunInit {
   signal?: AbortSignal
   /**
-   * Code outside virtual time takes part, such as a test that waits in real time: Node's event loop turns after every
-   * event, and an empty queue waits for new events instead of failing. @default false
+   * Whether code outside virtual time takes part, such as a test that waits in real time. Node's event loop then turns
+   * after every event, and an empty queue waits for new events instead of failing. @default false
    */
   outsiders?: boolean
 }
@@ -48,7 +48,7 @@ export class VirtualTime implements Clock, Timer {
   #run: Run | undefined
   /** Whether `#next` runs or is scheduled. It must be scheduled only once. */
   #driven = false
-  /** Events that have run. */
+  /** The number of events that have run. */
   events = 0
 
   now(): number {

@@ -2,18 +2,18 @@ export const MOST_AWAITED = 8
 
 /** Why a site does not train. */
 export interface Wait {
-  /** Sites are `away` or `behind`, or too few for `--wait-for` or for a secure sum. */
+  /** The cause: sites are `away` or `behind`, or they are too few for `--wait-for` (`quorum`) or for a secure sum. */
   reason: 'away' | 'behind' | 'quorum' | 'secure-group'
-  /** Those that it waits for, as far as it knows them. */
+  /** The sites that are awaited, as far as they are known. */
   sites: readonly { peer: string; name: string }[]
-  /** How many more must come, where any site will do. */
+  /** How many more sites must come, where any site will do. */
   more?: number | undefined
   waitedMs: number
-  /** It gives up after this long in all; absent if that depends on progress. */
+  /** The site gives up after this long in all; absent if that depends on progress. */
   limitMs?: number | undefined
 }
 
-/** "lab-b, which is away" */
+/** Words whom a site waits for, such as "lab-b, which is away". */
 export function awaitedText({ reason, sites, more = 1 }: Wait): string {
   const [names, verb] = [sites.map(({ name }) => name).join(', '), sites.length === 1 ? 'is' : 'are']
   if (reason === 'away' || reason === 'behind') return `${names}, which ${verb} ${reason}`

@@ -2,21 +2,21 @@
 interface AlgorithmTraits {
   /** How a run ends: with the mean of all models, with the model that all share already, or with one model a peer. */
   ending: 'mean' | 'shared' | 'alone'
-  /** Training waits for rounds, which keep the sites in step. */
+  /** Training waits for averaging rounds, so the sites stay in step. */
   synchronous?: true
-  /** Averages each shard among its own hosts, as split models need. */
+  /** The algorithm averages each shard among its own hosts, as split models need. */
   shardwise?: true
   /** Sites may weigh differently. */
   weights?: true
   /** Sites share their optimizers' moments. */
   moments?: true
-  /** Has the setting `secure`. */
+  /** The algorithm has the setting `secure`. */
   secure?: true
-  /** Works where a peer knows only its neighbours. */
+  /** The algorithm works where a peer knows only its neighbours. */
   partialView?: true
-  /** Averages gradients instead of parameters. */
+  /** Sites average gradients instead of parameters. */
   gradients?: true
-  /** Adds them up as integers, together with the changes of batch statistics. */
+  /** Sites add their gradients up as integers, together with the changes of batch statistics. */
   sums?: true
   /** A site that most others refuse starts again from their model. */
   rejoinsOutcasts?: true
@@ -69,6 +69,6 @@ export const traitsOf = (run: {
   ...(run.gradients && { gradients: true }),
 })
 
-/** "pairwise, sparta", for messages. */
+/** Lists the algorithms that have a trait, for messages: "pairwise, sparta". */
 export const algorithmsWith = (trait: keyof AlgorithmTraits): string =>
   ALGORITHM_NAMES.filter(algorithm => traitsOf({ algorithm })[trait]).join(', ')

@@ -11,6 +11,7 @@ export interface Conflict {
   message: string
 }
 
+/** Lists the rules that the features in use break. `details` are handed to the rules' messages. */
 export function conflictsOf(used: Features, details: Details = {}): Conflict[] {
   return RULES.flatMap(rule => {
     const [one, other] = [rule.any, rule.with].map(features => features.find(feature => used[feature]))

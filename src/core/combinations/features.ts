@@ -1,4 +1,7 @@
-/** What does not combine with everything else: its name in docs/reference/combinations.md, and how a user asks for it. */
+/**
+ * The features that do not combine with all others, each with its name in docs/reference/combinations.md and the
+ * setting or flag that selects it.
+ */
 export const FEATURES = {
   lora: { name: 'LoRA', by: '`base` with `adapter`' },
   promptTuning: { name: 'Prompt tuning', by: '`adapter.virtualTokens`' },

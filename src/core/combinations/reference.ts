@@ -3,7 +3,7 @@ import { conflictsOf } from './conflicts.ts'
 import { FEATURES, type Feature } from './features.ts'
 import { RULES } from './rules.ts'
 
-/** What is trained, and how. Rules between other features are listed below the table. */
+/** The features that form the rows of the table. Rules between other features are listed below it. */
 const ROWS: readonly Feature[] = [
   'lora',
   'promptTuning',
@@ -34,7 +34,7 @@ const BY_DEFAULT: readonly { of: Feature; feature: Feature; off: string }[] = [
   { of: 'mixture', feature: 'someExperts', off: '`--host all`' },
 ]
 
-/** docs/reference/combinations.md */
+/** Generates the text of docs/reference/combinations.md. */
 export function combinationsReference(): string {
   return `# Which features combine
 

@@ -6,13 +6,19 @@ import { FEATURES, type Feature } from './features.ts'
 export interface Rule {
   any: readonly Feature[]
   with: readonly Feature[]
-  /** For docs/reference/combinations.md. */
+  /** The explanation in docs/reference/combinations.md. */
   reason: string
-  /** Between two features of run.yaml: the key that is refused. `message` then says what it is expected to be. */
+  /**
+   * Names the key of run.yaml that is refused, if both features are set there. `message` then says what that key is
+   * expected to be.
+   */
   key?(one: Feature): string
-  /** `--backend auto` goes on to the next backend after `BACKEND_UNAVAILABLE`. @default `USAGE` */
+  /** The error's code. `--backend auto` goes on to the next backend after `BACKEND_UNAVAILABLE`. @default `USAGE` */
   code?: ErrorCode
-  /** @param details those of the error */
+  /**
+   * Words the error for the two features that conflict.
+   * @param details the error's details, which the message may quote
+   */
   message(one: Feature, other: Feature, details: Readonly<Record<string, unknown>>): string
 }
 

@@ -7,7 +7,9 @@ import { ConnectError } from './connect-error.ts'
 import { authorityOf, type ProxyServer, type Target } from './proxy-rule.ts'
 import { startTls } from './start-tls.ts'
 
-/** The signal cancels only the attempt, here and below. */
+/**
+ * Opens a TCP connection without a proxy. Here and below, the signal cancels only the attempt, not the open connection.
+ */
 export async function openDirectly({ host, port }: Target, signal: AbortSignal): Promise<Socket> {
   signal.throwIfAborted()
   const socket = connect({ host, port, noDelay: true, keepAlive: true })
@@ -21,7 +23,7 @@ export async function openDirectly({ host, port }: Target, signal: AbortSignal):
   }
 }
 
-/** A connection to the proxy itself. @throws ConnectError */
+/** Connects to the proxy itself. @throws ConnectError */
 export async function openProxy(proxy: ProxyServer, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Socket> {
   try {
     const socket = await openDirectly(proxy, signal)
@@ -33,8 +35,8 @@ export async function openProxy(proxy: ProxyServer, env: NodeJS.ProcessEnv, sign
 }
 
 /**
- * A connection to the target, whose name the proxy resolves. Node's agents and https-proxy-agent serve HTTP requests only, and do not
- * tell a proxy's refusal from the target's.
+ * Connects through a proxy to the target, whose name the proxy resolves. Node's agents and https-proxy-agent serve HTTP
+ * requests only, and do not tell a proxy's refusal from the target's.
  * @throws ConnectError
  */
 export async function openTunnel(
@@ -62,7 +64,7 @@ export function proxyHeaders({ login }: ProxyServer): OutgoingHttpHeaders {
   return { 'proxy-authorization': `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}` }
 }
 
-/** What a proxy means by a status other than success. */
+/** Converts a proxy's HTTP status other than success to an error with a remedy. */
 export function proxyRefusal(proxy: ProxyServer, target: Target, response: IncomingMessage): ConnectError {
   const status = response.statusCode!
   if (status >= 500) return unreached(proxy, target, `HTTP ${status}`)

@@ -10,7 +10,7 @@ export interface Target {
 
 export interface ProxyServer extends Target {
   kind: 'http' | 'https' | 'socks'
-  /** The environment variable that named it. */
+  /** The environment variable that named the proxy. */
   variable: string
   login?: { user: string; password: string }
 }
@@ -44,7 +44,10 @@ export function configuredProxy(env: NodeJS.ProcessEnv, scheme = 'https'): Proxy
   return variable === undefined ? undefined : parseProxy(variable, env[variable]!)
 }
 
-/** Not `URL`, which takes a part of a password with an unescaped `#` or `/` for the host, and so puts it into messages. */
+/**
+ * Parses a proxy's address. `URL` would take a piece of a password with an unescaped `#` or `/` for the host, and so
+ * put it into messages.
+ */
 function parseProxy(variable: string, value: string): ProxyServer {
   const text = value.trim().replace(/^(["'])(.*)\1$/, '$2') // cmd.exe and Docker's env files keep quotes
   const [, scheme = 'http', login, host, port] =

@@ -15,7 +15,10 @@ interface Trust {
 
 const LARGEST_FILE = 16 << 20
 
-/** By SSL_CERT_FILE. Parsing some hundred certificates is too slow to repeat for each connection. */
+/**
+ * The trusted authorities for each value of SSL_CERT_FILE. Parsing some hundred certificates is too slow to repeat for
+ * each connection.
+ */
 const trusts = new Map<string, Promise<Trust>>()
 
 /**
@@ -74,7 +77,7 @@ async function loadTrust(file: string): Promise<Trust> {
   }
 }
 
-/** PEM, also as editors and PowerShell save it, or DER, which Windows exports by default. */
+/** Reads certificates in PEM, also as editors and PowerShell save it, or in DER, which Windows exports by default. */
 async function readCertificates(path: string): Promise<string[]> {
   const found = await stat(path)
   if (!found.isFile() || found.size > LARGEST_FILE) throw new Error(`${path} is not a file of at most 16 MiB`)

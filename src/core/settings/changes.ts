@@ -3,14 +3,14 @@ import { CHOOSERS, isMapping } from './merge.ts'
 
 /** A setting that differs between two specifications. */
 export interface Change {
-  /** `optimizer.learningRate` */
+  /** The setting's path, such as `optimizer.learningRate`. */
   key: string
-  /** Undefined where it is not set. */
+  /** The earlier value; undefined where it was not set. */
   from: unknown
   to: unknown
 }
 
-/** The settings that differ. Of a mapping with another kind, algorithm or policy it is only that one. */
+/** Lists the settings that differ. If a mapping's kind, algorithm or policy differs, only that key is listed for it. */
 export function changesBetween(before: unknown, after: unknown, place = ''): Change[] {
   if (isDeepStrictEqual(before, after)) return []
   if (!isMapping(before) || !isMapping(after)) return [{ key: place, from: before, to: after }]
@@ -21,7 +21,7 @@ export function changesBetween(before: unknown, after: unknown, place = ''): Cha
 
 const MOST_LISTED = 3
 
-/** "steps 800 -> 1600, averaging.every 20 -> 10": at most a line. */
+/** Summarises changes in at most a line: "steps 800 -> 1600, averaging.every 20 -> 10". */
 export function listChanges(changes: readonly Change[]): string {
   const shown = (value: unknown) => {
     const text = value === undefined ? 'unset' : typeof value === 'string' ? value : JSON.stringify(value)

@@ -10,7 +10,10 @@ export interface Configurable<Settings extends z.ZodType, Result, Given = z.inpu
   readonly settings: Settings
 }
 
-/** @param create is given every setting, checked and with its default filled in */
+/**
+ * Attaches a schema of settings to a function.
+ * @param create receives every setting, checked and with its default filled in
+ */
 export function configurable<Settings extends z.ZodType, Result>(
   settings: Settings,
   create: (settings: z.output<Settings>) => Result,
@@ -21,7 +24,7 @@ export function configurable<Settings extends z.ZodType, Result>(
 /** Alternatives by their names. Each documents itself: `settings.register(keyDocumentation, ...)`. */
 type Alternatives = Readonly<Record<string, { (settings?: never): unknown; readonly settings: z.ZodObject }>>
 
-/** An object without keys has the type of one with all. */
+/** Maps the type of settings without keys to `unknown`, because zod types them as an object with every key. */
 type Own<T> = string extends keyof T ? unknown : T
 
 type Given<T> = T extends (settings?: infer Settings) => unknown ? Settings : never

@@ -1,16 +1,16 @@
 import * as z from 'zod'
 import { type KeyDocumentation, keyDocumentation } from './setting.ts'
 
-/** A key, as its schema has it: what error messages and documents are made from. */
+/** The description of one key of a schema, from which error messages and documents are made. */
 export interface Key extends KeyDocumentation {
   name: string
-  /** For messages: "an integer >= 1". */
+  /** What the value must be, in words for messages: "an integer >= 1". */
   expected: string
-  /** The same for the items of a list. */
+  /** What each item of a list must be, in the same form. */
   expectedItem?: string
-  /** Undefined where the user must give a value, or may leave it open. */
+  /** The default value; undefined where the user must give a value, or may leave the key out. */
   default?: unknown
-  /** May be left open, and has no default. */
+  /** Whether the key may be left out although it has no default. */
   optional: boolean
   /** The keys below this one, or below each item of a list; several variants where `discriminator` decides, the default one first. */
   variants: readonly Variant[]
@@ -18,7 +18,7 @@ export interface Key extends KeyDocumentation {
   longForms?: readonly Variant[]
   /** What stands under each name of a mapping whose names are free. */
   entry?: Key
-  /** The rule for those names. */
+  /** What the names in such a mapping must be. */
   expectedName?: string
 }
 
@@ -41,7 +41,7 @@ interface JsonSchema extends Partial<KeyDocumentation> {
   maxLength?: number
   minItems?: number
   maxItems?: number
-  /** False where `prefixItems` are all there are. */
+  /** The schema of a list's items; false where `prefixItems` are all there are. */
   items?: JsonSchema | false
   prefixItems?: JsonSchema[]
   properties?: Record<string, JsonSchema>
@@ -52,7 +52,7 @@ interface JsonSchema extends Partial<KeyDocumentation> {
   additionalProperties?: JsonSchema | boolean
 }
 
-/** A whole schema as one key without a name. */
+/** Describes a whole schema as one key without a name. */
 export function keyTree(schema: z.ZodType): Key {
   return readKey('', z.toJSONSchema(schema, { io: 'input', metadata: keyDocumentation }) as JsonSchema, true)
 }

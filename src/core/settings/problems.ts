@@ -3,13 +3,13 @@ import type * as z from 'zod'
 import { chosenVariant, type Key, keyAt, keyTree, mappingsAt } from './key-tree.ts'
 import { isMapping } from './merge.ts'
 
-/** What is wrong with a specification, first the place and then the sentence. */
+/** One fault in a specification, with its place and its message. */
 export interface Problem {
   path: readonly PropertyKey[]
   /** True when the key itself is wrong, false when its value is. */
   atKey: boolean
   message: string
-  /** A list or a mapping is only said to be one. */
+  /** The offending value. A list or a mapping is replaced by words that say it is one. */
   value: string | number | boolean | null | undefined
   expected: string
   suggestion?: string
@@ -54,7 +54,7 @@ function expectedAt(issue: z.core.$ZodIssue, root: Key, value: unknown): string 
 }
 
 /**
- * A value that is not what was expected, as in "an integer >= 1".
+ * Builds the problem for a value that is not `expected`, which is a phrase such as "an integer >= 1".
  * @param found describes a list or mapping whose size would not explain the fault
  */
 export function wrongValue(path: readonly PropertyKey[], value: unknown, expected: string, found?: string): Problem {
@@ -131,7 +131,10 @@ function everyPath(key: Key): string[][] {
   return below.flatMap(child => [[child.name], ...everyPath(child).map(path => [child.name, ...path])])
 }
 
-/** `averaging.every`, `data.paths[1]`; a strange key is quoted and cut, so that a message stays one line. */
+/**
+ * Writes a path as `averaging.every` or `data.paths[1]`. A strange key is quoted and cut, so that a message stays one
+ * line.
+ */
 function pathText(path: readonly PropertyKey[]): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === 'number') return `${text}[${part}]`
@@ -145,7 +148,7 @@ export function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce((here, part) => (here as Record<PropertyKey, unknown> | undefined)?.[part], value)
 }
 
-/** One line, and not much of it. NaN and infinity have names in YAML but none in JSON. */
+/** Shows a value on one short line. It avoids JSON for numbers, because NaN and infinity have names only in YAML. */
 function shown(value: unknown): string {
   const plain = scalar(value)
   const text = typeof plain === 'string' && plain === value ? JSON.stringify(plain) : String(plain)
@@ -153,7 +156,7 @@ function shown(value: unknown): string {
   return visible.length > 60 ? `${visible.slice(0, 60)}...` : visible
 }
 
-/** What a peer sent may be nested so deeply that it cannot be written down; no key of ours is. */
+/** Replaces a list or mapping by a short description, because what a peer sent may be nested too deeply to print. */
 function scalar(value: unknown): Problem['value'] {
   if (Array.isArray(value)) return `a list of ${value.length}`
   if (typeof value === 'object' && value !== null) return 'a mapping'

@@ -8,9 +8,11 @@ export interface KeyDocumentation {
   form?: string
   /** Where the default or the method comes from. */
   source?: string
-  /** For a key that exists only beside a certain value of another, which the schema must check: that one, as in YAML. */
+  /**
+   * The condition, as in YAML, for a key that exists only beside a certain value of another. The schema must check it.
+   */
   only?: string
-  /** The default of such a key, which the schema cannot fill in always. */
+  /** The default of a key with `only`, which the schema cannot always fill in. */
   default?: unknown
 }
 
@@ -20,7 +22,7 @@ export const keyDocumentation = z.registry<KeyDocumentation>()
 export const count = (most: number) => z.int().min(1).max(most)
 export const seconds = () => z.number().min(0.1).max(3600)
 export const PATH_FORM = 'without control characters'
-/** A text from another peer may be shown on a terminal: no control characters. */
+/** The schema of a path. It forbids control characters, because a text from another peer may be shown on a terminal. */
 export const path = () =>
   z
     .string()

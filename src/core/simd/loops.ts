@@ -15,7 +15,7 @@ declare const WebAssembly: {
   Instance: new (module: object, imports: { env: { memory: SharedMemory } }) => { exports: unknown }
 }
 
-/** Bytes. */
+/** The bytes in a page of WebAssembly memory. */
 export const PAGE = 65536
 
 /** 4 GiB minus one page, so that the end of the last vector is still a 32-bit address. */
@@ -145,7 +145,7 @@ export function reserveMemory(): SharedMemory | undefined {
   }
 }
 
-/** Undefined if the processor lacks SIMD. */
+/** Instantiates the SIMD loops on a memory; undefined if the processor lacks SIMD. */
 export function loopsIn(memory: SharedMemory): Loops | undefined {
   try {
     return instantiate<Loops>(decodeBase64(loopsModule), memory)
