@@ -8,10 +8,10 @@ import type { PeerId, Transport } from './transport.ts'
 export type AdmissionRequest =
   | { kind: 'connection'; peer: PeerId; address: string }
   | { kind: 'stream'; peer: PeerId; address: string; protocol: string }
-  /** `peer` is the author, who signed the message; other peers may have relayed it. */
+  /** For a message, `peer` is the author, who signed it; other peers may have relayed it. */
   | { kind: 'message'; peer: PeerId; topic: string; bytes: number }
 
-/** Must return at once and never throw. */
+/** Decides whether a request is admitted. It must return at once and never throw. */
 export type AdmissionRule = (request: AdmissionRequest) => boolean
 
 /**
@@ -26,7 +26,7 @@ export class AdmissionGate {
     this.#rule = rule
   }
 
-  /** Requests refused so far, by protocol or topic; connections under `connection`. */
+  /** The number of requests refused so far, by protocol or topic. Connections count under `connection`. */
   get refused(): Readonly<Record<string, number>> {
     return this.#refused
   }
@@ -52,7 +52,7 @@ export class AdmissionGate {
         }),
       subscribe: (topic, validate) =>
         transport.subscribe(topic, (peer, data) =>
-          // Not rejected: the peer that relayed the message cannot know this peer's rule.
+          // The message is ignored and not rejected, because the peer that relayed it cannot know this peer's rule.
           this.admits({ kind: 'message', peer, topic, bytes: data.length }) ? validate(peer, data) : 'ignore',
         ),
     })

@@ -5,15 +5,16 @@ import type { PeerId, TakeChunk } from './transport.ts'
 export interface ByteStream {
   /** Fires when the stream was reset, by whichever side, with the error that reads and writes now fail with. */
   readonly broken: AbortSignal
-  /** See `Channel`. */
+  /** Whether `write` copies each chunk as it takes it: see `Channel.copiesChunks`. */
   readonly copiesChunks?: boolean
   /**
-   * Hands every chunk over, taking the next one only when there is room. Chunks must not be changed afterwards, unless it copies them.
+   * Hands every chunk over, taking the next one only when there is room. Chunks must not be changed afterwards, unless
+   * `copiesChunks` is set.
    * @throws MurmurError `CHANNEL_BROKEN`, or the signal's reason
    */
   write(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
   /**
-   * The next bytes, at least one; undefined when the other side has ended. A cancelled read loses nothing.
+   * Reads the next bytes, at least one; undefined when the other side has ended. A cancelled read loses nothing.
    * @throws MurmurError `CHANNEL_BROKEN`, or the signal's reason
    */
   read(signal: AbortSignal): Promise<Uint8Array | undefined>
@@ -22,9 +23,9 @@ export interface ByteStream {
    * @throws as `read` does, or what `take` throws
    */
   readEach?(length: number, take: TakeChunk, signal: AbortSignal): Promise<void>
-  /** Ends the bytes to the other side. Bounded in time; never rejects. */
+  /** Ends the bytes to the other side. It takes a bounded time, and never rejects. */
   close(): Promise<void>
-  /** `close`, and nothing is read any more: what still arrives is discarded. */
+  /** Closes the stream as `close` does, and also stops reading: what still arrives is discarded. */
   release(): Promise<void>
   /** Resets both directions at once. */
   abort(error: Error): void

@@ -3,7 +3,7 @@ import { asError, MurmurError } from '../core/errors.ts'
 import { type ByteStream, channelBroken } from './byte-stream.ts'
 import { type Channel, MAX_MESSAGE_BYTES, type PeerId, type TakeChunk } from './transport.ts'
 
-/** 65,536 takes three groups of seven bits. */
+/** The longest length prefix: 65,536 takes three groups of seven bits. */
 const MAX_PREFIX_BYTES = 3
 
 /**
@@ -146,7 +146,7 @@ export class FramedChannel implements Channel {
     return undefined
   }
 
-  /** There is no way to find the next message after a prefix that makes no sense: the stream is reset. */
+  /** Resets the stream after an invalid prefix, because there is no way to find the next message. */
   #refuse(): MurmurError {
     const error = new MurmurError({
       code: 'MESSAGE_INVALID',

@@ -2,13 +2,16 @@ import type { Channel } from './transport.ts'
 
 const IPV4 = /^\d+\.\d+\.\d+\.\d+$/
 
-/** IPv4 addresses as such, also those that a socket for both versions reports: `::ffff:192.0.2.1`. */
+/** Converts an IPv4-mapped address such as `::ffff:192.0.2.1`, which dual-stack sockets report, to plain IPv4. */
 export function unmapped(address: string): string {
   const mapped = address.replace(/^::ffff:/, '')
   return IPV4.test(mapped) ? mapped : address
 }
 
-/** What an IP address stands for: of an IPv6 address the first 64 bits, as its user has all the others too. */
+/**
+ * The host that an IP address stands for. For IPv6 it is the first 64 bits, since one user has all addresses with that
+ * prefix.
+ */
 export function hostOf(address: string): string {
   if (IPV4.test(unmapped(address))) return unmapped(address)
   const [start = [], end = []] = address.split('::').map(half => half.split(':').filter(Boolean))
@@ -16,7 +19,10 @@ export function hostOf(address: string): string {
   return [...start, ...omitted].slice(0, 4).join(':')
 }
 
-/** The host that a channel leads to or comes from: identities are free, hosts are not. */
+/**
+ * The host that a channel leads to or comes from. Limits count by host, because new identities are free and hosts are
+ * not.
+ */
 export function hostOfChannel({ address }: Pick<Channel, 'address'>): string {
   const [, kind = '', value = ''] = address.split('/')
   return kind.startsWith('ip') ? hostOf(value) : `${kind}/${value}`

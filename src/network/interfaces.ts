@@ -16,13 +16,16 @@ export function ownInterfaces(): Interfaces {
   }
 }
 
-/** Lower for an IP address that more machines reach: physical interfaces, then VPNs, then bridges; IPv4 before IPv6. */
+/**
+ * Ranks a local IP address, lower if more machines reach it: physical interfaces, then VPNs, then bridges; IPv4 before
+ * IPv6.
+ */
 export function interfaceRank(ip: string, interfaces: Interfaces): number {
   const [name = ''] = Object.entries(interfaces).find(([, all]) => all?.some(({ address }) => address === ip)) ?? []
   return (BRIDGE.test(name) ? 4 : VPN.test(name) ? 2 : 0) + Number(ip.includes(':'))
 }
 
-/** All interfaces. On a host without IPv6, libp2p goes on with IPv4 alone. */
+/** The addresses for listening on all interfaces. On a host without IPv6, libp2p goes on with IPv4 alone. */
 export function defaultListen(port: number): string[] {
   return [`/ip4/0.0.0.0/tcp/${port}`, `/ip6/::/tcp/${port}`]
 }

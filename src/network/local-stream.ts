@@ -13,23 +13,25 @@ export interface Wire {
   readonly buffer: number
   /** Calls `arrive` when the bytes have arrived; never if they were lost with their connection. */
   carry(bytes: number, arrive: () => void): void
-  /** The same for what takes no room: the end of the bytes. */
+  /** Calls `arrive` when the end of the stream has arrived, which takes no bandwidth. */
   carryEnd(arrive: () => void): void
-  /** Drops what waits to be sent: the stream is broken. */
+  /** Drops what waits to be sent, because the stream is broken. */
   drop(): void
-  /** Resets the other side: the last call. */
+  /** Calls `arrive` when a reset has arrived. Nothing may be carried afterwards. */
   carryReset(arrive: () => void): void
 }
 
 /** One end of a stream within the process. */
 export interface LocalEnd extends ByteStream {
-  /** The connection was lost. */
+  /** Fails this end, because its connection was lost. */
   break(how: string): void
   /** Calls back once when both sides have ended or the stream was reset. */
   whenOver(listener: () => void): void
 }
 
-/** The ends at `near` and `far`; `there` carries from near to far, `back` from far to near. */
+/**
+ * Creates the two ends of a stream, at `near` and `far`. `there` carries from near to far, and `back` from far to near.
+ */
 export function localStream(near: PeerId, far: PeerId, there: Wire, back: Wire): [LocalEnd, LocalEnd] {
   const a = new End(far, there)
   const b = new End(near, back)
@@ -131,7 +133,7 @@ class End implements LocalEnd {
     })
   }
 
-  /** The other side's end has arrived here. */
+  /** Records that the other side has ended its bytes. */
   #end(): void {
     this.#received.end()
     this.#ended = true

@@ -16,7 +16,7 @@ import {
 
 /** What carries everything between the transports of one process: at once, or in virtual time. */
 export interface Medium {
-  /** Addresses are `/<name>/<peer id>`. */
+  /** The medium's name. Addresses are `/<name>/<peer id>`. */
   readonly name: string
   transports(): Iterable<LocalTransport>
   /** The transport of that peer, if it runs and a message from `from` would reach it. */
@@ -27,13 +27,13 @@ export interface Medium {
   connects?(from: PeerId, to: PeerId): boolean
   /** Resolves when an empty message would have arrived, whether or not the peer runs. */
   delay(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void>
-  /** The same for everything that a first connection takes. */
+  /** Resolves when the handshake of a first connection would be over. */
   handshake(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void>
   /** Calls `arrive` when the end of a connection is noticed at the other side. */
   notifyClose(from: PeerId, to: PeerId, arrive: () => void): void
-  /** One direction of a new stream. */
+  /** Creates one direction of a new stream. */
   wire(from: PeerId, to: PeerId): Wire
-  /** Runs what must not run within its caller. */
+  /** Runs a task as soon as possible, but not within the caller. */
   soon(task: () => void): void
   started(transport: LocalTransport): void
   stopped(transport: LocalTransport): void
@@ -193,18 +193,21 @@ export class LocalTransport implements Transport {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Delivers a published message, once for each. Undefined if this peer has not subscribed. */
+  /**
+   * Delivers a published message, and returns the validator's verdict; undefined if this peer has not subscribed. Call
+   * it once for each message.
+   */
   deliver(message: Published): ReturnType<TopicValidator> | undefined {
     return this.#topics.get(message.topic)?.(message.from, message.data)
   }
 
-  /** The connection to a peer was lost. */
+  /** Drops the connection to a peer, and breaks its streams. */
   disconnect(peer: PeerId, how: string): void {
     const connection = this.#connections.get(peer)
     if (connection) this.#drop(peer, connection, how)
   }
 
-  /** The same, if it is still that one. */
+  /** Drops a connection like `disconnect`, unless a newer one has replaced it. */
   lose(peer: PeerId, connection: Connection, how: string): void {
     if (this.#connections.get(peer) === connection) this.#drop(peer, connection, how)
   }
@@ -294,7 +297,7 @@ export class LocalTransport implements Transport {
   }
 }
 
-/** The pair's name, whichever comes first. */
+/** A name for a pair of peers that does not depend on their order. */
 export function pairName(a: PeerId, b: PeerId): string {
   return a < b ? `${a} ${b}` : `${b} ${a}`
 }

@@ -11,10 +11,16 @@ const TRAFFIC_EVERY_MS = 10_000
 /** Numbers the streams of this process, so that a reader can match their beginnings and ends. */
 let streams = 0
 
-/** A node is wrapped for its own services and again for its user. Both add to one count. */
+/**
+ * The byte counts of each transport. A node is wrapped for its own services and again for its user, and both add to one
+ * count.
+ */
 const counts = new WeakMap<Transport, ProtocolBytes>()
 
-/** The same transport, which writes its connections, requests, topics and traffic to the debug log. Unwrapped if these are off. */
+/**
+ * Wraps a transport so that it writes its connections, requests, topics and traffic to the debug log. If these areas
+ * are off, it returns the transport itself.
+ */
 export function withDebugLog(given: Transport, clock: Clock): Transport {
   if (!debug.connection && !debug.request && !debug.topic && !debug.traffic) return given
   const bytes = counts.get(given) ?? new ProtocolBytes()

@@ -7,7 +7,7 @@ import type { PeerId, Transport } from './transport.ts'
  * neighbour, errors are those of the real mesh. Tests inject faults.
  */
 export interface MemoryNetwork {
-  /** A new peer of this network. Its address is `/memory/<id>`. */
+  /** Creates a new peer of this network. Its address is `/memory/<id>`. */
   transport(id: PeerId): Transport
   /** Breaks every stream and the connection between two peers; they cannot reach each other until `mend`. */
   cut(a: PeerId, b: PeerId): void

@@ -6,17 +6,20 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
 /**
- * Control messages as JSON. What arrives is untrusted: the channel bounds its size (`MAX_MESSAGE_BYTES`), a schema its
- * content. A protocol's version is part of its name; the first message of a stream may carry a finer one.
+ * Sends a control message as JSON. What arrives is untrusted: the channel bounds its size (`MAX_MESSAGE_BYTES`), a
+ * schema its content. A protocol's version is part of its name; the first message of a stream may carry a finer one.
  */
 export async function sendMessage(channel: Channel, content: object, signal: AbortSignal): Promise<void> {
   await channel.send(encoder.encode(JSON.stringify(content)), signal)
 }
 
-/** Characters of a schema's complaint, which names unknown keys as the peer sent them. */
+/** The most characters quoted from a schema's complaint, which names unknown keys as the peer sent them. */
 const MAX_QUOTED = 200
 
-/** @throws MurmurError `MESSAGE_INVALID` */
+/**
+ * Receives a JSON message, and checks it against a schema.
+ * @throws MurmurError `MESSAGE_INVALID`
+ */
 export async function receiveMessage<M>(channel: Channel, schema: z.ZodType<M>, signal: AbortSignal): Promise<M> {
   const result = schema.safeParse(parseJson(await channel.receive(signal)))
   if (result.success) return result.data
@@ -30,7 +33,7 @@ export async function receiveMessage<M>(channel: Channel, schema: z.ZodType<M>, 
 /** The messages of one protocol, distinguished by their `type`. */
 export interface Messages<M extends { type: string }> {
   send(channel: Channel, content: M, signal: AbortSignal): Promise<void>
-  /** The next message, which must be of one of the types. @throws MurmurError `MESSAGE_INVALID` */
+  /** Receives the next message, which must be of one of the types. @throws MurmurError `MESSAGE_INVALID` */
   receive<T extends M['type']>(
     channel: Channel,
     types: readonly T[],
@@ -56,7 +59,7 @@ function isOneOf<M extends { type: string }, T extends M['type']>(
   return types.some(type => type === message.type)
 }
 
-/** Undefined, which no schema takes, for what is no JSON in UTF-8. */
+/** Parses JSON in UTF-8. For anything else it returns undefined, which no schema takes. */
 export function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(decoder.decode(bytes))

@@ -2,12 +2,12 @@ import type { Clock } from '../core/clock.ts'
 import { remember } from '../core/remember.ts'
 import type { PeerId } from './transport.ts'
 
-/** Offences within a minute for which a peer is barred: fewer may be a fault of its program. */
+/** A peer is barred for this many offences within a minute. Fewer may be a fault of its program. */
 const MOST_OFFENCES = 8
 const COUNTED_MS = 60_000
 const BARRED_MS = 600_000
 
-/** Peers remembered at most. */
+/** The largest number of offenders that are remembered. */
 const MAX_OFFENDERS = 4096
 
 /** Bars peers for a while that provably broke the rules: they relayed messages which every honest peer refuses. */
@@ -19,7 +19,7 @@ export class Offences {
     this.#clock = clock
   }
 
-  /** @returns whether the peer is barred from now on */
+  /** Counts an offence. @returns whether the peer is barred from now on */
   report(peer: PeerId): boolean {
     const now = this.#clock.now()
     const known = this.#offenders.get(peer)

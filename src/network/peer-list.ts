@@ -4,14 +4,17 @@ import { PEER_ID } from '../core/peer-name.ts'
 import type { AdmissionRequest, AdmissionRule } from './admission.ts'
 import type { PeerId } from './transport.ts'
 
-/** Peers that came from a listed address and are known by their ids since, at most. */
+/** The largest number of peers that are remembered by id because they came from a listed address. */
 const MAX_KNOWN = 4096
 
-/** Peers by their ids, by IP address, or by network, such as `192.0.2.0/24`. */
+/** A list for allowing or denying peers by id, by IP address, or by network, such as `192.0.2.0/24`. */
 export class PeerList {
   readonly #peers = new Set<PeerId>()
   readonly #addresses = new BlockList()
-  /** A published message names only its author. */
+  /**
+   * The peers that have come from a listed address. They are remembered because a published message names only its
+   * author.
+   */
   readonly #known = new Set<PeerId>()
 
   /** @throws MurmurError `USAGE` */
@@ -22,7 +25,7 @@ export class PeerList {
     }
   }
 
-  /** Whether it has addresses: of the author of a relayed message none is known. */
+  /** Whether the list has addresses, which cannot be checked for the author of a relayed message. */
   get hasAddresses(): boolean {
     return this.#addresses.rules.length > 0
   }

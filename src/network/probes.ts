@@ -15,12 +15,15 @@ export interface ProbesComponents {
   reputation: Reputation
 }
 
-/** Asks peers whether they are there, with an empty message each way: to announce itself costs a peer nothing. */
+/**
+ * Asks peers whether they are there, with an empty message each way. A heartbeat is no proof, since announcing itself
+ * costs a peer nothing.
+ */
 export class Probes {
   readonly #c: ProbesComponents
   readonly #protocol: string
 
-  /** @param protocol what the peers are to answer for: each use has its own */
+  /** @param protocol the id under which probes are sent and answered. Each use has its own. */
   constructor(components: ProbesComponents, protocol: string) {
     this.#c = components
     this.#protocol = protocol
@@ -38,7 +41,11 @@ export class Probes {
     )
   }
 
-  /** Whether the peer answers. @param leastMs of patience @throws the signal's reason */
+  /**
+   * Probes a peer, and resolves with whether it answers.
+   * @param leastMs the shortest time to wait for the answer
+   * @throws the signal's reason
+   */
   async ask(peer: PeerId, signal: AbortSignal, leastMs = 0): Promise<boolean> {
     const { transport, clock, reputation } = this.#c
     const [begun, patience] = [clock.now(), Math.max(leastMs, reputation.patience(peer))]

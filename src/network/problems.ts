@@ -1,15 +1,15 @@
 import type { WarningReason } from '../core/warnings.ts'
 /** Something that the user should mend, and that does not stop the transport. */
 export interface NetworkProblem {
-  /** One of docs/reference/warnings.md, unless the transport is a user's own. */
+  /** A reason from docs/reference/warnings.md, unless the transport is a user's own. */
   reason: string
   message: string
 }
 
-/** Other peers can cause problems, and must not fill the log. */
+/** The most problems reported for one reason. Other peers can cause problems, and must not fill the log. */
 const MOST_PER_REASON = 8
 
-/** Tells each problem once, also to listeners that come later: a transport starts before its peer keeps records. */
+/** Reports each problem once, also to listeners that come later: a transport starts before its peer writes records. */
 export class Problems {
   readonly #known: NetworkProblem[] = []
   readonly #listeners = new Set<(problem: NetworkProblem) => void>()
@@ -21,7 +21,7 @@ export class Problems {
     for (const listener of this.#listeners) listener({ reason, message })
   }
 
-  /** @returns a function that stops it */
+  /** Calls back with each problem, past or to come. Returns a function that stops it. */
   readonly watch = (listener: (problem: NetworkProblem) => void): (() => void) => {
     for (const problem of this.#known) listener(problem)
     this.#listeners.add(listener)

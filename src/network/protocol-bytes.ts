@@ -12,7 +12,10 @@ export class ProtocolBytes {
   readonly #ended = new Map<string, Bytes>()
   readonly #open = new Map<Channel, string>()
 
-  /** The same transport, with its streams counted. @param served counts only the answers on this protocol */
+  /**
+   * Wraps a transport so that its streams are counted. @param served if given, only this peer's answers on that
+   * protocol count
+   */
   watch(transport: Transport, served?: Protocol): Transport {
     return watchStreams(transport, (id, role) => {
       if (served && (id !== served.id || role !== 'responder')) return undefined

@@ -3,12 +3,15 @@ import type { PeerId } from './transport.ts'
 
 const MOST_NAMED = 4
 
-/** Not always the last segment. Strict, because the other peer's text reaches the terminal. */
+/**
+ * The version in a protocol's id, which is not always the last segment. The pattern is strict, because the other peer's
+ * text reaches the terminal.
+ */
 const VERSION = /\/\d{1,9}(\.\d{1,9}){0,2}(?=\/|$)/
 
 /**
- * The other side does not answer a protocol such as `/murmuration/average/1.0.0`.
- * @param spoken what it does answer: another version of the same protocol is named in the message
+ * Builds the error for a peer that does not answer a protocol such as `/murmuration/average/1.0.0`.
+ * @param spoken the protocols that it does answer. Another version of the same protocol is named in the message.
  */
 export function protocolMismatch(peer: PeerId, protocol: string, spoken: readonly string[]): MurmurError {
   const family = (name: string): string => name.replace(VERSION, '/*')

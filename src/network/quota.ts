@@ -1,13 +1,13 @@
 import type { Clock } from '../core/clock.ts'
 
 interface QuotaInit {
-  /** Times that something is admitted in a window. */
+  /** How often something is admitted in a window. */
   most: number
   /** Milliseconds of a window. */
   ms: number
 }
 
-/** Peers or addresses counted in one window, at most. */
+/** The largest number of peers or addresses counted in one window. Further ones are refused. */
 const MOST_COUNTED = 4096
 
 /** Limits how often each peer, or each address, may do something. */

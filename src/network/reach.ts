@@ -1,4 +1,4 @@
-/** From where an address can be dialled, furthest first. */
+/** The places from which an address can be dialled, furthest first. */
 const REACHES = ['internet', 'network', 'machine'] as const
 
 export type Reach = (typeof REACHES)[number]
@@ -13,7 +13,10 @@ const NETWORK: readonly RegExp[] = [
   /^\/dns[46]?\/([^./]+|[^/]+\.(local|internal|home\.arpa))\//i,
 ]
 
-/** Of a multiaddr or an invitation, firewalls aside. A relayed address reaches as far as its relay. */
+/**
+ * Says from where a multiaddr or an invitation can be dialled, firewalls aside. A relayed address reaches as far as its
+ * relay.
+ */
 export function reachOf(address: string): Reach {
   if (MACHINE.test(address)) return 'machine'
   return NETWORK.some(range => range.test(address)) ? 'network' : 'internet'

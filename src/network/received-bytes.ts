@@ -1,7 +1,7 @@
 import { abortable } from '../core/abortable.ts'
 import type { TakeChunk } from './transport.ts'
 
-/** Bytes of memory for a chunk, beside its own. */
+/** The memory that a chunk takes besides its bytes. */
 const CHUNK_OVERHEAD = 128
 
 /** A reader that takes bytes as they arrive. */
@@ -10,7 +10,7 @@ interface Sink extends PromiseWithResolvers<void> {
   missing: number
 }
 
-/** Bytes that arrived and were not read yet, in order: one producer, one reader. */
+/** A queue of the bytes that have arrived and were not read yet, for one producer and one reader. */
 export class ReceivedBytes {
   readonly #taken: () => void
   #chunks: Uint8Array[] = []
@@ -25,17 +25,17 @@ export class ReceivedBytes {
     this.#taken = taken
   }
 
-  /** Unread bytes. The producer keeps them bounded. */
+  /** The number of unread bytes. The producer must limit it. */
   get length(): number {
     return this.#length
   }
 
-  /** What the unread bytes take in memory, about: a chunk of one byte takes much more than one. */
+  /** The approximate memory of the unread bytes. A chunk of one byte takes much more than one. */
   get memory(): number {
     return this.#length + CHUNK_OVERHEAD * this.#chunks.length
   }
 
-  /** Returns whether any of the chunk waits for the reader. */
+  /** Adds a chunk that has arrived. Returns whether any of it is stored for the reader. */
   push(chunk: Uint8Array): boolean {
     if (chunk.byteLength === 0 || this.#error || this.#ended) return false
     const poured = this.#sink ? this.#pour(chunk, this.#sink) : 0
@@ -46,7 +46,7 @@ export class ReceivedBytes {
     return true
   }
 
-  /** No more will come. What is unread can still be read. */
+  /** Records that no more bytes will come. What is unread can still be read. */
   end(): void {
     this.#ended = true
     this.#sink?.resolve()
@@ -62,7 +62,7 @@ export class ReceivedBytes {
     this.#arrival?.resolve()
   }
 
-  /** The next chunk; undefined after the last. A cancelled read loses nothing. */
+  /** Reads the next chunk; undefined after the last. A cancelled read loses nothing. */
   async read(signal: AbortSignal): Promise<Uint8Array | undefined> {
     signal.throwIfAborted()
     while (this.#chunks.length === 0) {
@@ -99,7 +99,10 @@ export class ReceivedBytes {
     }
   }
 
-  /** Returns the number of bytes that the sink took. Never throws: the producer is a handler of events. */
+  /**
+   * Hands a chunk to the sink, and returns the number of bytes that it took. It never throws, because the producer is a
+   * handler of events.
+   */
   #pour(chunk: Uint8Array, sink: Sink): number {
     const count = Math.min(chunk.byteLength, sink.missing)
     sink.missing -= count

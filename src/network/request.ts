@@ -26,7 +26,7 @@ export function ask<Q extends object, A>(
   return converse(link, protocol, peer, signal, (channel, inner) => askOn(channel, protocol, question, inner))
 }
 
-/** A question and its answer on a stream that is open already. */
+/** Sends a question and checks its answer, on a stream that is open already. */
 export async function askOn<Q extends object, A>(
   channel: Channel,
   protocol: Askable<Q, A>,
@@ -37,7 +37,10 @@ export async function askOn<Q extends object, A>(
   return await receiveMessage(channel, protocol.schemas.answer, signal)
 }
 
-/** The other side of `ask`. @param respond returns nothing to end the stream without an answer */
+/**
+ * Answers a protocol's questions, as the other side of `ask`. @param respond returns nothing to end the stream without
+ * an answer
+ */
 export function answer<Q, A extends object>(
   link: Link,
   protocol: Askable<Q, A>,
@@ -49,7 +52,7 @@ export function answer<Q, A extends object>(
   })
 }
 
-/** A request of any form, all of it within the protocol's deadline. */
+/** Makes a request of any form on a new stream, all of it within the protocol's deadline. */
 export function converse<T>(
   { transport, clock }: Link,
   protocol: Timed,
@@ -62,14 +65,17 @@ export function converse<T>(
   )
 }
 
-/** The other side of `converse`. */
+/** Handles a protocol's requests within its deadline, as the other side of `converse`. */
 export function serve({ transport, clock }: Link, protocol: Timed, handler: ChannelHandler): Promise<void> {
   return transport.handle(protocol.id, (channel, signal) =>
     inTime(clock, protocol, channel.peer, signal, inner => handler(channel, inner)),
   )
 }
 
-/** A request that may last long. The deadline holds for opening its stream, and `talk` bounds each further step with `inTime`. */
+/**
+ * Makes a request that may last long. The deadline holds for opening its stream, and `talk` bounds each further step
+ * with `inTime`.
+ */
 export function longRequest<T>(
   { transport, clock }: Link,
   protocol: Timed,

@@ -13,20 +13,26 @@ export type NetworkPath = 'direct' | 'relayed'
 
 export interface Transport {
   readonly id: PeerId
-  /** For messages that other peers pass on. Absent within one process, where ids are not keys. */
+  /** Signs and verifies messages that other peers pass on. Absent within one process, where ids are not keys. */
   readonly signatures?: Signatures | undefined
-  /** Absent in a public run, which has no key. */
+  /** The organizer's signed orders. Absent in a public run, which has no key. */
   readonly orders?: RunOrders | undefined
   /** Addresses others can dial, most specific first. Empty before `start`. */
   addresses(): string[]
-  /** Its addresses through bootstrap nodes on other machines, after waiting a few seconds for one to relay. @default none */
+  /**
+   * Resolves with this peer's addresses through bootstrap nodes on other machines, after waiting a few seconds for one
+   * to relay. @default none
+   */
   relayedAddresses?(signal: AbortSignal): Promise<string[]>
   start(): Promise<void>
-  /** Closes every connection and releases everything. Idempotent. */
+  /** Closes every connection and releases everything. Further calls do nothing. */
   stop(): Promise<void>
   /** Connects to an address. @throws MurmurError `PEER_UNREACHABLE`, `INVITATION_MALFORMED` */
   dial(address: string, signal: AbortSignal): Promise<PeerId>
-  /** Remembers where a peer may be dialled, so that `open` works without a connection. Bounded per peer. */
+  /**
+   * Remembers where a peer may be dialled, so that `open` works without a connection. Only a few addresses of each peer
+   * are stored.
+   */
   learn(peer: PeerId, addresses: readonly string[]): Promise<void>
   /** Peers with an open connection. */
   connected(): PeerId[]
@@ -34,15 +40,17 @@ export interface Transport {
   pathTo?(peer: PeerId): NetworkPath | undefined
   /**
    * Opens a stream, connecting first if need be.
-   * @param expectedBytes about how much it will carry: a network may have a faster way for much. @default 0: little
+   * @param expectedBytes about how many bytes the stream will carry, since a network may have a faster way for many.
+   * @default 0, for few
    * @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`
    */
   open(peer: PeerId, protocol: string, signal: AbortSignal, expectedBytes?: number): Promise<Channel>
   /**
-   * Answers a protocol, once for each. A handler that throws resets its stream and nothing else; the channel is closed when it returns.
+   * Registers the handler of a protocol. Call it only once for each protocol. A handler that throws resets its stream
+   * and nothing else; the channel is closed when it returns.
    */
   handle(protocol: string, handler: ChannelHandler): Promise<void>
-  /** Publishes to a topic's subscribers; silently to none. At most `MAX_PUBLISH_BYTES`. */
+  /** Publishes at most `MAX_PUBLISH_BYTES` to a topic's subscribers. It is no error if there are none. */
   publish(topic: string, data: Uint8Array): Promise<void>
   /**
    * Receives a topic's messages. The validator decides whether a message is relayed; it must not throw and runs once per
@@ -68,16 +76,16 @@ interface RunOrders {
   rollbacks?(): number
   /** The number of orders to reset this stage, slice or expert. */
   resets?(part: string): number
-  /** How the latest of them names its model. */
+  /** The name of the model that the latest rollback order returns to. */
   rollbackTarget?(): string | undefined
   /** Calls back with each new order. Returns a function that stops it. */
   watch(listener: () => void): () => void
 }
 
 interface Signatures {
-  /** With this peer's identity. */
+  /** Signs data with this peer's identity. */
   sign(data: Uint8Array): Promise<Uint8Array>
-  /** Never rejects. */
+  /** Checks a peer's signature. It never rejects. */
   verify(peer: PeerId, data: Uint8Array, signature: Uint8Array): Promise<boolean>
 }
 
@@ -90,7 +98,7 @@ export type TopicValidator = (from: PeerId, data: Uint8Array) => 'accept' | 'ign
 
 export type ChannelHandler = (channel: Channel, signal: AbortSignal) => Promise<void>
 
-/** Takes bytes that arrived. It must not keep the chunk, whose memory may be freed when it returns. */
+/** Takes bytes that arrived. It must not hold on to the chunk, whose memory may be freed when it returns. */
 export type TakeChunk = (chunk: Uint8Array) => void
 
 /**
@@ -108,7 +116,7 @@ export interface Channel {
   readonly copiesChunks?: boolean
   /** Sends one message of at most `MAX_MESSAGE_BYTES`. */
   send(message: Uint8Array, signal: AbortSignal): Promise<void>
-  /** @throws MurmurError `MESSAGE_INVALID` if it is longer than `MAX_MESSAGE_BYTES` */
+  /** Receives the next message. @throws MurmurError `MESSAGE_INVALID` if it is longer than `MAX_MESSAGE_BYTES` */
   receive(signal: AbortSignal): Promise<Uint8Array>
   /**
    * Sends raw bytes with back-pressure: takes the next chunk only when the stream has room. Chunks must not be changed
@@ -117,7 +125,10 @@ export interface Channel {
   sendBulk(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
   /** Yields exactly `length` raw bytes in chunks of any size; the reader's pace is the sender's. */
   receiveBulk(length: number, signal: AbortSignal): AsyncGenerator<Uint8Array>
-  /** The same for a reader that never waits, without a promise for each chunk. Rejects with what `take` throws. Use `receiveChunks`. */
+  /**
+   * Hands exactly `length` raw bytes to a reader that never waits, without a promise for each chunk. Rejects with what
+   * `take` throws. Call it through `receiveChunks`.
+   */
   receiveEach?(length: number, take: TakeChunk, signal: AbortSignal): Promise<void>
   /** Ends this side after the bytes sent so far. */
   close(): Promise<void>

@@ -4,7 +4,7 @@ import type { Channel, PeerId, Transport } from './transport.ts'
 
 interface StreamWatcher {
   onOpen?(channel: Channel): void
-  /** Called once. A stream that could not be opened has no channel. */
+  /** Called once, when the stream has ended. A stream that could not be opened has no channel. */
   onEnd(channel: Channel | undefined, failure?: { error: unknown }): void
 }
 

@@ -9,7 +9,7 @@ import { expiryIn, HEAD_BYTES, headOf, holderKey, holderOf, serialOf, statement,
  */
 interface Credential {
   expires: number
-  /** Of the ticket, by the run's key. */
+  /** The ticket's signature, made by the run's key. */
   signature: Uint8Array
   holder?: { key: Uint8Array; signature: Uint8Array }
 }
@@ -17,6 +17,7 @@ interface Credential {
 const SHORT = HEAD_BYTES + SIGNATURE_BYTES
 const LONG = SHORT + KEY_BYTES + SIGNATURE_BYTES
 
+/** Derives from a ticket the credential that this peer shows to others. */
 export function makeCredential({ run, expires, secret, signature }: Ticket, peer: PeerId): Uint8Array {
   const head = headOf(secret ? LONG : SHORT, expires)
   if (!secret) return concatBytes(head, signature)
@@ -37,8 +38,8 @@ export interface Admitted {
 }
 
 /**
- * Whether the credential was made by this peer with a ticket of the run.
- * @returns undefined if not; it may have expired
+ * Checks that a credential was made by this peer with a ticket of the run. Expiry and revocation are not checked.
+ * @returns undefined if the credential is invalid
  */
 export function checkCredential(
   bytes: Uint8Array,

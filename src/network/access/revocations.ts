@@ -5,7 +5,7 @@ import type { PeerId } from '../transport.ts'
 import { isSignedBy, type SigningKey } from './signatures.ts'
 import type { Ticket } from './ticket.ts'
 
-/** Entries at most, so that a list fits into one message. */
+/** The largest number of entries, so that a list fits into one message. */
 const MAX_REVOKED = 1000
 
 /** Who is no longer admitted to a run: serials of tickets and ids of peers, signed by the run's key. It only grows. */
@@ -16,10 +16,13 @@ export const revocationsSchema = z.strictObject({
 
 export type Revocations = z.infer<typeof revocationsSchema>
 
-/** The entry that ends a run. In this list it reaches every member at its next connection, also through earlier releases. */
+/**
+ * The entry that ends a run. As an entry of this list, the order reaches every member at its next connection, also
+ * through earlier releases.
+ */
 export const endOf = (run: string): string => `end ${run}`
 
-/** The entry that orders a run's first, second or later rollback. @param target names the model */
+/** The entry that orders a run's first, second or later rollback. @param target the name of the model to return to */
 export const rollbackOf = (run: string, number: number, target: string): string => `rollback ${run} ${number} ${target}`
 
 const rollbackEntries = (list: Revocations | undefined, run: string): string[] =>
@@ -27,7 +30,7 @@ const rollbackEntries = (list: Revocations | undefined, run: string): string[] =
 
 export const rollbacksIn = (list: Revocations | undefined, run: string): number => rollbackEntries(list, run).length
 
-/** Of the latest rollback. Earlier releases named none. */
+/** The name of the model that the latest rollback returns to. Earlier releases named none. */
 export const rollbackTargetIn = (list: Revocations | undefined, run: string): string | undefined =>
   rollbackEntries(list, run).at(-1)?.split(' ')[3]
 
@@ -37,11 +40,11 @@ export const resetOf = (run: string, part: string, number: number): string => `r
 export const resetsIn = (list: Revocations | undefined, run: string, part: string): number =>
   list?.revoked.filter(entry => entry.startsWith(`reset ${run} ${part} `)).length ?? 0
 
-/** Peers and tickets, without the orders, which concern one run only. */
+/** The revoked peers and tickets of a list, without its orders, which concern one run only. */
 export const excludedBy = (list: Revocations | undefined): string[] =>
   list?.revoked.filter(entry => !entry.includes(' ')) ?? []
 
-/** The list with another entry. @throws MurmurError `USAGE` if it is full */
+/** Adds an entry to a list, and signs the result. @throws MurmurError `USAGE` if the list is full */
 export function revoke(key: SigningKey, run: string, before: readonly string[], entry: string): Revocations {
   const revoked = [...new Set([...before, entry])]
   if (revoked.length > MAX_REVOKED) {
@@ -51,6 +54,7 @@ export function revoke(key: SigningKey, run: string, before: readonly string[], 
   return { revoked, signature: encodeBase64(key.sign(statement(run, revoked))) }
 }
 
+/** Whether a list was signed by the run's key. */
 export function isGenuine(
   { revoked, signature }: Revocations,
   { run, runKey }: Pick<Ticket, 'run' | 'runKey'>,

@@ -26,7 +26,7 @@ import {
 } from './revocations.ts'
 import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './ticket.ts'
 
-/** Peers remembered as members. The oldest one shows its credential again. */
+/** The largest number of peers remembered as members. One that is forgotten must show its credential again. */
 const MAX_MEMBERS = 4096
 
 /** The pause after an introduction that got no answer doubles from the first value to the last. */
@@ -39,7 +39,10 @@ const introduction = z.object({
 const refusals = z.enum(['private', 'invalid', 'expired', 'revoked'])
 const answer = introduction.extend({ refused: refusals.optional() })
 
-/** One question, one answer. The peer that asks shows its credential, and gets that of the other if it is admitted. */
+/**
+ * The handshake of a private run, with one question and one answer. The peer that asks shows its credential, and gets
+ * that of the other if it is admitted.
+ */
 const ACCESS_PROTOCOL = declareProtocol({
   id: '/murmuration/access/1.0.0',
   schemas: { question: introduction, answer },
@@ -76,7 +79,7 @@ export class RunAccess {
   readonly #onExcluded: (error: MurmurError) => void
   #isExcluded = () => false
   readonly #members = new Map<PeerId, Admitted & { credential: string }>()
-  /** Peers that know this one's credential. */
+  /** The peers to which this one has shown its credential, or is showing it. */
   readonly #introduced = new Map<PeerId, Promise<void>>()
   readonly #listeners = new Set<() => void>()
   #revocations: Revocations | undefined
@@ -92,13 +95,15 @@ export class RunAccess {
     this.#onExcluded = onExcluded
   }
 
-  /** Whether the peer may take part: everybody may in a public run. */
+  /** Whether a peer may take part in the run. In a public run, everybody may. */
   admits(peer: PeerId): boolean {
     const member = this.#members.get(peer)
     return !this.#ticket || (member !== undefined && this.#refusalOf(peer, member) === undefined)
   }
 
-  /** Takes a newer list of revocations, and passes it on. */
+  /**
+   * Takes a newer list of revocations, and passes it on. It has no effect before `guard` has been called with a ticket.
+   */
   adopt(list: Revocations | undefined): void {
     const known = this.#revocations?.revoked.length ?? 0
     if (!list || !this.#ticket || list.revoked.length <= known || !isGenuine(list, this.#ticket)) return
@@ -116,8 +121,9 @@ export class RunAccess {
   }
 
   /**
-   * The same transport, whose protocols and topics only members reach. What is handled without it stays open to all.
-   * @param ticket this peer's. Undefined: the run is public, or its inviter will say that it is not.
+   * Wraps a transport so that only members reach its protocols and topics. Call it once. What is handled on the
+   * unwrapped transport stays open to all.
+   * @param ticket this peer's ticket; undefined if the run is public, or if its inviter is yet to say that it is not
    * @throws MurmurError `NOT_ADMITTED` if the ticket has expired, is revoked or for another peer
    */
   async guard(transport: Transport, ticket: Ticket | undefined): Promise<Transport> {
@@ -182,7 +188,10 @@ export class RunAccess {
     })
   }
 
-  /** Messages of others are dropped, and not held against the peer that relayed them: it may know more or less than this one. */
+  /**
+   * Wraps a validator so that it sees only members' messages. Others are dropped, and not held against the peer that
+   * relayed them, which may know more or less than this one.
+   */
   #ofMembers(validate: TopicValidator): TopicValidator {
     return (peer, data) => {
       const length = credentialLength(data)
@@ -191,7 +200,7 @@ export class RunAccess {
     }
   }
 
-  /** Looks at a peer's credential. @returns why it is not admitted */
+  /** Checks a peer's credential, and remembers the peer if it is admitted. @returns why it is not admitted */
   #judge(peer: PeerId, credential: Uint8Array): Refusal | undefined {
     const shown = bytesToHex(credential)
     let member = this.#members.get(peer)
@@ -228,7 +237,10 @@ export class RunAccess {
     return shown
   }
 
-  /** Peers that have not seen each other's credentials exchange no heartbeats, and so may never have a reason to open a stream. */
+  /**
+   * Repeats an introduction until it is answered. Peers that have not seen each other's credentials exchange no
+   * heartbeats, and so may never have another reason to open a stream.
+   */
   async #untilAnswered(introduce: () => Promise<void>, signal: AbortSignal): Promise<void> {
     for (let pauseMs = RETRY.firstMs; ; pauseMs = Math.min(2 * pauseMs, RETRY.lastMs)) {
       try {

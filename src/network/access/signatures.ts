@@ -8,6 +8,7 @@ export const SIGNATURE_BYTES = 64
 /** What comes before the seed in a PKCS #8 private key (RFC 8410). */
 const PRIVATE_KEY_HEAD = Buffer.from('302e020100300506032b657004220420', 'hex')
 
+/** An Ed25519 key pair that signs texts, such as a run's key. */
 export class SigningKey {
   readonly seed: Uint8Array
   readonly publicKey: Uint8Array

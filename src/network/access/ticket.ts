@@ -15,16 +15,16 @@ export interface Ticket {
   run: string
   /** The run's public key, by which members recognise each other. */
   runKey: Uint8Array
-  /** Seconds since the Unix epoch; 0: never. */
+  /** When the ticket expires, in seconds since the Unix epoch; 0 for never. */
   expires: number
-  /** Undefined: the ticket is for one peer. */
+  /** The secret that the ticket's holders share; undefined if the ticket is for one peer. */
   secret?: Uint8Array
   signature: Uint8Array
 }
 
 export const HEAD_BYTES = 5
 
-/** Begins tickets and credentials: a byte that says what follows, and when it expires. */
+/** Builds the header of a ticket or credential: a byte that says what follows, and the time of expiry. */
 export function headOf(kind: number, expires: number): Uint8Array {
   const head = new DataView(new ArrayBuffer(HEAD_BYTES))
   head.setUint8(0, kind)
@@ -43,7 +43,7 @@ const LENGTHS = {
   [KINDS.forAll]: HEAD_BYTES + KEY_BYTES + SIGNATURE_BYTES + SECRET_BYTES,
 }
 
-/** For everybody who is told it. The same secret makes the same ticket. */
+/** Issues a ticket that admits everybody who knows its secret. The same secret makes the same ticket. */
 export function ticketForAll(
   key: SigningKey,
   run: string,
@@ -54,6 +54,7 @@ export function ticketForAll(
   return { run, runKey: key.publicKey, expires, secret, signature: key.sign(statement(run, expires, holder)) }
 }
 
+/** Issues a ticket that admits only one peer. */
 export function ticketForOne(key: SigningKey, run: string, peer: PeerId, expires = 0): Ticket {
   return { run, runKey: key.publicKey, expires, signature: key.sign(statement(run, expires, peer)) }
 }
@@ -77,7 +78,7 @@ export function serialOf({ signature }: Pick<Ticket, 'signature'>): string {
   return sha256Of(signature).slice(0, 12)
 }
 
-/** The part of an invitation behind the run's id: 156 characters, or 135 for one peer. */
+/** Encodes a ticket as the text that follows the run's id in an invitation: 156 characters, or 135 for one peer. */
 export function encodeTicket({ runKey, expires, secret, signature }: Ticket): string {
   const head = headOf(secret ? KINDS.forAll : KINDS.forOne, expires)
   return encodeBase64Url(concatBytes(head, runKey, signature, secret ?? new Uint8Array()))
@@ -103,7 +104,7 @@ export function decodeTicket(text: string, run: string): Ticket {
     signature: bytes.subarray(at, at + SIGNATURE_BYTES),
     ...(kind === KINDS.forAll && { secret: bytes.subarray(at + SIGNATURE_BYTES) }),
   }
-  // That of a ticket for one peer is checked once it is known who this peer is.
+  // The signature of a ticket for one peer is checked once it is known who this peer is.
   if (ticket.secret && !isFor(ticket, holderOf(holderKey(ticket.secret).publicKey))) {
     throw malformed('has a wrong character, or belongs to another run id')
   }

@@ -14,7 +14,10 @@ import { MurmurError } from '../../core/errors.ts'
 import { byReach } from '../reach.ts'
 import { fromUrl } from '../url-address.ts'
 
-/** Addresses kept of one peer, at most, and characters of each: untrusted claims must not fill the memory. */
+/**
+ * The largest number of addresses stored for one peer. Their length is limited too, so that untrusted claims cannot
+ * fill the memory.
+ */
 export const MAX_ADDRESSES = 8
 export const MAX_ADDRESS_LENGTH = 256
 
@@ -36,8 +39,8 @@ export function parseInvitation(text: string): { address: Multiaddr; peer: strin
 }
 
 /**
- * Also accepts a URL or a bare address: a scheduler knows hosts and ports before any peer has an id. Whoever answers there must still
- * show a ticket to take part in a private run.
+ * Parses an address like `parseInvitation`, but also accepts a URL or a bare address: a scheduler knows hosts and ports
+ * before any peer has an id. Whoever answers there must still show a ticket to take part in a private run.
  * @throws MurmurError `INVITATION_MALFORMED`
  */
 export function parseDialAddress(given: string): { address: Multiaddr; peer?: string } {
@@ -90,8 +93,8 @@ export function usableAddresses(peer: string, texts: readonly string[]): Multiad
 }
 
 /**
- * Those that reach furthest first: public, private network, this machine. Direct ones, those for browsers and those by relay take turns, as
- * others keep only a few.
+ * Sorts addresses so that those which reach furthest come first: public, private network, this machine. Direct ones,
+ * those for browsers and those by relay take turns, because other peers store only a few.
  */
 export function furthestFirst(addresses: readonly Multiaddr[]): Multiaddr[] {
   const kinds = Map.groupBy(addresses, kindOf)
@@ -122,7 +125,7 @@ export function isWebRtc(address: Multiaddr): boolean {
   return address.getComponents().some(component => component.code === CODE_WEBRTC)
 }
 
-/** Straight to the peer's own TCP port. */
+/** Whether an address leads straight to the peer's own TCP port. */
 export function isPlainTcp(address: Multiaddr): boolean {
   const isTcp = address.getComponents().some(component => component.code === CODE_TCP)
   return isTcp && !isRelayed(address) && !isWebSocket(address)
@@ -157,7 +160,7 @@ export function byDialOrder(a: Multiaddr, b: Multiaddr): number {
   return byReach(String(a), String(b)) || rank(a) - rank(b) || kindOf(a) - kindOf(b)
 }
 
-/** Where a connection comes from, as an IP address. All through one relay come from there. */
+/** The IP address from which a connection comes. For a relayed connection it is the relay's multiaddr. */
 export function originOf(address: Multiaddr): string {
   const [relay] = isRelayed(address) ? address.toString().split('/p2p-circuit') : []
   return relay ?? getNetConfig(address).host

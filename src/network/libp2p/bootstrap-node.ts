@@ -7,20 +7,23 @@ import { libp2pTransport } from './transport.ts'
 import type { WebSocketGate } from './web-socket-gate.ts'
 
 export interface BootstrapNodeInit {
-  /** File of the node's key, made if missing: it keeps the node's address the same from start to start. */
+  /**
+   * The file of the node's key, which is made if missing. With it, the node's address stays the same from start to
+   * start.
+   */
   identityPath?: string
   privateKey?: PrivateKey
   /** @default ['/ip4/0.0.0.0/tcp/4001', '/ip6/::/tcp/4001'] */
   listen?: readonly string[]
   /** Addresses to announce instead of those listened on, behind a port forwarding. @default [] */
   announce?: readonly string[]
-  /** Accepts browsers. @default accepts none */
+  /** The gate through which browsers connect. @default accepts none */
   webSockets?: WebSocketGate
   /** Decides which peers may connect. @default admits all */
   admission?: AdmissionGate
   /** Limits of relaying for peers behind NAT. */
   relay?: RelayLimits
-  /** Told of what fails without stopping the node, such as a STUN port that is in use. */
+  /** Called with each failure that does not stop the node, such as a STUN port that is in use. */
   onWarning?(message: string): void
 }
 
@@ -28,7 +31,8 @@ export interface BootstrapNodeInit {
 export type BootstrapNode = Pick<Transport, 'id' | 'addresses' | 'connected' | 'watch' | 'start' | 'stop'>
 
 /**
- * It subscribes to no topic, trains nothing and looks for no peers: they find each other through it and then connect directly.
+ * Creates a bootstrap node, which is not started yet. It subscribes to no topic, trains nothing and looks for no peers:
+ * they find each other through it and then connect directly.
  * @throws MurmurError as `libp2pTransport` does
  */
 export async function createBootstrapNode(init: BootstrapNodeInit = {}): Promise<BootstrapNode> {

@@ -35,17 +35,20 @@ export interface CarriersInit {
   mdns: boolean
   /** Where libp2p's metrics go. */
   metrics?: Registry
-  /** Limits of the relay this node is for others; undefined: it is none. */
+  /** The limits within which this node relays for others; undefined if it does not. */
   relayServer: RelayLimits | undefined
   /** Takes connections to the listen addresses that begin with a TLS handshake. @default refuses them */
   acceptTls?: AcceptSocket
   webSockets?: WebSocketGate
-  /** The node listens on or announces a WebSocket address. A relay accepts WebSockets on its TCP ports in any case. */
+  /**
+   * Whether the node listens on or announces a WebSocket address. A relay accepts WebSockets on its TCP ports in any
+   * case.
+   */
   hasFront?: boolean
   onWarning?(message: string): void
 }
 
-/** Parts of libp2p's options. */
+/** The options of libp2p that differ between Node and browsers. */
 export interface Carriers extends Pick<Libp2pOptions, 'peerDiscovery' | 'metrics'> {
   transports: NonNullable<Libp2pOptions['transports']>
   connectionEncrypters: NonNullable<Libp2pOptions['connectionEncrypters']>
@@ -56,10 +59,13 @@ export interface Carriers extends Pick<Libp2pOptions, 'peerDiscovery' | 'metrics
 /** Incoming relay streams of one connection: each is a peer that reaches another through this node. */
 const MAX_HOP_STREAMS = 256
 
-/** What carries a node's connections beside relays, and how others find and reach it. Browsers have a module of their own for this. */
+/**
+ * Builds the transports, encryption, discovery and services that a node has under Node. Browsers have a module of their
+ * own for this.
+ */
 export async function carriers(init: CarriersInit): Promise<Carriers> {
-  // A swarm that starts on one machine has as many as one host may have. A handshake takes a few round trips, so whoever means to connect is
-  // through long before it is the oldest, while silence keeps nobody out.
+  // These places limit unfinished handshakes. One host may take half of them, for a swarm that starts on one machine.
+  // An honest handshake is over long before it is the oldest, so silent connections shut nobody out.
   const pending = new Places({ total: MAX_PENDING, ofHost: MAX_PENDING / 2 })
   const { service, announceFilter } = new InterfaceAddresses()
   const { acceptTls: tls = socket => socket.destroy(), hasFront = false } = init
@@ -91,7 +97,7 @@ function relayFor({ reservations = 128, bytes = 4 * 2 ** 30, durationMs = 24 * 3
   })
   return (components: Parameters<typeof create>[0] & { events: TypedEventTarget<Libp2pEvents> }) => {
     const relay = create(components)
-    // libp2p keeps a place for two hours, also when its peer has left: short visits would take all of them.
+    // libp2p holds a reservation for two hours, also when its peer has left, so short visits would take all of them.
     components.events.addEventListener('peer:disconnect', ({ detail: peer }) => {
       relay.reservations.get(peer)?.signal.clear()
       relay.reservations.delete(peer)
@@ -100,7 +106,7 @@ function relayFor({ reservations = 128, bytes = 4 * 2 ** 30, durationMs = 24 * 3
   }
 }
 
-/** Loaded when it is asked for. This process's own figures are none of the mesh's. */
+/** Loads libp2p's metrics on demand, without the default ones about this process, which do not concern the mesh. */
 async function nodeMetrics(registry: Registry) {
   const { prometheusMetrics } = await import('@libp2p/prometheus-metrics')
   return prometheusMetrics({ registry, collectDefaultMetrics: false, preserveExistingMetrics: true })

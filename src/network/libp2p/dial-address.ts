@@ -3,8 +3,9 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import type { MurmurNode } from './node.ts'
 
 /**
- * A relay may be dialled by its URL and by its peer id at once. libp2p then closes the later connection as a duplicate, and fails
- * whoever else waited for it, although the earlier one is open.
+ * Dials an address, and once more if the connection closes meanwhile. A relay may be dialled by its URL and by its peer
+ * id at once. libp2p then closes the later connection as a duplicate, and fails whoever else waited for it, although
+ * the earlier one is open.
  */
 export async function dialAddress(node: MurmurNode, address: Multiaddr, signal: AbortSignal): Promise<Connection> {
   try {

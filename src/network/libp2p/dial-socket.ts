@@ -9,7 +9,10 @@ import { startTls } from '../../core/outbound/start-tls.ts'
 import { reachOf } from '../reach.ts'
 import { endpointOf, isSecureWebSocket } from './addresses.ts'
 
-/** Together they stay below the six seconds that libp2p gives an address. */
+/**
+ * The head start of the preferred way to connect. Together with `DIRECT_MS`, it stays below the six seconds that libp2p
+ * gives an address.
+ */
 const HEAD_START_MS = 2_000
 const DIRECT_MS = 3_000
 
@@ -46,15 +49,20 @@ export async function dialSocket(address: Multiaddr, signal: AbortSignal): Promi
     : either(direct, tunnel, signal))
 }
 
-/** The second attempt begins when the first has failed or is slow. If both fail, the first one's error is thrown. */
+/**
+ * Tries two ways to connect. The second begins when the first has failed or is slow. If both fail, the first one's
+ * error is thrown.
+ */
 async function either(preferred: Attempt, other: Attempt, signal: AbortSignal): Promise<Socket> {
   const over = new AbortController()
   const until = AbortSignal.any([signal, over.signal])
   const first = preferred(until)
+  // A failure of the first attempt only starts the second here. It is thrown below if both fail.
   const early = Promise.race([first, sleep(HEAD_START_MS, undefined, { signal: until })]).catch(() => undefined)
   const attempts = [first, early.then(socket => socket ?? other(until))]
   try {
     const winner = await Promise.any(attempts).catch(() => first)
+    // The loser's socket is closed. An attempt that has failed has none, and its error no longer matters.
     for (const attempt of attempts) attempt.then(socket => socket === winner || socket.destroy()).catch(() => {})
     return winner
   } finally {

@@ -19,11 +19,11 @@ import { answerWithPeers, askForPeers, type KnownPeer, MAX_PEERS, PEERS_PROTOCOL
 
 export interface DiscoveryInit {
   bootstrap: readonly { address: Multiaddr; peer?: PeerId }[]
-  /** Neighbours to look for. */
+  /** The number of neighbours to look for. */
   neighbours: number
   /** Milliseconds between questions, give or take a third. */
   intervalMs: number
-  /** @default all are members */
+  /** Whether a peer is a member of the run. @default all are members */
   isMember?(peer: PeerId): boolean
 }
 
@@ -35,17 +35,20 @@ export interface DiscoveryComponents {
   problems?: Problems
 }
 
-/** Questions for peers that one peer may ask: others ask every few seconds, and at each new topic. */
+/** How often one peer may ask for others. Honest peers ask every few seconds, and at each new topic. */
 const MOST_QUESTIONS = { most: 120, ms: 60_000 }
 
 const DIAL_MS = 10_000
 const ANSWER_MS = 10_000
 const FIRST_RETRY_MS = 500
 const LAST_RETRY_MS = 30_000
-/** A connection that ended sooner may have made room for another one, which a full node can offer to few at a time. */
+/**
+ * A connection that lasts this long counts as steady. One that ended sooner may have been closed by a full node to make
+ * room, so the next attempt waits longer.
+ */
 const STEADY_MS = 60_000
 
-/** Peers without a connection whose addresses are remembered: up to 80 kB each. */
+/** The largest number of peers without a connection whose addresses are remembered. Each takes up to 80 kB. */
 const MOST_PAST_PEERS = 256
 
 /** A peer that has some of the neighbours it wants dials a lost one once in so many intervals, since most have left for good. */
@@ -62,7 +65,10 @@ export class Discovery {
   readonly #running = new Set<Promise<void>>()
   #signal = AbortSignal.abort()
   readonly #asking = new Set<PeerId>()
-  /** libp2p reports a peer only when it first finds it, so these stay worth dialling until they have been connected. */
+  /**
+   * Peers that were discovered but never connected. libp2p reports a peer only when it first finds it, so these stay
+   * worth dialling.
+   */
   readonly #unmet = new Map<PeerId, true>()
   /** Who last answered at each bootstrap address. */
   readonly #introducers = new Map<Multiaddr, PeerId>()
@@ -76,7 +82,9 @@ export class Discovery {
     this.#init = init
   }
 
-  /** Runs until the signal fires. Never fails for lack of other peers. */
+  /**
+   * Starts the search, which goes on in the background until the signal fires. It never fails for lack of other peers.
+   */
   async start(signal: AbortSignal): Promise<void> {
     this.#signal = signal
     const questions = new Quota(this.#clock, MOST_QUESTIONS)
@@ -118,7 +126,7 @@ export class Discovery {
     for (const peer of this.#transport.connected()) this.#run(this.#ask(peer, this.#signal))
   }
 
-  /** Resolves when no task is left, after the signal fired. */
+  /** Resolves when all background tasks have ended. Call it after the signal of `start` has fired. */
   async stopped(): Promise<void> {
     await Promise.allSettled(this.#running)
   }
@@ -131,7 +139,10 @@ export class Discovery {
     this.#running.add(done)
   }
 
-  /** libp2p dials a bootstrap address once: this tries until it answers, and again when the connection was lost. */
+  /**
+   * Dials a bootstrap address until it answers, and again whenever the connection is lost. libp2p would dial it only
+   * once.
+   */
   async #keepConnected(address: Multiaddr, signal: AbortSignal): Promise<void> {
     for (let retryMs = FIRST_RETRY_MS; !signal.aborted; ) {
       try {
@@ -153,7 +164,10 @@ export class Discovery {
     }
   }
 
-  /** A peer that is not up yet or has left is nothing unusual, but a proxy or web server in the way is. */
+  /**
+   * Reports why a bootstrap address could not be reached, if a proxy or web server may be in the way. A peer that is
+   * not up yet or has left is nothing unusual.
+   */
   #explain(address: Multiaddr, error: unknown): void {
     if (isRelayed(address) || this.#transport.connected().length > 0) return
     const { message, details } = dialFailure(String(address), error)
@@ -187,7 +201,10 @@ export class Discovery {
     }
   }
 
-  /** After a partition, no neighbour knows the other side, and the peer by which this one joined may be gone. */
+  /**
+   * Dials former neighbours again. After a partition, no current neighbour knows the other side, and the peer by which
+   * this one joined may be gone.
+   */
   async #returnToKnown(round: number, signal: AbortSignal): Promise<void> {
     const isAlone = this.#wanted() === this.#init.neighbours
     const wanted = isAlone ? this.#wanted() : Math.min(this.#wanted(), Number(round % RETURN_EVERY === 0))
@@ -254,7 +271,10 @@ export class Discovery {
     await this.#connect({ id: found.id.toString(), addresses: found.multiaddrs.map(String) }, signal)
   }
 
-  /** Neighbours still missing. Peers of other runs do not count, and without a topic there is no run to look for. */
+  /**
+   * The number of neighbours still missing. Peers of other runs do not count, and without a topic there is no run to
+   * look for.
+   */
   #wanted(): number {
     const topics = this.#node.services.pubsub.getTopics()
     if (topics.length === 0) return 0
@@ -280,6 +300,7 @@ export class Discovery {
   }
 
   async #addressesOf(peer: PeerId): Promise<string[]> {
+    // The store rejects for a peer that it does not know, which then simply has no addresses.
     const stored = await this.#node.peerStore.get(peerIdFromString(peer)).catch(() => undefined)
     const addresses = furthestFirst(stored?.addresses.map(each => each.multiaddr) ?? [])
     return addresses.slice(0, MAX_ADDRESSES).map(String)

@@ -14,7 +14,7 @@ import { openChannel } from './stream.ts'
 const Request = z.object({ duplicate: z.boolean() })
 const Response = z.object({ instance: z.string().max(64) })
 
-/** One request and one response, both JSON. */
+/** Asks which process is behind a connection, with one request and one response in JSON. */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/instance/1.0.0',
   schemas: { question: Request, answer: Response },

@@ -3,10 +3,13 @@ import { type ByteStream, channelBroken } from '../byte-stream.ts'
 import { sendWindowOf } from './muxer.ts'
 import { libp2pByteStream } from './stream.ts'
 
-/** Pairwise exchanges open a stream each, and send only a short offer before they read. */
+/**
+ * The prefix of the protocols whose first message may be sent before they are negotiated. Pairwise exchanges open a
+ * stream each, and send only a short offer before they read.
+ */
 const EARLY = '/murmuration/average/'
 
-/** The protocol of that family which the other end has accepted before. */
+/** For each connection, the protocol with that prefix which the other end has accepted before. */
 const accepted = new WeakMap<Connection, string>()
 
 /**

@@ -1,7 +1,7 @@
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import { ConnectError } from '../../core/outbound/connect-error.ts'
 
-/** A failed listen as one line. libp2p reports all addresses in one long text. */
+/** Converts a failure to listen into a one-line error. libp2p reports all addresses in one long text. */
 export function listenFailure(addresses: readonly string[], error: unknown): unknown {
   const text = textOf(error)
   const reason = /EADDRINUSE/.test(text)
@@ -33,7 +33,7 @@ export const OTHER_PEER = 'another peer answered'
 const NEW_IDENTITY =
   'if it is a relay that has lost its key, restore its --identity file, or restart the founder and join with its new invitation'
 
-/** A failed dial as one line: what was tried and what happened. */
+/** Converts a failed dial into a one-line error that says what was tried and what happened. */
 export function dialFailure(target: string, error: unknown): MurmurError {
   const { step = 'peer', remedy = dialReason(error) === OTHER_PEER ? NEW_IDENTITY : undefined } =
     failedStep(error) ?? {}

@@ -10,7 +10,8 @@ const REQUEST_MS = 10_000
 
 /**
  * Serves HTTP on a node's TCP port, for a front: nginx, Caddy or an ingress, which ends TLS and forwards WebSockets.
- * @param isAnnounced the operator has said that there is a front, so it may be on another host of the private network
+ * @param isAnnounced whether the operator has said that there is a front, which may then be on another host of the
+ * private network
  */
 export function frontServer(gate: WebSocketGate, isAnnounced: boolean): AcceptSocket {
   return (socket, opened) => {

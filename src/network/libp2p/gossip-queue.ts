@@ -28,22 +28,22 @@ interface Rpc {
   control?: object
 }
 
-/** Private in gossipsub. */
+/** The members of gossipsub's outbound stream that are used here. They are private in gossipsub. */
 interface OutboundStream {
   rawStream: Stream
   pushPrefixed(frame: Frame): void
   close(options?: AbortOptions): Promise<void>
 }
 
-/** Private in gossipsub. */
+/** The members of gossipsub's router that are used here. They are private in gossipsub. */
 interface Router {
   streamsOutbound: Map<PeerId, OutboundStream>
   sendRpc(peer: PeerId, rpc: Rpc): boolean
 }
 
 /**
- * gossipsub writes to its streams without back-pressure, and answers an IWANT with all messages in one frame of any size. With this,
- * each message has a frame of its own, and waits in a bounded queue for each peer.
+ * Gives each outbound message a frame of its own, and a bounded queue for each peer to wait in. By itself, gossipsub
+ * writes to its streams without back-pressure, and answers an IWANT with all messages in one frame of any size.
  */
 export function queueOutboundGossip(pubsub: GossipSub): void {
   const router = pubsub as unknown as Router
@@ -84,7 +84,7 @@ export function queueOutboundGossip(pubsub: GossipSub): void {
 class FairQueue {
   readonly #stream: Stream
   readonly #window: SendWindow | undefined
-  /** In the order of their turns. None is empty. */
+  /** The queues, in the order of their turns. None is empty. */
   readonly #queues = new Map<QueueName, { frames: Frame[]; bytes: number }>()
   #bytes = 0
 
@@ -118,7 +118,10 @@ class FairQueue {
     this.#queues.clear()
   }
 
-  /** The stream and the window both call back before they have updated themselves. */
+  /**
+   * Resumes sending in a microtask, because the stream and the window both call back before they have updated
+   * themselves.
+   */
   readonly #wake = (): void => {
     Promise.resolve()
       .then(() => this.#send())
@@ -137,7 +140,10 @@ class FairQueue {
     }
   }
 
-  /** Large frames are paced, or heartbeats would wait behind them in the socket's buffer. */
+  /**
+   * Whether a queue's next frame may be sent now. Large frames are paced, or heartbeats would wait behind them in the
+   * socket's buffer.
+   */
   #isReady(name: QueueName): boolean {
     const frame = this.#queues.get(name)?.frames[0]
     return frame !== undefined && (frame.byteLength <= UNPACED_BYTES || this.#window?.room(this.#wake) !== 0)

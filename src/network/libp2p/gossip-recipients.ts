@@ -5,15 +5,18 @@ import { remember } from '../../core/remember.ts'
 import { ownerOf } from '../topics.ts'
 import type { PeerId } from '../transport.ts'
 
-/** A topic, then the author and its recipients. */
+/** The form of a list of recipients: a topic, then the ends of the ids of the author and its recipients. */
 const RECIPIENTS = /^(\S{1,512})(?: \w{8}){1,1024}$/
 
 const HEARTBEATS = /^murmuration\/\S{1,256}\/status$/
 
-/** Lists that are remembered of one author, each for a topic. */
+/** The largest number of lists remembered for one author, each for a topic. */
 const MOST_LISTS = 8
 
-/** On other topics, such as disputes, all must hear the same, so an author must not choose who hears it. */
+/**
+ * Whether an author may name its recipients on a topic. On other topics, such as disputes, all must hear the same, so
+ * an author must not choose who hears it.
+ */
 const mayName = (author: PeerId, topic: string): boolean => HEARTBEATS.test(topic) || ownerOf(topic) === author
 
 const entryOf = (peer: PeerId): string => ` ${peer.slice(-8)}`
@@ -30,7 +33,7 @@ interface RawMessage {
   from?: Uint8Array
 }
 
-/** Private in gossipsub. */
+/** The members of gossipsub's router that are used here. They are private in gossipsub. */
 interface Router {
   mesh: Map<string, Set<PeerId>>
   streamsOutbound: Map<PeerId, object>
@@ -49,14 +52,15 @@ interface Router {
 }
 
 /**
- * An author sends each message to all its neighbours, and gossipsub has each of them relay it to six more: where all are connected,
- * only duplicates. So the author of heartbeats, or the owner of a topic, names its recipients, and relays skip them.
+ * Lets the author of heartbeats, or the owner of a topic, name its recipients, and makes relays skip them. An author
+ * sends each message to all its neighbours, and gossipsub has each of them relay it to six more, which yields only
+ * duplicates where all are connected.
  */
 export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
   const draws = random(self)
   const router = pubsub as unknown as Router
   const listOf = shareRecipients(router, self)
-  /** As of a message's arrival: a later neighbour of its author has not got it. */
+  /** The recipients of each message when it arrived. A later neighbour of its author has not got it. */
   const lists = new WeakMap<RawMessage, string>()
   const isRecipient = (peer: PeerId, message: RawMessage | undefined): boolean =>
     message !== undefined && lists.get(message)?.includes(entryOf(peer)) === true
@@ -67,7 +71,10 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
     return keep(id, message, isValid)
   }
 
-  /** A peer that the owner does not reach cannot tell who else lacks the message, so it offers it instead of sending it. */
+  /**
+   * Whether a message is offered instead of sent. A peer that the topic's owner does not reach cannot tell who else
+   * lacks the message.
+   */
   const isOnlyOffered = (message: RawMessage | undefined): boolean =>
     message?.from !== undefined && !lists.has(message) && ownerOf(message.topic) === printed(message.from)
   // A recipient behind a slow link would accept such an offer, though its own copy is on the way.
@@ -112,12 +119,12 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
 }
 
 /**
- * Sends the list ahead of a message whenever it has changed. It travels as the message id of an IDONTWANT, which means nothing to
- * released peers, and holds for as long as its stream.
+ * Sends this peer's list of recipients ahead of a message whenever it has changed. It travels as the message id of an
+ * IDONTWANT, which means nothing to released peers, and holds for as long as its stream.
  * @returns the latest list of a neighbour, or of this peer, for a topic
  */
 function shareRecipients(router: Router, self: PeerId): (author: PeerId, topic: string) => string | undefined {
-  /** By topic, for each stream and for this peer's router. */
+  /** The latest list for each topic, stored for each stream and for this peer's router. */
   const lists = new WeakMap<object, Map<string, string>>()
   const store = (holder: object, topic: string, list: string): void => {
     if (!lists.has(holder)) lists.set(holder, new Map())

@@ -6,12 +6,16 @@ import { discard } from '../../core/debug-log.ts'
 import { bestConnection } from './best-connection.ts'
 import { IDENTIFY_MS, type MurmurNode } from './node.ts'
 
-/** By then the other side has noticed too: gossipsub would take its new stream for the lost one. */
+/**
+ * The wait before gossip is renewed, by which the other side has noticed the loss too. Otherwise its gossipsub would
+ * take the new stream for the lost one.
+ */
 const NOTICED_MS = 1_000
 
 /**
- * gossipsub talks to a peer on their first connection, and stays silent when that one ends before another, as when a direct connection
- * dies beside a relayed one. It begins anew when the peer is identified again.
+ * Restarts gossip with a peer whose gossip stream was lost, by identifying the peer again. gossipsub talks to a peer on
+ * their first connection, and stays silent when that one ends before another, as when a direct connection dies beside a
+ * relayed one.
  */
 export function renewGossip(node: MurmurNode, signal: AbortSignal): void {
   const renew = async (peer: PeerId) => {
@@ -62,7 +66,10 @@ export function hasGossipStreams(node: MurmurNode, peer: PeerId): boolean {
   return outboundStreams(node).has(peer.toString()) && hasInboundStream(node, peer)
 }
 
-/** A peer that failed to open its stream tries again when this one opens a new one. Released peers do so at no other time. */
+/**
+ * Closes the outbound gossip stream to a peer that has no inbound one. Such a peer tries again when this one opens a
+ * new stream, and released peers do so at no other time.
+ */
 export function retireUnanswered(node: MurmurNode, peer: PeerId): void {
   if (!hasInboundStream(node, peer)) retire(node, peer.toString())
 }
@@ -75,7 +82,7 @@ function hasInboundStream(node: MurmurNode, peer: PeerId): boolean {
 
 type OutboundStreams = Map<string, { rawStream: Stream; close(): Promise<void> }>
 
-/** gossipsub's class has this field, but its interface does not. */
+/** Returns gossipsub's outbound streams. Its class has this field, but its interface does not. */
 function outboundStreams(node: MurmurNode): OutboundStreams {
   return (node.services.pubsub as unknown as { streamsOutbound: OutboundStreams }).streamsOutbound
 }

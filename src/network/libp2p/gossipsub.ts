@@ -16,14 +16,16 @@ export function adaptedGossipsub(init: Partial<GossipsubOpts>): (components: Gos
   }
 }
 
-/** Private in gossipsub. */
+/** The members of gossipsub that receive messages. They are private in gossipsub. */
 interface Receiver {
   subscriptions: Set<string>
   handleReceivedMessage(from: PeerId, message: { topic: string; data?: Uint8Array }): Promise<void>
   sendSubscriptions(to: string, topics: string[], subscribe: boolean): void
 }
 
-/** Drops messages that are too long, or on topics which this peer does not hear: gossipsub would keep and relay them. */
+/**
+ * Drops messages that are too long, or on topics which this peer does not hear: gossipsub would cache and relay them.
+ */
 function dropUnwanted(pubsub: GossipSub): void {
   const router = pubsub as unknown as Receiver
   const handle = router.handleReceivedMessage.bind(router)
@@ -34,12 +36,15 @@ function dropUnwanted(pubsub: GossipSub): void {
   }
 }
 
-/** Private in gossipsub. The promise never rejects. */
+/** The private method with which gossipsub opens a stream. Its promise never rejects. */
 interface Opener {
   createOutboundStream(peer: PeerId, connection: Connection): Promise<void>
 }
 
-/** gossipsub opens its streams one after the other, so a stalled peer would hold up all others for ten seconds. */
+/**
+ * Makes gossipsub open its streams to different peers in parallel. By itself it opens them one after the other, so a
+ * stalled peer would hold up all others for ten seconds.
+ */
 function openStreamsIndependently(pubsub: GossipSub): void {
   const router = pubsub as unknown as Opener
   const create = router.createOutboundStream.bind(router)

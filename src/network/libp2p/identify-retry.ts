@@ -13,8 +13,8 @@ const LOOK_MS = 1_000
 const RETRY = { firstMs: 4_000, lastMs: 30_000 }
 
 /**
- * libp2p identifies a connection once, and only that starts gossip, discovery, hole punching and the reservation at a relay. None of
- * them would be tried again after a stall, so a connection is identified again for as long as one of them is missing.
+ * Identifies a connection again for as long as gossip, discovery, hole punching or the reservation at a relay has not
+ * started. libp2p identifies a connection once, and only that starts them, so none would be tried again after a stall.
  * @param wantsRelay whether this peer needs an address through a relay
  */
 export function retryIdentify(node: MurmurNode, wantsRelay: boolean, signal: AbortSignal): void {

@@ -5,7 +5,7 @@ import { MurmurError, messageOf } from '../../core/errors.ts'
 import { addKeyFile, readKeyFile, replaceKeyFile } from './key-file.ts'
 
 /**
- * The Ed25519 key kept in a file, made at the first start. The file is readable by its owner alone.
+ * Loads a peer's Ed25519 key from a file, which is made at the first start. The file is readable by its owner alone.
  * @throws MurmurError `STORAGE_FAILED` if it can neither be read nor made, or is no key
  */
 export async function loadIdentity(path: string): Promise<PrivateKey> {
@@ -21,7 +21,7 @@ export async function loadIdentity(path: string): Promise<PrivateKey> {
 }
 
 /**
- * A new key in place of the one in the file.
+ * Replaces the key in a file with a new one.
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function replaceIdentity(path: string): Promise<PrivateKey> {

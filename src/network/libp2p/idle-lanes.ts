@@ -1,9 +1,15 @@
 import type { TLSSocket } from 'node:tls'
 
-/** Milliseconds for which the opener keeps an unused lane. The other side waits twice as long, so it never closes one that is being reused. */
+/**
+ * Milliseconds for which the opener leaves an unused lane open. The other side waits twice as long, so it never closes
+ * one that is being reused.
+ */
 const IDLE_MS = 120_000
 
-/** Per peer. Back-to-back exchanges alternate between two, because a responder ends its stream only after its step. */
+/**
+ * The largest number of idle lanes to one peer. Back-to-back exchanges alternate between two, because a responder ends
+ * its stream only after its step.
+ */
 const MAX_IDLE = 4
 
 /** Announces the next stream on a lane: in some protocols the opener only listens. */
@@ -11,7 +17,7 @@ const NEXT_STREAM = Uint8Array.of(1)
 
 /** Lanes that this peer opened to one other, between their streams. Reuse saves both handshakes and TCP's slow start. */
 export class IdleLanes {
-  /** The most recently used last. */
+  /** The idle lanes, the most recently used last. */
   #lanes: { protocol: string; tls: TLSSocket; wake(): void }[] = []
 
   add(protocol: string, tls: TLSSocket): void {
@@ -31,7 +37,7 @@ export class IdleLanes {
   }
 }
 
-/** For the side that did not open a lane: calls `serve` when the opener begins another stream on it. */
+/** Calls `serve` when a lane's opener begins another stream on it. This is for the side that did not open the lane. */
 export function onNextStream(tls: TLSSocket, serve: () => void): void {
   const wake = park(tls, 2 * IDLE_MS, chunk => {
     wake()

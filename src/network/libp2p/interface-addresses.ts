@@ -16,7 +16,7 @@ interface Components {
 export class InterfaceAddresses {
   #components: Components | undefined
 
-  /** A service of libp2p: the only way to its listeners. */
+  /** Registers as a service of libp2p, which is the only way to reach its listeners. */
   readonly service = (components: Components): object => {
     this.#components = components
     return {}
@@ -37,8 +37,8 @@ export class InterfaceAddresses {
 }
 
 /**
- * Privacy extensions give a host up to eight IPv6 addresses in one /64, which would crowd out all others. The stable one is listed first
- * or last, depending on the system.
+ * Selects the first and last address of each host and port. Privacy extensions give a host up to eight IPv6 addresses
+ * in one /64, which would crowd out all others. The stable one is listed first or last, depending on the system.
  */
 function fewPerPrefix(addresses: readonly Multiaddr[]): Multiaddr[] {
   const groups = Map.groupBy(addresses, address => {

@@ -4,9 +4,9 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 
-// Where a peer keeps its key. Only the user that runs it can read the file.
+// The file in which a peer stores its key. Only the user that runs the peer can read it.
 
-/** @returns undefined where there is none */
+/** Reads a key file; undefined if there is none. */
 export async function readKeyFile(path: string): Promise<Uint8Array | undefined> {
   try {
     return checkTag('key', path, await readFile(path))
@@ -16,7 +16,7 @@ export async function readKeyFile(path: string): Promise<Uint8Array | undefined>
   }
 }
 
-/** Rejects if there is one. */
+/** Creates a key file, and rejects if one exists. */
 export async function addKeyFile(path: string, key: Uint8Array): Promise<void> {
   await mkdir(dirname(path), { recursive: true })
   await writeFile(path, key, { mode: 0o600, flag: 'wx' })

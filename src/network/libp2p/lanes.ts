@@ -34,7 +34,10 @@ const laneTicket = ticketSchema.extend({
   protocol: z.string().max(255).optional(),
 })
 
-/** Its streams carry one ticket, from the peer that accepted the connection to the one that dialled. */
+/**
+ * The protocol by which lanes are granted. Each stream carries one ticket, from the peer that accepted the connection
+ * to the one that dialled.
+ */
 const TICKET_PROTOCOL = declareProtocol({
   id: '/murmuration/lane/2.0.0',
   schemas: { ticket: ticketSchema, laneTicket },
@@ -56,7 +59,7 @@ export class Lanes {
   readonly #listener = new TlsListener(protocol => protocol === TICKET_PROTOCOL.id || this.#handlers.has(protocol))
   readonly #granted = new WeakMap<Connection, Ticket>()
   readonly #received = new WeakMap<Connection, Promise<Ticket>>()
-  /** When the last attempt failed. */
+  /** When the last attempt to open a lane beside each connection failed. */
   readonly #failed = new WeakMap<Connection, number>()
   /** Number of lanes that the other peer has open. */
   readonly #served = new WeakMap<Connection, number>()
@@ -81,7 +84,10 @@ export class Lanes {
     this.#handlers.set(protocol, handler)
   }
 
-  /** A lane beside the connection; undefined if there can be none, as through relays, or if the peer does not handle the protocol. */
+  /**
+   * Opens a lane beside the connection; undefined if there can be none, as through relays, or if the peer does not
+   * handle the protocol.
+   */
   async open(connection: Connection, protocol: string, signal: AbortSignal): Promise<ByteStream | undefined> {
     signal.throwIfAborted()
     const idle = this.#idle.get(connection) ?? new IdleLanes()
@@ -187,7 +193,7 @@ async function receiveFirstTicket(connection: Connection): Promise<Ticket> {
   }
 }
 
-/** Ends with the connection, as all of its streams do. */
+/** Makes a lane end with its libp2p connection, as all streams of that connection do. */
 function tiedTo(connection: Connection, tls: TLSSocket): TLSSocket {
   const end = () => tls.destroy(channelBroken(connection.remotePeer.toString(), 'ended with the connection'))
   connection.addEventListener('close', end)

@@ -18,7 +18,10 @@ import { TunnelConnection } from './tunnel-connection.ts'
 
 const Request = z.object({ target: z.string().max(128) })
 
-/** To the relay: a `Request`, and an empty answer once it has reached the target. The bytes of a connection follow. */
+/**
+ * The protocol from a caller to the relay: a `Request`, and an empty answer once the relay has reached the target. The
+ * bytes of a connection follow.
+ */
 const RELAY_PROTOCOL = declareProtocol({
   id: '/murmuration/relay/1.0.0',
   schemas: { request: Request },
@@ -29,7 +32,7 @@ const RELAY_PROTOCOL = declareProtocol({
 
 const Caller = z.object({ peer: z.string().regex(/^\w{1,128}$/), address: z.string().max(2 * MAX_ADDRESS_LENGTH) })
 
-/** From the relay to the target: a `Caller`, and then those bytes. */
+/** The protocol from the relay to the target: a `Caller`, and then the bytes of the connection. */
 const TUNNEL_PROTOCOL = declareProtocol({
   id: '/murmuration/tunnel/1.0.0',
   schemas: { caller: Caller },
@@ -38,10 +41,13 @@ const TUNNEL_PROTOCOL = declareProtocol({
   inSecureRun: 'allowed',
 })
 
-/** Neighbours asked in one attempt; tunnels on one connection, which is libp2p's limit for outbound streams; and in all. */
+/**
+ * The limits on neighbours asked in one attempt, on tunnels of one connection (libp2p's limit for outbound streams),
+ * and on tunnels in all.
+ */
 const MOST = { asked: 8, ofConnection: 64, tunnels: 4096 }
 
-/** Milliseconds: for a whole attempt, and the head start of a bootstrap node, which outlasts one silent address. */
+/** The time for a whole attempt, and the head start of a bootstrap node, which outlasts one silent address. */
 const MS = { attempt: 30_000, bootstrap: 8000 }
 
 interface MemberRelayComponents {
@@ -52,8 +58,9 @@ interface MemberRelayComponents {
 }
 
 /**
- * Connects two members through a neighbour of both, with the same Noise handshake and admission as on a socket. libp2p's circuit relay
- * would not do: a peer keeps one reservation, which a member would take from the bootstrap node, and its queues have no limit.
+ * Connects two members through a neighbour of both, with the same Noise handshake and admission as on a socket.
+ * libp2p's circuit relay would not do: a peer has one reservation, which a member would take from the bootstrap node,
+ * and its queues have no limit.
  */
 export class MemberRelay {
   readonly #c: MemberRelayComponents
@@ -73,7 +80,10 @@ export class MemberRelay {
     await this.#handle(TUNNEL_PROTOCOL.id, channel => this.#accept(channel, signal))
   }
 
-  /** By the peer's addresses, or else through a member. Callers share one attempt, which outlasts the impatient ones. */
+  /**
+   * Connects to a peer by its addresses, or else through a member. Callers share one attempt, which outlasts the
+   * impatient ones.
+   */
   dial(id: Libp2pPeerId, stopping: AbortSignal): Promise<Connection> {
     const peer = String(id)
     const dial = this.#dials.get(peer) ?? this.#dial(id, stopping).finally(() => this.#dials.delete(peer))
@@ -89,6 +99,7 @@ export class MemberRelay {
       hasAnswered ||= type.startsWith('upgrader:')
     }
     const direct = within(MS.attempt, stopping, signal => node.dial(id, { signal, onProgress }))
+    // This promise only marks the end of the direct attempt, whose error is thrown below if the relayed one fails too.
     const settled = direct.catch(() => {})
     const relayed = within(MS.attempt, stopping, async signal => {
       await within(await this.#headStart(id), signal, () => settled).catch(() => signal.throwIfAborted())
@@ -98,9 +109,13 @@ export class MemberRelay {
     return await Promise.any([direct, relayed]).catch(() => direct)
   }
 
-  /** A bootstrap node is the better relay, since it answers STUN. Of two peers that dial each other, one waits longer. */
+  /**
+   * The milliseconds to wait before members are asked to relay. A bootstrap node is the better relay, since it answers
+   * STUN. Of two peers that dial each other, one waits longer.
+   */
   async #headStart(id: Libp2pPeerId): Promise<number> {
     const { peerStore, peerId } = this.#c.node
+    // The store rejects for a peer that it does not know, which then has no relayed address.
     const known = await peerStore.get(id).catch(() => undefined)
     if (known?.addresses.some(each => isRelayed(each.multiaddr))) return MS.bootstrap
     return DIRECT_HEAD_START_MS * (String(peerId) < String(id) ? 1 : 2)
@@ -113,11 +128,12 @@ export class MemberRelay {
       .filter(each => !isRelayed(each.remoteAddr) && isMember(`${each.remotePeer}`))
     const asked = random
       .shuffle(neighbours)
-      // Those that this peer has dialled have an open port.
+      // Neighbours that this peer has dialled come first, because they have an open port.
       .toSorted((a, b) => Number(a.direction === 'inbound') - Number(b.direction === 'inbound'))
       .slice(0, MOST.asked)
       .map(neighbour => within(RELAY_PROTOCOL.deadlineMs, signal, until => askToRelay(neighbour, target, until)))
     const channel = await Promise.any(asked)
+    // Slower relays are dismissed. Those that failed do not matter, since one has succeeded.
     for (const each of asked)
       each.then(other => other !== channel && other.abort(new Error('Another relay was faster'))).catch(() => {})
     return await orReset(channel, () =>
@@ -155,7 +171,10 @@ export class MemberRelay {
     }).finally(() => this.#tunnels--)
   }
 
-  /** At the receiver's pace, until either stream is over or the sender is removed from the run. */
+  /**
+   * Copies one direction of a tunnel at the receiver's pace, until either stream is over or the sender is removed from
+   * the run.
+   */
   async #forward(from: Channel, to: Channel, signal: AbortSignal): Promise<void> {
     try {
       for await (const chunk of from.receiveBulk(Infinity, signal)) {
@@ -173,12 +192,12 @@ export class MemberRelay {
     const { peer, address } = await within(TUNNEL_PROTOCOL.deadlineMs, signal, until =>
       receiveMessage(channel, Caller, until),
     )
-    // Or a relay would be a way around a denied address.
+    // Without this check, a relay would be a way around a denied address.
     if (!admission.admits({ kind: 'connection', peer, address })) throw new Error(`Peer ${peer} is not admitted`)
     await node.services.internals.upgrader.upgradeInbound(this.#connection(channel, peer, 'inbound'), { signal })
   }
 
-  /** Its address ends with the peer's id, which the handshake then demands. */
+  /** Wraps a tunnel as a raw connection. Its address ends with the peer's id, which the handshake then demands. */
   #connection(channel: Channel, peer: PeerId, direction: Connection['direction']): TunnelConnection {
     const host = multiaddr(channel.address.split('/p2p-circuit')[0]).decapsulateCode(CODE_P2P)
     const remoteAddr = host.encapsulate(`/p2p/${channel.peer}/p2p-circuit/p2p/${peer}`)

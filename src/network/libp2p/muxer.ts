@@ -5,7 +5,10 @@ import { SendWindow } from './send-window.ts'
 type Factory = ReturnType<ReturnType<typeof yamux>>
 type Muxer = ReturnType<Factory['createStreamMuxer']>
 
-/** Gossip has a window of its own: in a common one, whoever is woken first would take all the room. */
+/**
+ * The send windows of one connection. Gossip has its own, because in a common one whoever is woken first would take all
+ * the room.
+ */
 type Windows = Record<'streams' | 'gossip', SendWindow>
 
 const windows = new WeakMap<Stream, Windows>()
@@ -27,13 +30,18 @@ export function pacedYamux(): Factory {
   return factory
 }
 
-/** Private in yamux, whose public `ping` allows only one at a time. */
+/**
+ * The members of yamux that send and receive pings. They are private, and its public `ping` allows only one at a time.
+ */
 interface Pings {
   sendPing(id: number): void
   handlePingResponse(id: number): void
 }
 
-/** yamux counts its own pings from 0. Pongs arrive in order, so one id serves for all pings of a window. */
+/**
+ * The ids of the windows' pings, far from those of yamux, which counts its own from 0. Pongs arrive in order, so one id
+ * serves for all pings of a window.
+ */
 const PING_IDS = { streams: 0x7fff_ffff, gossip: 0x7fff_fffe }
 
 function sendWindowFor(muxer: Muxer, pingId: number): SendWindow {
@@ -48,17 +56,23 @@ function sendWindowFor(muxer: Muxer, pingId: number): SendWindow {
   return window
 }
 
-/** Private in yamux's streams. */
+/** The private members of a yamux stream that manage its receive window. */
 interface ReceiveWindow {
   recvWindow: number
   recvWindowCapacity: number
   sendWindowUpdate(): void
 }
 
-/** An eighth of the smallest window, so a sender never runs out for want of an update. */
+/**
+ * The consumed bytes after which a window update is sent. This is an eighth of the smallest window, so a sender never
+ * runs out for want of an update.
+ */
 const UPDATE_BYTES = 32 * 1024
 
-/** yamux answers every frame with a window update, which doubles the packets of small messages. An update of 0 opens a stream. */
+/**
+ * Sends window updates only every `UPDATE_BYTES`. yamux answers every frame with one, which doubles the packets of
+ * small messages. An update of 0 opens a stream, and always passes.
+ */
 function batchWindowUpdates(stream: ReceiveWindow): void {
   const send = stream.sendWindowUpdate.bind(stream)
   stream.sendWindowUpdate = () => {
@@ -67,7 +81,10 @@ function batchWindowUpdates(stream: ReceiveWindow): void {
   }
 }
 
-/** libp2p offers no way from a stream to its muxer, so streams are registered as they are made. */
+/**
+ * Gives a muxer its send windows. libp2p offers no way from a stream to its muxer, so streams are registered as they
+ * are made.
+ */
 function withWindow(muxer: Muxer): Muxer {
   const own = { streams: sendWindowFor(muxer, PING_IDS.streams), gossip: sendWindowFor(muxer, PING_IDS.gossip) }
   const register = <S extends Stream>(stream: S): S => {

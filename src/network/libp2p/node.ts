@@ -27,7 +27,7 @@ export interface NodeInit extends CarriersInit {
   announce: readonly Multiaddr[]
   /** Decides about inbound connections once the peer has proven its id. @default admits all */
   admission?: AdmissionGate
-  /** Be reachable through a relay. */
+  /** Whether the node is to be reachable through a relay. */
   relayClient: boolean
   /** Whether the peer may get published messages. @default all */
   isMember?(peer: string): boolean
@@ -52,7 +52,10 @@ const STRANGER = -60
  */
 const ADDRESS_MS = 30 * 24 * 3600 * 1000
 
-/** A connection may stall for as long as the monitor allows. libp2p's default is five seconds. */
+/**
+ * The deadline of identify. It is as long as the monitor lets a connection stall, whereas libp2p's default is five
+ * seconds.
+ */
 export const IDENTIFY_MS = 30_000
 
 /** Topics of up to 256 characters to which one peer may subscribe: those of the run, and one or two for each neighbour. */
@@ -67,10 +70,13 @@ const GOSSIP_LIMITS = {
   seenTTL: 30_000,
 }
 
-/** libp2p would ask a relay for a reservation only once for each connection, also if that fails. */
+/**
+ * A filter that lets libp2p try a relay each time. By default it asks for a reservation only once for each connection,
+ * also if that fails.
+ */
 const EVERY_TIME: TopologyFilter = { has: () => false, add: () => {}, remove: () => {} }
 
-/** What every node of the mesh is made of. Not started yet. */
+/** Creates the libp2p node on which every peer of the mesh runs. It is not started yet. */
 export async function createNode(init: NodeInit): Promise<MurmurNode> {
   const listen = init.listen.map(String)
   if (init.relayClient) listen.push('/p2p-circuit')

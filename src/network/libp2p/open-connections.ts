@@ -3,16 +3,16 @@ import type { PeerId } from '../transport.ts'
 import { originOf } from './addresses.ts'
 import { Places } from './places.ts'
 
-/** Inbound connections whose other side has not proven yet who it is. */
+/** The largest number of inbound connections whose other side has not proven yet who it is. */
 export const MAX_PENDING = 256
 
-/** Connections that others may have open to this peer. */
+/** The largest number of connections that others may have open to this peer. */
 export const MAX_INBOUND = 512
 
 /** How much a connection is worth to this peer. */
 const WORTH = { stranger: 0, member: 1, partner: 2 }
 
-/** Gives each inbound connection a place, and that of a peer which is of no use to the next one where there is none left. */
+/** Limits the number of inbound connections. When they are too many, one to the least useful kind of peer is closed. */
 export class OpenConnections {
   readonly #places = new Places({ total: MAX_INBOUND })
   readonly #partners = new WeakSet<Connection>()
@@ -29,7 +29,7 @@ export class OpenConnections {
     connection.addEventListener('close', leave)
   }
 
-  /** This peer has work for the other one. */
+  /** Marks a connection as one that this peer has work for, so that it is closed last. */
   use(connection: Connection): void {
     this.#partners.add(connection)
   }

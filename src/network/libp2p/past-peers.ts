@@ -1,10 +1,13 @@
 import type { PeerId } from '../transport.ts'
 
-/** Peers whose connections have ended, up to a number. libp2p remembers each for ever, and identities are free. */
+/**
+ * Bounds the number of remembered peers whose connections have ended. libp2p remembers each for ever, and identities
+ * are free.
+ */
 export class PastPeers {
   readonly #most: number
   readonly #isMember: (peer: PeerId) => boolean
-  /** The latest last. */
+  /** The peers that have left, the latest last. */
   readonly #peers = new Set<PeerId>()
 
   constructor(most: number, isMember: (peer: PeerId) => boolean) {
@@ -12,7 +15,10 @@ export class PastPeers {
     this.#isMember = isMember
   }
 
-  /** @returns a peer to forget, if there are too many: a stranger before a member, and who left long ago before others */
+  /**
+   * Records that a peer's last connection has ended.
+   * @returns a peer to forget, if there are too many: a stranger before a member, and who left long ago before others
+   */
   left(peer: PeerId): PeerId | undefined {
     this.returned(peer)
     this.#peers.add(peer)

@@ -5,7 +5,7 @@ import { askOn } from '../request.ts'
 import { type Channel, MAX_MESSAGE_BYTES, type PeerId } from '../transport.ts'
 import { MAX_ADDRESS_LENGTH, MAX_ADDRESSES } from './addresses.ts'
 
-/** Peers in one answer, at most. */
+/** The largest number of peers in one answer. */
 export const MAX_PEERS = 32
 
 const MAX_TOPICS = 16
@@ -25,9 +25,9 @@ const Answer = z.strictObject({
 })
 
 /**
- * Asking a known peer for others: one question, one answer, both JSON. The answer holds peers connected to the one
- * asked, and if topics were named only subscribers of one of them: a node that introduces the peers of many runs
- * brings each to its own.
+ * Asks a known peer for others, with one question and one answer in JSON. The answer holds peers connected to the one
+ * asked, and if topics were named only subscribers of one of them: a node that introduces the peers of many runs brings
+ * each to its own.
  */
 export const PEERS_PROTOCOL = declareProtocol({
   id: '/murmuration/peers/1.0.0',
@@ -51,7 +51,10 @@ export async function askForPeers(
   return (await askOn(channel, PEERS_PROTOCOL, { topics: topics.slice(0, MAX_TOPICS) }, signal)).peers
 }
 
-/** @param known gives at most `MAX_PEERS` peers for the asker */
+/**
+ * Answers one question of `PEERS_PROTOCOL`.
+ * @param known lists at most `MAX_PEERS` peers for the asker
+ */
 export async function answerWithPeers(
   channel: Channel,
   known: (topics: readonly string[]) => Promise<KnownPeer[]>,

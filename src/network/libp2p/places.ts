@@ -8,18 +8,18 @@ interface PlacesInit {
 
 interface Guest {
   host: string
-  /** How much this peer wants to keep the connection: those of the least worth give way first. */
+  /** How much the connection is worth to this peer. Those of the least worth give way first. */
   worth(): number
   close(): void
 }
 
 /**
- * Places for inbound connections. A new one is not refused for the number of others: where there are too many, the oldest of the host with the
- * most gives its place up, among those of the least worth. A host may therefore have as many as there is room for, such as a laboratory behind one address,
- * and yet keeps nobody out.
+ * Places for inbound connections. A new one is not refused for the number of others: where there are too many, the
+ * oldest of the host with the most gives its place up, among those of the least worth. A host may therefore have as
+ * many as there is room for, such as a laboratory behind one address, and yet shuts nobody out.
  */
 export class Places {
-  /** The oldest first. */
+  /** The connections that have a place, the oldest first. */
   readonly #guests = new Set<Guest>()
   readonly #total: number
   readonly #ofHost: number
@@ -30,10 +30,11 @@ export class Places {
   }
 
   /**
+   * Gives a new connection a place, and closes another if there are too many.
    * @param address the IP address that the connection comes from
    * @param close closes the connection
-   * @param worth @default all connections are worth the same
-   * @returns to be called when the connection needs its place no longer
+   * @param worth says how much the connection is worth. @default all connections are worth the same
+   * @returns a function to call when the connection no longer needs its place
    */
   add(address: string, close: () => void, worth = () => 0): () => void {
     const guest = { host: hostOf(address), close, worth }
@@ -56,7 +57,7 @@ export class Places {
   }
 }
 
-/** The latest is spared, unless all others are worth more. */
+/** Selects the connections of the least worth. The latest is spared, unless all others are worth more. */
 function leastWorth(guests: readonly Guest[], latest: Guest): readonly Guest[] {
   const worths = new Map(guests.map(guest => [guest, guest.worth()]))
   const least = Math.min(...worths.values())

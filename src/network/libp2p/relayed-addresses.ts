@@ -44,6 +44,7 @@ export async function relayedAddresses(
 async function reserved(node: MurmurNode, relay: Multiaddr, signal: AbortSignal): Promise<string> {
   const { remotePeer } = await dialAddress(node, relay, signal)
   while (!node.getMultiaddrs().some(address => String(address).includes(`/p2p/${remotePeer}/p2p-circuit/`))) {
+    // The store rejects for a peer that it does not know yet, and the next poll asks again.
     const known = await node.peerStore.get(remotePeer).catch(() => undefined)
     // Only identify stores the agent, and with it the complete list of protocols.
     if (known?.metadata.has('AgentVersion') && !known.protocols.includes(RELAY_V2_HOP_CODEC)) {

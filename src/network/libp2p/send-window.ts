@@ -1,6 +1,6 @@
 /**
- * In bytes. `base` comes on top of the measured amount, so that two directions, each delaying the other's pongs, converge to equal shares.
- * The maximum is a yamux window.
+ * The bounds of the window, in bytes. `base` comes on top of the measured amount, so that two directions, each delaying
+ * the other's pongs, converge to equal shares. The maximum is a yamux window.
  */
 const WINDOW = { base: 16 * 1024, initial: 64 * 1024, max: 4 * 1024 * 1024 }
 
@@ -27,7 +27,9 @@ export interface SendWindowComponents {
 export class SendWindow {
   readonly #c: SendWindowComponents
   readonly #waiting = new Set<() => void>()
-  /** The oldest first, each with the bytes that were in flight once it was sent. */
+  /**
+   * The chunks whose pong has not come, the oldest first. Each notes the bytes that were in flight once it was sent.
+   */
   readonly #unacknowledged: { bytes: number; inFlight: number; sentAt: number }[] = []
   #size = WINDOW.initial
   #inFlight = 0

@@ -15,14 +15,17 @@ const HTTP_REQUEST = Buffer.from('GHO')
 /** How long a new connection may send nothing. */
 const SILENT_MS = 10_000
 
-/** Below a socket's high-water mark, so that holding writes back never causes back-pressure. */
+/**
+ * The most bytes that are held back to be written together. This is below a socket's high-water mark, so it never
+ * causes back-pressure.
+ */
 const COALESCED_BYTES = 12 * 1024
 
 type Tcp = ReturnType<typeof tcp>
 
 /**
  * Takes over a TCP connection that speaks another protocol than libp2p's.
- * @param opened to be called when the other side has proven who it is
+ * @param opened a function to call when the other side has proven who it is
  */
 export type AcceptSocket = (socket: Socket, opened: () => void) => void
 
@@ -31,14 +34,14 @@ interface OtherProtocols {
   http?: AcceptSocket | undefined
 }
 
-/** Private in libp2p, which has no other way to bring a socket. */
+/** The private method with which libp2p's TCP transport dials. There is no other way to supply a socket. */
 interface Connector {
   _connect(address: Multiaddr, options: { signal: AbortSignal }): Promise<Socket>
 }
 
 /**
  * libp2p's TCP, whose port serves TLS and HTTP too, and which dials through the proxy of the environment.
- * @param pending places for those whose other side has not proven yet who it is
+ * @param pending the places for connections whose other side has not proven yet who it is
  */
 export function sharedTcp(others: OtherProtocols, pending: Places): Tcp {
   return components => {
@@ -56,7 +59,10 @@ export function sharedTcp(others: OtherProtocols, pending: Places): Tcp {
   }
 }
 
-/** libp2p writes the length and the content of each frame separately, and each would be a packet with its headers and its ACK. */
+/**
+ * Makes a socket combine the small writes of one tick. libp2p writes the length and the content of each frame
+ * separately, and each would be a packet with its headers and its ACK.
+ */
 function coalescing(socket: Socket): Socket {
   const write = socket.write.bind(socket) as (...call: unknown[]) => boolean
   socket.write = (chunk: Uint8Array | string, ...rest: unknown[]) => {
@@ -70,7 +76,10 @@ function coalescing(socket: Socket): Socket {
   return socket
 }
 
-/** libp2p aborts with a TCP reset, which throws on the TLS connection to an https:// proxy. */
+/**
+ * Makes a reset of a TLS socket close it instead. libp2p aborts with a TCP reset, which throws on the TLS connection to
+ * an https:// proxy.
+ */
 function resettable(socket: Socket): Socket {
   if ('encrypted' in socket) socket.resetAndDestroy = () => socket.destroy()
   return socket
@@ -97,7 +106,10 @@ function sorting(
   return Object.create(upgrader, { upgradeInbound: { value: upgradeInbound } })
 }
 
-/** Who takes the socket, if libp2p does not. Its first bytes are then put back and nobody reads the socket any more. */
+/**
+ * Finds the handler for a socket that speaks TLS or HTTP; undefined if it is for libp2p. For a handler, the first bytes
+ * are put back and libp2p stops reading.
+ */
 async function otherProtocol(socket: Socket, { tls, http }: OtherProtocols): Promise<AcceptSocket | undefined> {
   const first = pEvent(socket, 'data', { rejectionEvents: ['close', 'error'], timeout: SILENT_MS })
   let accept: AcceptSocket | undefined
@@ -110,7 +122,10 @@ async function otherProtocol(socket: Socket, { tls, http }: OtherProtocols): Pro
   return accept
 }
 
-/** Does not return: libp2p's listener closes the connection then. */
+/**
+ * Hands a socket to another protocol's handler, and rejects once it has closed. Returning earlier would make libp2p's
+ * listener close the connection.
+ */
 async function handOver(socket: Socket, accept: AcceptSocket, opened: () => void): Promise<never> {
   socket.setTimeout(0)
   const closed = pEvent(socket, 'close', { rejectionEvents: [] })

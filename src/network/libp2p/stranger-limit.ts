@@ -6,7 +6,7 @@ import { Quota } from '../quota.ts'
 import type { PeerId } from '../transport.ts'
 import { isRelayed, originOf } from './addresses.ts'
 
-/** Limits the streams of non-members: to be introduced takes two or three. */
+/** Limits the streams of non-members. An honest one needs two or three to be introduced. */
 export function strangerLimit(clock: Pick<Clock, 'now'>, isMember: (peer: PeerId) => boolean): AdmissionRule {
   const ofHost = new Quota(clock, { most: 600, ms: 60_000 })
   // All who come through a relay have its address, so one of them could use up the quota of every joiner.

@@ -17,7 +17,10 @@ interface StreamStateInit {
   onRead(): void
 }
 
-/** This side of a stream, whatever carries it: what arrived, the writer that waits for room, and how both learn that it broke. */
+/**
+ * The state of this side of a stream, whatever carries it: what arrived, the writer that waits for room, and how both
+ * learn that it broke.
+ */
 export class StreamState {
   readonly received: ReceivedBytes
   readonly #peer: PeerId
@@ -62,7 +65,7 @@ export class StreamState {
     this.#sent += bytes
   }
 
-  /** Bytes in both directions. */
+  /** The bytes sent and received so far. */
   get moved(): number {
     return this.#sent + this.#arrived
   }
@@ -88,7 +91,10 @@ export class StreamState {
     this.#broken.abort(error)
   }
 
-  /** @param error set if the stream was reset: otherwise what arrived can still be read */
+  /**
+   * Records that the stream has closed.
+   * @param error the cause, if the stream was reset. Otherwise what arrived can still be read.
+   */
   onClose(error: Error | undefined): void {
     clearTimeout(this.#linger)
     if (error) this.fail(error)
@@ -101,7 +107,10 @@ export class StreamState {
     this.received.fail(channelBroken(this.#peer, 'was released'))
   }
 
-  /** For a stream that is closed here: without it, one that the other side never ends would stay open. */
+  /**
+   * Resets the stream if the other side stays silent without ending it. Call it after closing this side, or such a
+   * stream would stay open.
+   */
   resetWhenSilent(): void {
     clearTimeout(this.#linger)
     const before = this.#arrived

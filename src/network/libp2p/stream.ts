@@ -24,7 +24,7 @@ export function libp2pByteStream(peer: PeerId, stream: Stream): ByteStream {
   return bytes
 }
 
-/** A stream on this very connection, where `Transport.open` takes a peer's best. */
+/** Opens a channel on this very connection, whereas `Transport.open` chooses a peer's best one. */
 export async function openChannel(connection: Connection, protocol: string, signal: AbortSignal): Promise<Channel> {
   return channelOver(connection, await connection.newStream(protocol, { signal, runOnLimitedConnection: true }))
 }
@@ -61,7 +61,7 @@ class Libp2pByteStream implements ByteStream {
     if (this.#isReset()) this.#state.fail(channelBroken(this.#peer, 'was reset'))
   }
 
-  /** it-pipe joins the caller's chunks, the cut to bounded size and the sink that waits for room. */
+  /** Cuts the caller's chunks to a bounded size, and sends each when there is room. */
   async write(source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     await pipe(source, boundedChunks, chunks => this.#sendAll(chunks, signal))
   }
@@ -122,7 +122,10 @@ class Libp2pByteStream implements ByteStream {
     if (!this.#stream.send(chunk)) await this.#untilRoom(signal)
   }
 
-  /** `stream.onDrain()` never waits a second time, and one drain does not mean that everything has left. */
+  /**
+   * Waits until the stream has sent all that it buffers. `stream.onDrain()` never waits a second time, and one drain
+   * does not mean that everything has left.
+   */
   async #untilRoom(signal: AbortSignal): Promise<void> {
     do {
       await this.#state.untilRoom(signal)
@@ -144,8 +147,9 @@ class Libp2pByteStream implements ByteStream {
   }
 
   /**
-   * `resume` first delivers what waits and then opens the window: a pause in between would be undone by the latter
-   * while the stream still believes in it, and the remote would be let in without bound.
+   * Resumes a paused stream once all has been read. `resume` first delivers what waits and then opens the window, so no
+   * pause may come in between: the window would open while the stream counts as paused, and the remote could send
+   * without bound.
    */
   #resumeIfEmpty(): void {
     if (this.#stream.readStatus !== 'paused' || this.#state.received.length > 0) return
@@ -156,8 +160,9 @@ class Libp2pByteStream implements ByteStream {
   }
 
   /**
-   * The event alone is not enough: during the negotiation of the protocol the end may be reported while the
-   * last bytes are still held back. And a reset also "ends" the stream, right before it is reported as such.
+   * Ends the received bytes if the stream has really ended. Its event is not enough: during the negotiation of the
+   * protocol, the end may be reported while the last bytes are still held back. A reset also "ends" the stream, right
+   * before it is reported as such.
    */
   #endIfDone(): void {
     const { readableEnded, readBufferLength } = this.#stream

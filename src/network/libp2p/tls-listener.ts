@@ -11,8 +11,9 @@ import { dialSocket, hasProxy } from './dial-socket.ts'
 export const HANDSHAKE_MS = 5_000
 
 /**
- * Both sides know a key beforehand, so that no certificates are needed; the handshake mixes fresh keys into it (RFC 8446, 2.2).
- * There is no other way to prove who one is: neither side has a certificate or trusts any.
+ * The TLS settings of lanes. Both sides know a key beforehand, so that no certificates are needed; the handshake mixes
+ * fresh keys into it (RFC 8446, 2.2). There is no other way to prove who one is: neither side has a certificate or
+ * trusts any.
  */
 export const LANE_TLS: SecureContextOptions = {
   minVersion: 'TLSv1.3',
@@ -21,7 +22,7 @@ export const LANE_TLS: SecureContextOptions = {
   ca: [],
 }
 
-/** One for all dials: making it takes a millisecond. */
+/** All dials share one context, because making it takes a millisecond. */
 const secureContext = createSecureContext(LANE_TLS)
 
 /** Suffix of an ALPN name: the connection may carry one stream after another. Earlier releases offer and select only the plain name. */
@@ -34,10 +35,10 @@ export const isReusable = ({ alpnProtocol }: TLSSocket): boolean => `${alpnProto
 /** Milliseconds of silence before TCP probes a connection, so that routers keep an idle one mapped. */
 const KEEP_ALIVE_MS = 20_000
 
-/** What opens TLS connections to the peer that issued it. */
+/** A pre-shared key, with which its holder opens TLS connections to the peer that issued it. */
 export const ticketSchema = z.object({
   identity: z.uuid(),
-  /** 32 random bytes. */
+  /** The key, which is 32 random bytes. */
   key: z.base64().length(44),
 })
 
@@ -50,7 +51,10 @@ type OnConnection = (tls: TLSSocket, protocol: string) => void
 export class TlsListener {
   readonly #issued = new Map<string, { key: Buffer; onConnection: OnConnection }>()
   readonly #identities = new WeakMap<TLSSocket, string>()
-  /** What to call when the handshake with the far end of a connection is over: Node does not name the TCP socket then. */
+  /**
+   * The callbacks for unfinished handshakes, by remote address and port. Node does not name the TCP socket when a
+   * handshake is over.
+   */
   readonly #handshakes = new Map<string, () => void>()
   readonly #server: ReturnType<typeof createServer>
 
@@ -104,6 +108,7 @@ function farEnd({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }
 
+/** Opens a lane: a TLS connection to the peer that issued the ticket. */
 export async function dialTls(
   address: Multiaddr,
   { identity, key }: Ticket,
@@ -123,6 +128,7 @@ export async function dialTls(
     await pEvent(tls, 'secureConnect', { rejectionEvents: ['error', 'close'], signal })
     return tls
   } catch (error) {
+    // The first error is thrown below. Another one while the socket closes would end the process if nobody listened.
     tls.on('error', () => {}).destroy()
     throw error
   }

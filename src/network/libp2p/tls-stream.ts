@@ -15,11 +15,17 @@ const FRAME_BYTES = 256 * 1024
 /** Bytes of a frame's length, little-endian. */
 const HEADER_BYTES = 8
 
-/** In place of a length: the direction ends, in order or with a reset. Only reusable connections know the latter. */
+/**
+ * Markers that stand in place of a frame's length, and end a direction in order or with a reset. Only reusable
+ * connections know the latter.
+ */
 const END = Buffer.alloc(HEADER_BYTES)
 const RESET = Buffer.alloc(HEADER_BYTES, 0xff)
 
-/** A reset keeps the connection if the stream has carried at most this much, as after a refused offer. Closing it drops queued data. */
+/**
+ * A connection survives a reset if the stream has carried at most this much, as after a refused offer. Otherwise it is
+ * closed, which drops queued data.
+ */
 const MAX_RESET_BYTES = 64 * 1024
 
 /**
@@ -36,7 +42,7 @@ export class TlsStream implements ByteStream {
   #waitingBytes = 0
   #spare: Buffer | undefined
   #writing = false
-  /** Of the frame that is being received, and how much of it is there. */
+  /** The header of the frame that is being received, and how much of it has arrived. */
   readonly #header = Buffer.alloc(HEADER_BYTES)
   #headerLength = 0
   /** Bytes of that frame that have not come yet. */
@@ -63,7 +69,7 @@ export class TlsStream implements ByteStream {
     return this.#ended.here && this.#ended.there
   }
 
-  /** If so, the connection may belong to another stream already. */
+  /** Whether the connection has been handed on for reuse, and so may belong to another stream already. */
   get #isHandedOver(): boolean {
     return this.#isComplete && this.#reuse !== undefined
   }
@@ -92,7 +98,10 @@ export class TlsStream implements ByteStream {
     return this.#state.read(signal)
   }
 
-  /** Node hands over 16 KiB at a time: to wait for each with a promise takes longer than to decrypt it. */
+  /**
+   * Reads without a promise for each chunk. Node hands over 16 KiB at a time, and waiting for each would take longer
+   * than decrypting it.
+   */
   readEach(length: number, take: TakeChunk, signal: AbortSignal): Promise<void> {
     return this.#state.readEach(length, take, signal)
   }
@@ -124,7 +133,7 @@ export class TlsStream implements ByteStream {
     this.#tls.destroy()
   }
 
-  /** Resolves when the operating system has the marker. */
+  /** Ends this direction with a marker. Resolves when the operating system has it. */
   #end(marker: Buffer): Promise<unknown> {
     const sent = new Promise<unknown>(resolve => this.#tls.write(marker, resolve))
     this.#ended.here = true
@@ -138,7 +147,10 @@ export class TlsStream implements ByteStream {
     this.#resumeIfEmpty()
   }
 
-  /** In one buffer with the header, which Node encrypts as it is: several it would first copy into another. */
+  /**
+   * Copies a chunk into the next frame. Header and bytes share one buffer, because Node would first copy several into
+   * another before encrypting them.
+   */
   #append(chunk: Uint8Array): void {
     const at = HEADER_BYTES + this.#waitingBytes
     if (this.#frame.length < at + chunk.length) {
@@ -170,7 +182,9 @@ export class TlsStream implements ByteStream {
     this.#state.onRoom()
   }
 
-  /** The reader gets parts of frames as they come: to put them together would take longer than it saves. */
+  /**
+   * Hands the reader the pieces of frames as they come, because putting them together would take longer than it saves.
+   */
   #onData(chunk: Buffer): void {
     this.#state.onArrival(chunk.length)
     let isKept = false
@@ -192,13 +206,13 @@ export class TlsStream implements ByteStream {
     else if (this.#state.received.memory >= BUFFER_BYTES) this.#tls.pause()
   }
 
-  /** Bytes after the other side's end can only belong to the next stream. */
+  /** Handles bytes after the other side's end, which can only belong to the next stream. */
   #onSurplus(bytes: Buffer): void {
     if (this.#isHandedOver) this.#tls.unshift(bytes)
     else this.#destroy(channelBroken(this.#peer, 'went on after its end'))
   }
 
-  /** Returns the number of bytes that belong to it. */
+  /** Reads what a chunk holds of a frame's header, and returns the number of bytes taken. */
   #readHeader(chunk: Buffer, at: number): number {
     const copied = chunk.copy(this.#header, this.#headerLength, at)
     this.#headerLength += copied

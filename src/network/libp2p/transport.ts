@@ -70,7 +70,8 @@ const SEEK_OWNER_MS = 10_000
 export type { Libp2pTransportInit }
 
 /**
- * The real mesh: TCP, noise, yamux and gossipsub, with native TLS for large transfers.
+ * Creates the transport of the real mesh: TCP, noise, yamux and gossipsub, with native TLS for large transfers. It
+ * listens only after `start`.
  * @throws MurmurError `USAGE` or `INVITATION_MALFORMED` for a malformed address, `STORAGE_FAILED` for the identity;
  * `start` throws `PORT_IN_USE`
  */
@@ -161,6 +162,7 @@ interface Services {
   startChecks(signal: AbortSignal): Promise<void>
 }
 
+/** Implements the transport port on a libp2p node, and starts and stops the services around that node. */
 class Libp2pTransport implements Transport {
   readonly id: PeerId
   readonly watchProblems: Problems['watch']
@@ -312,7 +314,10 @@ class Libp2pTransport implements Transport {
     else this.#discovery.seek()
   }
 
-  /** Without a connection to a topic's owner, this peer gets a copy of each message from several other subscribers, or none. */
+  /**
+   * Connects to a topic's owner. Without that connection, this peer gets a copy of each message from several other
+   * subscribers, or none.
+   */
   #seekOwner(topic: string): void {
     const owner = ownerOf(topic)
     if (owner === this.id || !isPeerId(owner) || this.pathTo(owner)) return
@@ -332,7 +337,10 @@ class Libp2pTransport implements Transport {
     if (this.#node.status === 'started') pubsub.unsubscribe(topic)
   }
 
-  /** Every honest peer would have refused the message that this one passed on. */
+  /**
+   * Counts an offence against a peer that passed on a message which every honest peer refuses, and hangs up once it is
+   * barred.
+   */
   #accuse(peer: Libp2pPeerId): void {
     if (this.#offences.report(peer.toString())) this.#node.hangUp(peer).catch(() => {}) // its streams are refused anyway
   }
@@ -386,7 +394,7 @@ class Libp2pTransport implements Transport {
     }
   }
 
-  /** The peer's protocols, asked for anew: right after the first contact they may not have arrived yet. */
+  /** Asks the peer anew for its protocols, because right after the first contact they may not have arrived yet. */
   async #spokenBy(connection: Connection, signal: AbortSignal): Promise<readonly string[]> {
     try {
       const { protocols } = await this.#node.services.identify.identify(connection, { signal: this.#until(signal) })

@@ -36,7 +36,7 @@ export class TunnelConnection extends AbstractMultiaddrConnection {
     this.#channel.abort(error)
   }
 
-  /** The muxer above takes all that arrives, and has windows of its own. */
+  /** Does nothing, because the muxer above takes all that arrives, and has windows of its own. */
   sendPause(): void {}
 
   sendResume(): void {}

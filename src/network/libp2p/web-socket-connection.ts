@@ -4,10 +4,12 @@ import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type
 import { pEvent } from 'p-event'
 import type { WebSocket } from 'ws'
 
-/** A larger message ends its connection: noise sends at most 64 KiB in one piece. */
+/** The largest WebSocket message. A larger one ends its connection, since noise sends at most 64 KiB in one piece. */
 export const MAX_MESSAGE_BYTES = 256 * 1024
 
-/** A WebSocket as libp2p's connections are. Unlike libp2p's own, it holds the sender back. */
+/**
+ * Adapts a WebSocket to libp2p's interface for raw connections. Unlike libp2p's own adapter, it holds the sender back.
+ */
 export class WebSocketConnection extends AbstractMultiaddrConnection {
   readonly #webSocket: WebSocket
   readonly #socket: Duplex

@@ -36,17 +36,20 @@ export class WebSocketGate {
     this.addresses = addresses.map(each => parseOwnAddress(each, 'webSockets'))
   }
 
-  /** For the `upgrade` event of the HTTP server. @param client its IP address, if a front has forwarded the request */
+  /**
+   * Handles the `upgrade` event of the HTTP server.
+   * @param client the client's IP address, if a front has forwarded the request
+   */
   readonly upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer, client?: string): void => {
     const accept = this.#accept
     if (accept)
       this.#server.handleUpgrade(request, socket, head, webSocket => accept(webSocket, request.socket, client))
-    else socket.on('error', () => {}).destroy() // the peer has not started, or has stopped
+    else socket.on('error', () => {}).destroy() // the peer is not running, so its errors do not matter
   }
 
   /**
-   * The part of a node that accepts connections from its start to its stop.
-   * @param pending places for those whose other side has not proven yet who it is
+   * Creates the libp2p service that accepts WebSockets from the node's start to its stop.
+   * @param pending the places for connections whose other side has not proven yet who it is
    */
   serve(pending: Places): (components: GateComponents) => Startable {
     return ({ upgrader, logger }) => {

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { type MembershipEvent, type Telemetry, warn } from '../../core/telemetry.ts'
 
-/** Changes that are recorded one by one in so many milliseconds. The others are summed up in one line. */
+/** At most this many changes are recorded one by one in each window of `ms`. The others are summed up in one line. */
 const ONE_BY_ONE = { changes: 64, ms: 60_000 }
 
 /** Records who joined, left and was lost. New identities are free, so their number must not fill logs and terminals. */
@@ -13,7 +13,7 @@ export class ChangeLog {
   #reserve: number
   #others = { joined: 0, left: 0, lost: 0 }
 
-  /** @param reserve further changes that are recorded over the whole session */
+  /** @param reserve how many changes beyond the limit may be recorded over the whole session */
   constructor(clock: Clock, telemetry: Telemetry, reserve = 0) {
     this.#reserve = reserve
     this.#clock = clock
@@ -27,7 +27,7 @@ export class ChangeLog {
     else this.#telemetry.record({ type: 'membership', ...event })
   }
 
-  /** Once the time is over, says how many changes were not recorded. */
+  /** Once the current window is over, warns of how many changes were not recorded in it. */
   sumUp(): void {
     const now = this.#clock.now()
     if (now < this.#until) return

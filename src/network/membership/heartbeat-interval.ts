@@ -1,26 +1,32 @@
 import { MAX_INTERVAL_MS, type ReportedExchange, type Status } from './status.ts'
 
 /**
- * Milliseconds by the number of other peers. A status of a kilobyte goes to each, and a swarm too large for all to be connected relays
- * about six copies. This holds a peer's share below about 10 kB/s at any size.
+ * The interval in milliseconds for a number of other peers. A status of a kilobyte goes to each, and a swarm too large
+ * for all to be connected relays about six copies. This holds a peer's share below about 10 kB/s at any size.
  */
 const forSize = (others: number): number => Math.min(MAX_INTERVAL_MS, Math.max(500 * (others - 4), 750 * (others - 8)))
 
-/** Intervals for which a swarm keeps its largest size. */
+/** The number of intervals that pass before the interval may shrink. */
 const REMEMBERED = 5
 
 /** Heartbeats take this share of a slow link, but lengthen their interval for it by this factor at most: it delays failure detection. */
 const LINK = { share: 0.04, stretch: 4 }
 
-/** The link is judged by so many exchanges. Faster ones than this, in the mean, measure latency and not bandwidth. */
+/**
+ * The link is judged by this many exchanges. If their mean duration is below `leastMs`, they measure latency and not
+ * bandwidth.
+ */
 const MEASURED = { exchanges: 32, leastMs: 50 }
 
-/** Bytes on the wire: of a status with its credential, signature and packet headers, and of each exchange in it. */
+/**
+ * The bytes on the wire of a status with its credential, signature and packet headers, and of each exchange that it
+ * reports.
+ */
 const BYTES = { status: 860, exchange: 240 }
 
 /**
- * The time between a peer's heartbeats. It shrinks only after a while: an overloaded swarm loses members, and more heartbeats would
- * keep it overloaded.
+ * The time between a peer's heartbeats. It shrinks only after a while: an overloaded swarm loses members, and more
+ * heartbeats would prolong the overload.
  */
 export class GrowingInterval {
   readonly #leastMs: number
@@ -33,7 +39,10 @@ export class GrowingInterval {
     this.#leastMs = leastMs
   }
 
-  /** Exchanges may overlap or pause, so the link has at least their joint rate and their mean rate. The best one may be a mere burst. */
+  /**
+   * Estimates the link's rate from an exchange. Exchanges may overlap or pause, so the link has at least their joint
+   * rate and their mean rate. The fastest one may be a mere burst.
+   */
   onExchange(now: number, { bytesSent, ms }: Pick<ReportedExchange, 'bytesSent' | 'ms'>): void {
     const recent = this.#recent
     if (!(ms > 0 && bytesSent > 0)) return
@@ -51,7 +60,10 @@ export class GrowingInterval {
     return Math.max(1, Math.floor(((this.#budget * ms) / others - BYTES.status) / BYTES.exchange))
   }
 
-  /** In milliseconds. @param others peers known now; 0 restores the short interval at once */
+  /**
+   * Computes the current interval in milliseconds.
+   * @param others the number of other peers known now; 0 restores the short interval at once
+   */
   at(now: number, others: number): number {
     const affordable = Math.round((others * (BYTES.status + BYTES.exchange)) / this.#budget)
     const forLink = Math.min(affordable, Math.min(others, LINK.stretch) * this.#leastMs)

@@ -21,42 +21,42 @@ type Effect = 'joined' | 'updated' | 'left' | 'stale' | 'full'
 export interface MembershipViewInit {
   /** Milliseconds of silence after which a peer is lost. */
   timeoutMs: number
-  /** The same once its last connection broke. */
+  /** Milliseconds of silence after which a peer is lost, once its last connection has broken. */
   graceMs: number
   maxPeers: number
-  /** What the peers have proven. Those that were of use keep their place whoever comes. @default nothing */
+  /** What the peers have proven. In a full view, a proven peer never gives way to a newcomer. @default nothing */
   reputation?: Pick<Reputation, 'isProven' | 'isResting'>
 }
 
 interface Entry {
-  /** Shared by all peers of this process that received the same message. */
+  /** The latest status. The object is shared by all peers of this process that received the same message. */
   status: Readonly<Status>
   receivedAt: number
-  /** Made when it is first asked for. */
+  /** The status as a `Member`, which is made when it is first asked for. */
   member?: Member | undefined
   joinedAt: number
   /** When the peer is lost, unless another status comes. */
   deadline: number
-  /** The last connection to it broke and no status came since. */
+  /** Whether the last connection to the peer broke, and no status came since. */
   doubted: boolean
-  /** Some member has said that it cannot reach it, and no status came since. */
+  /** Whether some member has said that it cannot reach the peer, and no status came since. */
   isSuspect?: boolean
-  /** Whether it answers; undefined until it was asked. */
+  /** Whether the peer answers probes; undefined until it was asked. */
   answers: boolean | undefined
-  /** `receivedAt` when that last changed. */
+  /** The value of `receivedAt` when `answers` last changed. */
   answersSince?: number
 }
 
 /** Timeouts after which a peer that answers, but has been of no use, makes room for another if there is none. */
 const TRIAL_TIMEOUTS = 12
 
-/** The live peers, from the statuses received. It keeps no clock: callers pass the time. */
+/** The live peers, from the statuses received. It has no clock: callers pass the time. */
 export class MembershipView {
   readonly #init: MembershipViewInit
   readonly #entries = new Map<PeerId, Entry>()
   /** Peers that left, so that a heartbeat delivered late does not bring its sender back. */
   readonly #left = new Map<PeerId, { status: Status; until: number }>()
-  /** Cached by shard until a change invalidates them: an exchange must not search a thousand peers. */
+  /** The hosts of each shard, cached until a change invalidates them: an exchange must not search a thousand peers. */
   readonly #hosts = new Map<string, readonly PeerId[]>()
   readonly #training = new Map<string, readonly PeerId[]>()
   /** Until when no entry can give way: beyond `maxPeers`, most statuses would otherwise search the whole view. */
@@ -66,12 +66,12 @@ export class MembershipView {
     this.#init = init
   }
 
-  /** Those that announce themselves, silent ones included. */
+  /** The number of peers that announce themselves, including those that do not answer probes. */
   get size(): number {
     return this.#entries.size
   }
 
-  /** All but those that announce themselves and do not answer. */
+  /** Lists the live peers, except those that announce themselves and do not answer probes. */
   members(): Member[] {
     const members: Member[] = []
     for (const [peer, entry] of this.#entries) {
@@ -101,7 +101,7 @@ export class MembershipView {
     return count
   }
 
-  /** Those that have not answered yet. A silent one is asked again when it has rested. */
+  /** Lists the peers that have not answered a probe yet. A silent one is listed again when it has rested. */
   unanswered(): PeerId[] {
     const isResting = (peer: PeerId) => this.#init.reputation?.isResting(peer) ?? false
     return [...this.#entries].flatMap(([peer, { answers }]) =>
@@ -109,7 +109,7 @@ export class MembershipView {
     )
   }
 
-  /** The peer is to be asked again. Until then it counts as before. */
+  /** Marks a peer to be probed again. Until then it counts as before. */
   askAgain(peer: PeerId): void {
     const entry = this.#entries.get(peer)
     if (entry?.answers) entry.answers = undefined
@@ -135,12 +135,15 @@ export class MembershipView {
     return this.#entries.get(peer)?.status
   }
 
-  /** Peers that host the shard and answer for it: neither joining nor paused nor doubted nor silent. The same array until that changes. */
+  /**
+   * Lists the peers that host a shard and answer for it: neither joining nor paused nor doubted nor silent. The array
+   * is the same object until that changes.
+   */
   hosts(shard: string): readonly PeerId[] {
     return this.#select(this.#hosts, shard, ({ status, doubted }) => isEstablished(status) && !doubted)
   }
 
-  /** Those hosts that have steps to make. The same array until that changes. */
+  /** Lists the hosts of a shard that still have steps to make. The array is the same object until that changes. */
   training(shard: string): readonly PeerId[] {
     return this.#select(this.#training, shard, ({ status, doubted }) => status.state === 'training' && !doubted)
   }
@@ -170,7 +173,9 @@ export class MembershipView {
     return 'joined'
   }
 
-  /** The last connection to the peer broke: unless a status comes within the grace period, it is lost. */
+  /**
+   * Records that the last connection to a peer broke. Unless a status comes within the grace period, the peer is lost.
+   */
   doubt(peer: PeerId, now: number, graceMs = this.#init.graceMs): void {
     const entry = this.#entries.get(peer)
     if (!entry) return
@@ -179,7 +184,10 @@ export class MembershipView {
     this.#invalidate()
   }
 
-  /** A member cannot reach the peer: unless a status comes within this time, it is lost. @returns whether that is news */
+  /**
+   * Records that a member cannot reach a peer. Unless a status comes before `until`, the peer is lost. @returns whether
+   * that is news
+   */
   suspect({ peer, sequence }: NonNullable<Status['suspect']>, until: number): boolean {
     const entry = this.#entries.get(peer)
     if (!entry || entry.isSuspect || entry.status.sequence > sequence) return false
@@ -188,7 +196,7 @@ export class MembershipView {
     return true
   }
 
-  /** The peer reconnected: its heartbeats decide again. */
+  /** Records that a peer has reconnected, so that its heartbeats alone decide again. */
   trust(peer: PeerId): void {
     const entry = this.#entries.get(peer)
     if (!entry) return
@@ -269,7 +277,7 @@ function isHostingTheSame(a: Status, b: Status): boolean {
   return a.state === b.state && sameItems(a.shards, b.shards)
 }
 
-/** From a later session of the peer, or later in the same one. */
+/** Whether a status is from a later session of the peer than `last`, or from later in the same one. */
 function isNewer(status: Status, last: Status): boolean {
   if (status.startedAt !== last.startedAt) return status.startedAt > last.startedAt
   return status.sequence > last.sequence

@@ -26,7 +26,7 @@ import {
 } from './status.ts'
 
 export interface MembershipComponents {
-  /** Started before `start`, and stopped after `stop`. */
+  /** The transport, which must be started before `start` and stopped after `stop`. */
   transport: Transport
   clock: Clock
   random: Random
@@ -38,24 +38,26 @@ export interface MembershipComponents {
 }
 
 export interface MembershipInit {
-  /** Names the topic: peers of different runs never see each other. */
+  /** The run's id, which names the topic, so that peers of different runs never see each other. */
   run: string
   /** Milliseconds between statuses, give or take a tenth. Must be >= 10. @default 2000 */
   heartbeatMs?: number
-  /** Lets the interval, and the timeout with it, grow with the swarm and on a slow link. @default false */
+  /** Whether the interval, and the timeout with it, grow with the swarm and on a slow link. @default false */
   grows?: boolean
   /**
    * Milliseconds of silence after which a peer counts as lost; one and a half heartbeats if its connection broke.
    * Must be at least twice `heartbeatMs`. @default five heartbeats
    */
   timeoutMs?: number
-  /** Whether a newcomer can train only once it knows every member, as in rounds. @default false */
+  /**
+   * Whether a newcomer can train only once it knows every member, as in synchronous averaging rounds. @default false
+   */
   needsAll?: boolean
-  /** Peers tracked at most. Must be >= 1. @default 256 */
+  /** The largest number of peers that are tracked. Must be >= 1. @default 256 */
   maxPeers?: number
   /**
-   * With `neighbours` no status is relayed, so a peer knows only those that it is connected to, and its traffic does not grow with the
-   * swarm. @default 'swarm'
+   * How far statuses travel. With `neighbours` no status is relayed, so a peer knows only those that it is connected
+   * to, and its traffic does not grow with the swarm. @default 'swarm'
    */
   scope?: 'swarm' | 'neighbours' | undefined
 }
@@ -74,7 +76,7 @@ function check(option: string, value: number, least: number): void {
   })
 }
 
-/** Whether a member is there at all. */
+/** Asks whether a member is there at all. */
 export const PROBE_PROTOCOL = declareProtocol({
   id: '/murmuration/probe/1.0.0',
   schemas: {},
@@ -83,22 +85,28 @@ export const PROBE_PROTOCOL = declareProtocol({
   inSecureRun: 'allowed',
 })
 
-/** Members that are asked at once whether they are there, until so many have answered; from then on one at a time. */
+/** Up to `atOnce` members are probed in parallel until `enough` have answered, and from then on one at a time. */
 const PROBED = { atOnce: 8, enough: 32 }
 
-/** A member is named as unreachable after so many milliseconds. Invented ones must not fill the log. */
+/** A member is named as unreachable after `ms`. At most `mostNamed` are, so that invented ones cannot fill the log. */
 const UNREACHABLE = { ms: 15_000, mostNamed: 16 }
 
-/** Statuses of one peer that are read in a heartbeat: newcomers and changes of state bring the next one forward, ten times at most. */
+/**
+ * The most statuses of one peer that are read in a heartbeat interval. Newcomers and changes of state bring a heartbeat
+ * forward, ten times at most.
+ */
 const MOST_STATUSES = 20
 
-/** Heartbeats at the short interval for a new neighbour, which takes a moment to subscribe. */
+/** The number of heartbeats at the short interval for a new neighbour, which takes a moment to subscribe. */
 const EAGER_BEATS = 3
 
 /** Suspects that may wait to be named. A peer with more has probably lost its own link. */
 const MOST_SUSPECTS = 4
 
-/** An explicit reason: the exception that `abort` makes by default costs more than the wake-up. */
+/**
+ * The reason with which the heartbeat's sleep is cancelled. The exception that `abort` makes by default costs more than
+ * the wake-up.
+ */
 const WOKEN = 'woken'
 
 /**
@@ -137,7 +145,7 @@ export class Membership {
   #nextBeat = 0
   /** New neighbours that have sent no status, such as dashboards, with the early heartbeats that they still get. */
   readonly #strangers = new Map<PeerId, number>()
-  /** As last announced. */
+  /** The heartbeat interval that this peer last announced. */
   #intervalMs = 0
   #alarm = new AbortController()
   #running = false
@@ -169,7 +177,10 @@ export class Membership {
     this.#view = new MembershipView({ timeoutMs, graceMs: 1.5 * heartbeatMs, maxPeers, reputation: this.#reputation })
   }
 
-  /** Subscribes and publishes the first status; heartbeats continue until `stop`. The signal cancels only the start. */
+  /**
+   * Subscribes and publishes the first status; heartbeats continue until `stop`. Call it once, after the transport has
+   * started. The signal cancels only the start.
+   */
   async start(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
     this.#running = true
@@ -186,7 +197,10 @@ export class Membership {
     void this.#beat()
   }
 
-  /** Announces that this peer leaves. The signal bounds it; it never rejects. */
+  /**
+   * Announces that this peer leaves, and ends its heartbeats. Call it before the transport stops. The signal bounds the
+   * wait, and it never rejects.
+   */
   async stop(signal: AbortSignal): Promise<void> {
     if (!this.#running) return
     this.#own.update({ state: 'leaving' })
@@ -201,13 +215,13 @@ export class Membership {
     if (this.#own.update(changes) || begins) this.#beatWithin(0)
   }
 
-  /** Reports an exchange that this peer initiated, in its next status. Keeps only the newest. */
+  /** Reports an exchange that this peer initiated, in its next status. Only the newest few are sent. */
   reportExchange(exchange: Omit<ReportedExchange, 'ago'>): void {
     this.#own.reportExchange(exchange)
     if (exchange.outcome === 'ok') this.#grows?.onExchange(this.#clock.now(), exchange)
   }
 
-  /** Reports calls of the next stage, in its next status. Keeps only the newest. */
+  /** Reports calls of the next stage, in this peer's next status. Only the newest few are sent. */
   reportCalls(calls: Omit<ReportedCalls, 'ago'>): void {
     this.#own.reportCalls(calls)
   }
@@ -230,7 +244,7 @@ export class Membership {
     return this.#view.hosts(shard)
   }
 
-  /** Those hosts that have steps to make. */
+  /** The hosts of a shard that still have steps to make. */
   training(shard: string): readonly PeerId[] {
     return this.#view.training(shard)
   }
@@ -253,7 +267,7 @@ export class Membership {
     )
   }
 
-  /** Statuses that were not taken, by reason. */
+  /** The number of statuses that were not taken, by reason. */
   dropped(): Readonly<Record<string, number>> {
     return { ...this.#dropped }
   }
@@ -280,7 +294,10 @@ export class Membership {
     }
   }
 
-  /** These peers keep this one waiting: asks whether they are still there, the first ones at once, however many silent ones are being asked. */
+  /**
+   * Probes peers that this one is waiting for, to see whether they are still there. The first few are asked at once,
+   * however many other probes are under way.
+   */
   recheck(peers: readonly PeerId[]): void {
     for (const peer of peers) this.#view.askAgain(peer)
     const unanswered = new Set(this.#view.unanswered())
@@ -345,7 +362,10 @@ export class Membership {
     this.#alarm.abort(WOKEN)
   }
 
-  /** A new peer gets this one's status long before the next heartbeat, and not from all peers at once. */
+  /**
+   * Brings the next heartbeat forward by a random amount, so that a new peer gets statuses soon, but not from all peers
+   * at once.
+   */
   #advanceHeartbeat(): void {
     this.#beatWithin(this.#heartbeatMs * (0.1 + 0.15 * this.#random.next()))
   }
@@ -354,7 +374,10 @@ export class Membership {
     return this.#grows !== undefined && this.#view.size > SMALL_SWARM
   }
 
-  /** Many members lose a peer at once. They wait for a random time, so that only the first few name it. */
+  /**
+   * Names a peer as a suspect after a random wait. Many members lose a peer at once, and this way only the first few
+   * name it.
+   */
   #suspect(peer: PeerId): void {
     const { sequence } = this.#view.get(peer) ?? {}
     if (sequence === undefined) return
@@ -372,8 +395,9 @@ export class Membership {
   }
 
   /**
-   * A newcomer's neighbours answer at once, and the others within a quarter of their interval. While a large swarm gossips, the others
-   * do not answer early: a peer needs to know all only for the quorum and for the final mean.
+   * Sends a newcomer this peer's status early. Its neighbours answer at once, and the others within a quarter of their
+   * interval. While a large swarm gossips, the others do not answer early: a peer needs to know all only for the quorum
+   * and for the final mean.
    */
   #greet(peer: PeerId): void {
     const { state, step } = this.#own.current
@@ -407,7 +431,7 @@ export class Membership {
     if (this.#suspects.length > 0) this.#advanceHeartbeat()
     if (this.#grows) status.intervalMs = Math.round(this.#intervalMs)
     const most = this.#grows?.exchangesFor(this.#view.size) ?? Infinity
-    // A sample, since the newest would always be those with the slowest partner.
+    // This takes a random sample, since the newest would always be those with the slowest partner.
     if (status.exchanges && status.exchanges.length > most)
       status.exchanges = this.#random.shuffle(status.exchanges).slice(0, most)
     try {
@@ -438,7 +462,7 @@ export class Membership {
     if (effect === 'full') this.#count(effect)
     if (effect === 'joined' || (before && this.#grows && hasForgotten(before, status))) this.#greet(from)
     if (status.suspect && effect !== 'full') this.#onSuspect(status.suspect)
-    // First, so that the announcement of a new peer finds its name.
+    // This comes first, so that the announcement of a new peer finds its name.
     if (effect !== 'full') this.#onStatus?.(from, status)
     if (effect === 'joined' || effect === 'left') this.#announce(effect, from)
     if (this.#view.get(from) && !(before && sameItems(before.addresses, status.addresses))) {

@@ -11,7 +11,7 @@ import {
   sameItems,
 } from './status.ts'
 
-/** What the peer itself decides of its status. */
+/** The fields of its status that a peer sets itself. */
 export type Statement = Pick<
   Status,
   | 'name'
@@ -52,7 +52,10 @@ export class OwnStatus {
     return this.#statement
   }
 
-  /** @returns whether the others should know at once: the state, the quorum or the shards are new */
+  /**
+   * Changes the next status. @returns whether the others should know at once: the state, the quorum or the shards are
+   * new
+   */
   update(changes: Partial<Statement>): boolean {
     const before = this.#statement
     this.#statement = { ...before, ...changes }
@@ -60,7 +63,7 @@ export class OwnStatus {
     return state !== before.state || quorum !== before.quorum || !sameItems(shards, before.shards)
   }
 
-  /** Keeps only the newest. */
+  /** Queues an exchange for the next status. Only the newest few are sent. */
   reportExchange(exchange: Omit<ReportedExchange, 'ago'>): void {
     const { id, partner, shard, ms, staleness, distance } = exchange
     this.#exchanges.push({
@@ -76,13 +79,13 @@ export class OwnStatus {
     if (this.#exchanges.length > MAX_REPORTED_EXCHANGES) this.#exchanges.shift()
   }
 
-  /** Keeps only the newest. */
+  /** Queues a group of calls for the next status. Only the newest few are sent. */
   reportCalls(calls: Omit<ReportedCalls, 'ago'>): void {
     this.#calls.push({ ...calls, at: this.#clock.now() })
     if (this.#calls.length > MAX_REPORTED_EXCHANGES) this.#calls.shift()
   }
 
-  /** The next status. Exchanges and calls are in one status only. */
+  /** Builds the next status. Each exchange and group of calls appears in one status only. */
   next({ startedAt, addresses }: Pick<Status, 'startedAt' | 'addresses'>): Status {
     this.#sequence += 1
     const now = this.#clock.now()

@@ -7,9 +7,9 @@ import { MembershipView } from './membership-view.ts'
 import { decodeStatus, type Status } from './status.ts'
 
 export interface StatusObserverInit {
-  /** Names the topic. */
+  /** The run's id, which names the topic. */
   run: string
-  /** Peers tracked at most. Must be >= 1. @default 4096 */
+  /** The largest number of peers that are tracked. Must be >= 1. @default 4096 */
   maxPeers?: number
   /** Called with every status that is newer than its peer's last. Must return at once and never throw. */
   onStatus(peer: PeerId, status: Status): void
@@ -35,7 +35,7 @@ export class StatusObserver {
     this.#view = new MembershipView({ timeoutMs: FORGOTTEN_MS, graceMs: FORGOTTEN_MS, maxPeers })
   }
 
-  /** The transport must have started. */
+  /** Subscribes to the statuses. Call it after the transport has started. */
   async start(signal: AbortSignal): Promise<void> {
     this.#running = true
     await abortable(this.#transport.subscribe(statusTopic(this.#init.run), this.#receive), signal)
@@ -45,7 +45,7 @@ export class StatusObserver {
     this.#running = false
   }
 
-  /** Statuses that were not taken, by reason. */
+  /** The number of statuses that were not taken, by reason. */
   dropped(): Readonly<Record<string, number>> {
     return { ...this.#dropped }
   }

@@ -15,12 +15,12 @@ export const MAX_STATUS_ADDRESSES = 8
 /** Longest id of an exchange, a partner or a shard, in characters. */
 export const MAX_NAME = 128
 
-/** Exchanges, and groups of calls, in one status, at most. */
+/** The largest number of exchanges, and of groups of calls, in one status. */
 export const MAX_REPORTED_EXCHANGES = 8
 
 const count = z.int().nonnegative()
 
-/** Without control and format characters: it is shown to people. */
+/** A text without control and format characters, because it is shown to people. */
 const text = (longest: number) =>
   z
     .string()
@@ -32,15 +32,15 @@ const ReportedExchange = z.strictObject({
   id: text(MAX_NAME),
   partner: text(MAX_NAME),
   shard: text(MAX_NAME),
-  /** `ok`, or why it failed. */
+  /** The outcome: `ok`, or why the exchange failed. */
   outcome: text(32),
-  /** Milliseconds between its end and this status. */
+  /** Milliseconds between the exchange's end and this status. */
   ago: z.number().nonnegative(),
-  /** Milliseconds it took. */
+  /** Milliseconds that the exchange took. */
   ms: z.number().nonnegative(),
   bytesSent: count,
   bytesReceived: count,
-  /** Local steps. */
+  /** The exchange's staleness, in local steps. */
   staleness: z.number().nonnegative(),
   /** Root mean square difference of the shard's parameters; null if it was not measured. */
   distance: z.number().nonnegative().nullable(),
@@ -60,9 +60,9 @@ export function splitPath(id: string): { id: string; path?: NetworkPath } {
 const ReportedCalls = z.strictObject({
   partner: text(MAX_NAME),
   shard: text(MAX_NAME),
-  /** Milliseconds since the last one. */
+  /** Milliseconds between the last of these calls and this status. */
   ago: z.number().nonnegative(),
-  /** Calls that succeeded, and how many milliseconds one took in the mean. */
+  /** The number of calls that succeeded. `ms` is their mean duration. */
   ok: z.int().min(0).max(1024),
   ms: z.number().nonnegative(),
   failed: count,
@@ -74,36 +74,39 @@ export type ReportedCalls = z.infer<typeof ReportedCalls>
 
 const Status = z.strictObject({
   version: z.literal(STATUS_VERSION),
-  /** Rises with each status of one life of the peer. */
+  /** A number that rises with each status of one session of the peer. */
   sequence: count,
-  /** When this life began, milliseconds since the Unix epoch. */
+  /** When this session began, in milliseconds since the Unix epoch. */
   startedAt: z.number().nonnegative(),
-  /** What people call it. Several peers may have the same. */
+  /** What people call the peer. Several peers may have the same name. */
   name: z.string().regex(PEER_NAME).optional(),
   state: z.enum(['joining', 'training', 'lingering', 'serving', 'leaving']),
-  /** Names of the shards it hosts. */
+  /** The names of the shards that the peer hosts. */
   shards: z.array(text(64).min(1)).max(MAX_SHARDS),
   /** Local steps finished. */
   step: count,
-  /** Tokens it trained on. */
+  /** The tokens that the peer has trained on. */
   tokens: count,
   /** Recent training loss in nats per token; null before the first step. */
   loss: z.number().nullable(),
-  /** Median staleness of its recent exchanges, in local steps. */
+  /** The median staleness of the peer's recent exchanges, in local steps. */
   staleness: z.number().nonnegative(),
   tokensPerSecond: z.number().nonnegative(),
-  /** What runs its training steps, such as `onnx-cpu`. */
+  /** The backend that runs the peer's training steps, such as `onnx-cpu`. */
   backend: text(64),
-  /** Where it is, in its user's words: peers of one region reach each other better than the rest. */
+  /** Where the peer is, in its user's words. Peers of one region reach each other better than the rest. */
   region: z
     .string()
     .regex(/^[\p{L}\p{N}._-]{1,64}$/u)
     .optional(),
-  /** The newest exchanges that it initiated since its last status. */
+  /** The newest exchanges that the peer initiated since its last status. */
   exchanges: z.array(ReportedExchange).max(MAX_REPORTED_EXCHANGES).optional(),
-  /** The newest since its last status. Only in a run whose model is cut into stages: older versions know neither. */
+  /**
+   * The peer's newest calls since its last status. Set only in a run whose model is cut into stages, since older
+   * versions know neither stages nor this field.
+   */
   calls: z.array(ReportedCalls).max(MAX_REPORTED_EXCHANGES).optional(),
-  /** Where it can be dialled. */
+  /** The addresses at which the peer can be dialled. */
   addresses: z.array(text(256)).max(MAX_STATUS_ADDRESSES),
 })
 
@@ -118,11 +121,16 @@ type WireStatus = z.infer<typeof Status>
 
 export type Status = Omit<WireStatus, 'state'> & {
   state: WireStatus['state'] | 'paused'
-  /** Milliseconds until its next heartbeat. Absent if its interval is fixed, and then it expects the same of all others. */
+  /**
+   * Milliseconds until the peer's next heartbeat. Absent if its interval is fixed, and then it expects the same of all
+   * others.
+   */
   intervalMs?: number
-  /** While it waits for the run to begin: the peers that its own `--wait-for` asks for, or 1. */
+  /** The number of peers that this peer's `--wait-for` asks for, or 1. Set only while it waits for the run to begin. */
   quorum?: number | undefined
-  /** In a large swarm: a member that it cannot reach, and the `sequence` of that member's last status. */
+  /**
+   * A member that the peer cannot reach, and the `sequence` of that member's last status. Set only in a large swarm.
+   */
   suspect?: { peer: string; sequence: number } | undefined
 }
 
@@ -133,7 +141,10 @@ export function allowedSilence({ intervalMs = 0 }: Pick<Status, 'intervalMs'>, t
   return Math.max(timeoutMs, 2.5 * intervalMs)
 }
 
-/** These travel as last addresses, which released peers skip because they cannot parse them. */
+/**
+ * The interval, the suspect and the quorum travel as last addresses, which released peers skip because they cannot
+ * parse them.
+ */
 const INTERVAL = /^\/interval\/(\d+)$/
 const SUSPECT = /^\/suspect\/(\d{1,15})\/(.+)$/
 const QUORUM = /^\/quorum\/(\d{1,6})$/
@@ -174,7 +185,9 @@ export function encodeStatus(status: Status): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(toWire(status)))
 }
 
-/** In one process a thousand peers receive the same bytes: they are decoded once, and garbage-collected with the result. */
+/**
+ * The results of `decodeStatus`. In one process a thousand peers receive the same bytes, which are thus decoded once.
+ */
 const decoded = new WeakMap<Uint8Array, Readonly<Status> | StatusFault>()
 
 /** Reads untrusted input: a status, or the reason why it is none. The bytes must not change afterwards. */

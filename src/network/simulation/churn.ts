@@ -7,7 +7,7 @@ import { parseInit } from './parse-init.ts'
 export const churnSchema = z.strictObject({
   /** Mean seconds for which a peer is up. */
   up: z.number().gt(0),
-  /** Mean seconds for which it is down. */
+  /** Mean seconds for which a peer is down. */
   down: z.number().gt(0),
   /** Share of the peers that come and go, the last ones of the list; the others stay. @default 1 */
   share: z.number().min(0).max(1).default(1),
@@ -25,9 +25,9 @@ interface ChurnEvent {
 }
 
 /**
- * When each peer is killed and started again: exponential up and down times, all peers up at time zero. In the order of
- * time. A peer is down for down / (up + down) of the time in the long run.
- * @param until milliseconds
+ * Draws when each peer is killed and started again, and returns the events in the order of time. Up and down times are
+ * exponential, and all peers are up at time zero. A peer is down for down / (up + down) of the time in the long run.
+ * @param until the end of the schedule, in milliseconds
  * @throws MurmurError `SPECIFICATION_INVALID`
  */
 export function churnSchedule(

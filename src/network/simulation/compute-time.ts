@@ -6,7 +6,7 @@ import { places } from './places.ts'
 
 const positive = z.number().gt(0)
 
-/** Milliseconds. */
+/** A duration in milliseconds. */
 const duration = z.number().gt(0).max(1e9)
 
 const modelled = z.strictObject({
@@ -35,10 +35,13 @@ const modelled = z.strictObject({
     .prefault({}),
 })
 
-/** What was measured, step by step. Peers beyond the recorded ones take the first ones' steps again. */
+/** Step times that were measured. Peers beyond the recorded ones take the first ones' steps again. */
 const recorded = z.strictObject({
   kind: z.literal('recorded'),
-  /** Of each peer, in the peers' order. A peer that makes more steps than were recorded begins again with the second. */
+  /**
+   * The recording of each peer, in the peers' order. A peer that makes more steps than were recorded begins again with
+   * the second.
+   */
   peers: z
     .array(
       z.strictObject({
@@ -58,14 +61,18 @@ export type ComputeTimeInit = z.input<typeof computeTimeSchema>
 
 /** How long the steps of peers take. */
 export interface ComputeTime {
-  /** Of a peer; 1 is the base, or the mean of what was recorded. */
+  /** A peer's relative speed. 1 is the base, or the mean of what was recorded. */
   speed(peer: PeerId): number
-  /** The next steps of a peer: each call gives the milliseconds of one. A new life of the peer draws others. */
+  /**
+   * Returns a function that gives the milliseconds of a peer's next step at each call. A new life of the peer draws
+   * other times.
+   */
   steps(peer: PeerId, life?: number): () => number
 }
 
 /**
- * @param peers in the order in which recorded steps are dealt out; others follow as they appear
+ * Creates the step times of a simulation.
+ * @param peers the peers, in the order in which recorded steps are dealt out; others follow as they appear
  * @throws MurmurError `SPECIFICATION_INVALID`
  */
 export function computeTime(init: ComputeTimeInit, random: Random, peers: readonly PeerId[] = []): ComputeTime {

@@ -4,7 +4,7 @@ import type { Links } from './links.ts'
 
 /** How the links of a peer are worse than usual. */
 export interface LinkTrouble {
-  /** Milliseconds one way, in addition. */
+  /** The additional latency, in milliseconds one way. */
   latency: number
   /** Bytes a millisecond that a flow never exceeds. */
   limit: number
@@ -16,7 +16,7 @@ export class DisturbedLinks implements Links {
   readonly loss: number
   readonly #time: Pick<Timer, 'now'>
   readonly #links: Links
-  /** Until when nothing arrives: of a direction between two peers, and of all links of a peer. */
+  /** The time until which nothing arrives, for a direction between two peers or for all links of a peer. */
   readonly #held = new Map<string, number>()
   readonly #slow = new Map<PeerId, { until: number; trouble: LinkTrouble }>()
 
@@ -27,12 +27,12 @@ export class DisturbedLinks implements Links {
     this.loss = links.loss
   }
 
-  /** What one peer sends to another in the next milliseconds arrives after them, as TCP sends it again. */
+  /** Delays what one peer sends to another in the next `ms` until they are over, as TCP's retransmissions would. */
   hold(from: PeerId, to: PeerId, ms: number): void {
     this.#held.set(direction(from, to), this.#time.now() + ms)
   }
 
-  /** The same for all that a peer sends and receives. */
+  /** Delays in the same way all that a peer sends and receives. */
   pause(peer: PeerId, ms: number): void {
     this.#held.set(peer, this.#time.now() + ms)
   }

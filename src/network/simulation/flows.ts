@@ -4,14 +4,14 @@ import type { Links } from './links.ts'
 
 /** One transfer under way. */
 export interface Flow {
-  /** More bytes for the transfer, which must not have ended. */
+  /** Adds bytes to the transfer, which must not have ended. */
   extend(bytes: number): void
   /** Ends the transfer early; `done` is not called. */
   stop(): void
 }
 
 interface Port {
-  /** Bytes a millisecond. */
+  /** The port's bandwidth, in bytes a millisecond. */
   readonly bandwidth: number
   readonly flows: Set<ActiveFlow>
 }
@@ -47,7 +47,7 @@ export class Flows {
     return Math.min(out.bandwidth / sending, into.bandwidth / receiving, this.#links.limit(from, to))
   }
 
-  /** Bytes a millisecond. */
+  /** A peer's upload bandwidth, in bytes a millisecond. */
   uplink(peer: PeerId): number {
     return this.#port(this.#out, peer, 'up').bandwidth
   }

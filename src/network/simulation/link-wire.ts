@@ -21,10 +21,13 @@ const BUFFER_BYTES = 4 * 1024 * 1024
 /** Bytes that leave and arrive as one: a large transfer costs two events for each. */
 const BATCH_BYTES = 256 * 1024
 
-/** What fits in one packet takes its time, but no part of the bandwidth from others. */
+/** What fits in one packet of this size takes its time, but takes no bandwidth from other flows. */
 const PACKET_BYTES = 1460
 
-/** Unless it takes longer than a packet at 10 Mb/s: many small messages could then exceed a slow link. */
+/**
+ * A packet that takes longer than this, the time at 10 Mb/s, does share the bandwidth. Many small messages could
+ * otherwise exceed a slow link.
+ */
 const PACKET_MS = 1.2
 
 interface Chunk {
@@ -38,9 +41,9 @@ export class LinkWire implements Wire {
   readonly #c: LinkComponents
   readonly #from: PeerId
   readonly #to: PeerId
-  /** Waiting to leave. */
+  /** The chunks that wait to leave. */
   #queue: Chunk[] = []
-  /** Leaving. */
+  /** The chunks that are leaving. */
   #batch: Chunk[] = []
   #batchBytes = 0
   #batchBegan = 0

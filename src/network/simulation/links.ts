@@ -28,7 +28,7 @@ interface Bandwidth {
 
 const latency = z.number().min(0)
 const bandwidth = z.number().gt(0)
-/** From the least to the most. */
+/** A range, from the least value to the greatest. */
 const span = (of: z.ZodNumber) =>
   z.tuple([of, of]).refine(([least, most]) => least <= most, 'two numbers, the lesser first')
 const quality = {
@@ -38,10 +38,13 @@ const quality = {
   loss: z.number().min(0).max(0.5).default(0),
 }
 
-/** Measured over the whole swarm, and for single pairs where known. Further peers repeat the measured ones in order. */
+/**
+ * Links that were measured over the whole swarm, and for single pairs where known. Further peers repeat the measured
+ * ones in order.
+ */
 const measured = z.strictObject({
   kind: z.literal('measured'),
-  /** Peers that were measured. */
+  /** The number of peers that were measured. */
   peers: z.int().min(1),
   latency,
   bandwidth,
@@ -51,11 +54,11 @@ const measured = z.strictObject({
   ...quality,
 })
 
-/** Latencies in milliseconds one way, bandwidths in megabits a second. */
+/** The kinds of simulated links. Latencies are in milliseconds one way, and bandwidths in megabits a second. */
 export const linksSchema = z.discriminatedUnion('kind', [
-  /** One switch: 0.2 ms, 1 Gb/s. */
+  /** All peers are on one switch, with 0.2 ms and 1 Gb/s. */
   z.strictObject({ kind: z.literal('lan'), ...quality }),
-  /** All alike. */
+  /** All links are alike. */
   z.strictObject({
     kind: z.literal('uniform'),
     latency: latency.default(50),
@@ -71,12 +74,12 @@ export const linksSchema = z.discriminatedUnion('kind', [
     ...quality,
     jitter: quality.jitter.default(0.1),
   }),
-  /** Fast inside each region, slow between them. Peers are dealt out to the regions in turn. */
+  /** Links are fast inside each region, and slow between them. Peers are dealt out to the regions in turn. */
   z.strictObject({
     kind: z.literal('regions'),
     regions: z.int().min(1).default(4),
     inside: z.strictObject({ latency: latency.default(1), bandwidth: bandwidth.default(1000) }).prefault({}),
-    /** The bandwidth is what one transfer gets at most. */
+    /** The links between regions. Their bandwidth is what one transfer gets at most. */
     between: z.strictObject({ latency: latency.default(80), bandwidth: bandwidth.default(100) }).prefault({}),
     ...quality,
   }),
@@ -86,11 +89,12 @@ export const linksSchema = z.discriminatedUnion('kind', [
 export type MeasuredLinks = z.output<typeof measured>
 export type LinksInit = z.input<typeof linksSchema>
 
-/** Bytes a millisecond. */
+/** One megabit a second, in bytes a millisecond. */
 const MEGABIT = 125
 
 /**
- * @param peers in the order in which regions and measured links are dealt out; others follow as they appear
+ * Creates the links of a simulation.
+ * @param peers the peers, in the order in which regions and measured links are dealt out; others follow as they appear
  * @throws MurmurError `SPECIFICATION_INVALID`
  */
 export function createLinks(init: LinksInit, peers: readonly PeerId[], random: Random): Links {

@@ -4,8 +4,9 @@ import type { PeerId } from '../transport.ts'
 const DEGREE = { wanted: 6, least: 4, most: 12 }
 
 /**
- * The links over which peers relay published messages: of a peer's connections, about six. Mutual, as gossipsub's mesh is; a peer
- * without any is always taken in, in the place of gossipsub's announcements to those outside the mesh.
+ * The links over which peers relay published messages: about six of a peer's connections. They are mutual, as
+ * gossipsub's mesh is. A peer without any is always taken in, which stands for gossipsub's announcements to those
+ * outside the mesh.
  */
 export class Mesh {
   readonly #links = new Map<PeerId, Set<PeerId>>()
@@ -21,7 +22,10 @@ export class Mesh {
     if (both || needed || fewer === 0) this.#link(a, b)
   }
 
-  /** @param connections of the peer that lost one */
+  /**
+   * Removes a link, and gives `peer` others if it has too few.
+   * @param connections the remaining connections of `peer`
+   */
   disconnected(peer: PeerId, from: PeerId, connections: readonly PeerId[]): void {
     this.#of(peer).delete(from)
     this.#of(from).delete(peer)

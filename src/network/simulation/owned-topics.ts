@@ -3,12 +3,12 @@ import type { LocalTransport, Published } from '../local-transport.ts'
 import { ownerOf } from '../topics.ts'
 import { MAX_QUEUED_GOSSIP_BYTES, type PeerId } from '../transport.ts'
 
-/** gossipsub's mesh: the subscribers to which one of them relays. */
+/** The number of subscribers to which one of them relays, as in gossipsub's mesh. */
 const RELAYED_TO = 6
 
 export interface OwnedTopicsComponents {
   transportOf(peer: PeerId): LocalTransport | undefined
-  /** One direction of a new stream whose bytes count as published. */
+  /** Creates one direction of a new stream whose bytes count as published. */
   wire(from: PeerId, to: PeerId): Wire
   /** Bytes that each copy of a message takes besides its content. */
   readonly envelopeBytes: number
@@ -27,7 +27,7 @@ interface Spreading {
  */
 export class OwnedTopics {
   readonly #c: OwnedTopicsComponents
-  /** By sender and receiver, with the bytes that have not arrived yet. */
+  /** The stream for each sender and receiver, with the bytes that have not arrived yet. */
   readonly #streams = new Map<string, { wire: Wire; bytes: number }>()
 
   constructor(components: OwnedTopicsComponents) {
@@ -41,7 +41,7 @@ export class OwnedTopics {
     for (const to of recipients) this.#send(author.id, to, spreading)
   }
 
-  /** What waits for the peer is lost with the connection. */
+  /** Drops what waits for a peer, which is lost with the connection. */
   disconnected(from: PeerId, to: PeerId): void {
     this.#streams.get(`${from} ${to}`)?.wire.drop()
     this.#streams.delete(`${from} ${to}`)

@@ -2,8 +2,8 @@ import type * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 
 /**
- * What the schema makes of a value that a person wrote.
- * @param place what the value is in, such as `links`
+ * Parses a value that a person wrote.
+ * @param place the key under which the value stands, such as `links`
  * @throws MurmurError `SPECIFICATION_INVALID` that names the key
  */
 export function parseInit<S extends z.ZodType>(schema: S, value: unknown, place: string): z.output<S> {

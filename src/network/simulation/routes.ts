@@ -11,7 +11,7 @@ export const hopsOf = (route: Route): [PeerId, PeerId][] => route.slice(1).map((
 export class Routes {
   readonly #routes = new Map<string, Route>()
 
-  /** Undefined for a direct connection. */
+  /** The route between two peers; undefined for a direct connection. */
   get(from: PeerId, to: PeerId): Route | undefined {
     const route = this.#routes.size > 0 ? this.#routes.get(pairName(from, to)) : undefined // asked for every message
     return route?.[0] === from ? route : route?.toReversed()
@@ -29,7 +29,7 @@ export class Routes {
   }
 }
 
-/** Bytes take the bandwidth of both wires. */
+/** Joins two wires into one, whose bytes take the bandwidth of both. */
 export function chained(first: Wire, second: Wire): Wire {
   return {
     buffer: first.buffer,

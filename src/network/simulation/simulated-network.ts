@@ -21,15 +21,15 @@ export interface SimulatedNetworkComponents {
 
 export interface SimulatedNetworkInit {
   /**
-   * Other peers that a peer connects to when it starts, and again when it has lost one. With 0, peers
+   * The number of other peers that a peer connects to when it starts, and again when it has lost one. With 0, peers
    * reach only those that they dial or learn of. An integer >= 0. @default 4
    */
   neighbours?: number
-  /** A publisher sends to all its connections, as gossipsub does, not only to its mesh. @default false */
+  /** Whether a publisher sends to all its connections, as gossipsub does, and not only to its mesh. @default false */
   floodPublish?: boolean
   /** Bytes that each copy of a published message takes besides its content. @default 0 */
   envelopeBytes?: number
-  /** Peers without a direct path connect through a neighbour, as real members do. @default true */
+  /** Whether peers without a direct path connect through a neighbour, as real members do. @default true */
   relays?: boolean
 }
 
@@ -38,7 +38,7 @@ export interface SimulatedNetworkInit {
  * the random port, one stream for each sender, so the same peers do the same on every machine.
  */
 export interface SimulatedNetwork {
-  /** A new peer, or a new life of one that ended. Its address is `/simulated/<id>`. */
+  /** Creates a new peer, or a new life of one that ended. Its address is `/simulated/<id>`. */
   transport(id: PeerId): Transport
   /** Breaks the connection between two peers; they have no direct path until `mend`, which also connects them again. */
   cut(a: PeerId, b: PeerId): void
@@ -78,7 +78,7 @@ const DIAL_TIMEOUT = 5000
 /** Round trips to ask a relay, and for the handshake through it. */
 const RELAYED_TRIPS = 4
 
-/** Milliseconds of a retransmission timeout at the least (RFC 6298 says 1 s; Linux uses this). */
+/** The shortest retransmission timeout, in milliseconds. RFC 6298 says 1 s; Linux uses this. */
 const LEAST_RETRANSMISSION = 200
 
 const PACKET_BYTES = 1460
@@ -106,7 +106,7 @@ class Network implements SimulatedNetwork, Medium {
   readonly #owned: OwnedTopics
   readonly #ledger = new TrafficLedger()
   readonly #transports = new Map<PeerId, LocalTransport>()
-  /** In the order of their starts. */
+  /** The running peers, in the order of their starts. */
   readonly #running: PeerId[] = []
   readonly #streams = new Map<PeerId, Random>()
   readonly #cuts = new Set<string>()
@@ -207,7 +207,7 @@ class Network implements SimulatedNetwork, Medium {
     await this.#time.sleep(this.#trip(from, to), signal)
   }
 
-  /** TCP's three-way handshake and noise's, a round trip each; yamux is agreed on within the latter. */
+  /** Waits for TCP's three-way handshake and for noise's, a round trip each. yamux is agreed on within the latter. */
   async handshake(from: PeerId, to: PeerId, signal: AbortSignal): Promise<void> {
     if (!this.#isOpen(from, to)) return await this.#askRelay(from, to, signal)
     const answered = this.reach(from, to) !== undefined
@@ -289,7 +289,7 @@ class Network implements SimulatedNetwork, Medium {
     return (this.#transports.get(id)?.connected() ?? []).filter(peer => !this.#routes.get(id, peer))
   }
 
-  /** The shortest one through a neighbour that is connected to the target. */
+  /** Finds the shortest route through a neighbour that is connected to the target. */
   #findRoute(from: PeerId, to: PeerId): Route | undefined {
     const isConnected = (a: PeerId, b: PeerId): boolean => this.#transports.get(a)?.connectionTo(b) !== undefined
     return (this.#relays ? this.#directPeers(from) : [])
@@ -312,7 +312,7 @@ class Network implements SimulatedNetwork, Medium {
     if (connection) this.notifyClose(peer, id, () => transport?.lose(peer, connection, 'has lost its relay'))
   }
 
-  /** Milliseconds of an empty message. */
+  /** The milliseconds that an empty message takes. */
   #trip(from: PeerId, to: PeerId, route = this.#routes.get(from, to)): number {
     return route ? hopsOf(route).reduce((ms, hop) => ms + this.#flight(...hop, 0), 0) : this.#flight(from, to, 0)
   }
@@ -330,7 +330,7 @@ class Network implements SimulatedNetwork, Medium {
     other?.disconnect(a, 'was cut')
   }
 
-  /** As real peers do: they go on dialling the peers they know. */
+  /** Reconnects peers that were parted, since real peers go on dialling those that they know. */
   #rejoin(): void {
     for (const [a, b] of this.#routes.ends()) {
       const [one, other] = [this.#transports.get(a)!, this.#transports.get(b)!]
@@ -344,7 +344,10 @@ class Network implements SimulatedNetwork, Medium {
     this.#dialOut()
   }
 
-  /** Peers behind firewalls keep trying the addresses that they know. */
+  /**
+   * Connects peers behind firewalls to all that they can reach, since real ones go on trying the addresses that they
+   * know.
+   */
   #dialOut(): void {
     if (!this.introduces()) return
     for (const from of this.#firewalled)
@@ -380,7 +383,10 @@ class Network implements SimulatedNetwork, Medium {
     return stream
   }
 
-  /** Latency, with jitter, and with a retransmission timeout for each time that a packet of the bytes was lost. */
+  /**
+   * Draws the time in flight: the latency with jitter, and a retransmission timeout for each time that a packet of the
+   * bytes was lost.
+   */
   #flight(from: PeerId, to: PeerId, bytes: number): number {
     const { loss } = this.#links
     let ms = this.#latency(from, to)

@@ -3,18 +3,18 @@ import type { PeerId } from '../transport.ts'
 /** Bytes that a peer has sent and received, framing of this project included, that of TCP and libp2p not. */
 export interface PeerTraffic {
   streams: { sent: number; received: number }
-  /** Copies that a neighbour already had are sent and received too. */
+  /** The bytes of published messages, including copies that a neighbour already had. */
   published: { sent: number; received: number }
 }
 
 export interface LinkTraffic {
   from: PeerId
   to: PeerId
-  /** Sent, over streams and published. */
+  /** The bytes sent, over streams and as published messages. */
   bytes: number
 }
 
-/** The bytes of a simulation. */
+/** Counts the bytes of a simulation, by peer and by link. */
 export class TrafficLedger {
   readonly #peers = new Map<PeerId, PeerTraffic>()
   readonly #links = new Map<PeerId, Map<PeerId, number>>()

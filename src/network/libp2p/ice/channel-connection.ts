@@ -4,27 +4,36 @@ import { pEvent } from 'p-event'
 import { asError } from '../../../core/errors.ts'
 import { type Detours, PAYLOAD_BYTES, ResumableLink } from './resumable-link.ts'
 
-/** What every browser takes as one message. */
+/** The largest message that every browser takes. */
 const MESSAGE_BYTES = 64 * 1024
 
 /** Bytes that wait in the channel: sending pauses at the most, and goes on at the least. Heartbeats queue behind them. */
 const QUEUED = { least: 128 * 1024, most: 256 * 1024 }
 
-/** Reached only by a peer that sends and never reads its acknowledgements. */
+/**
+ * The queued bytes at which the connection is aborted. Only a peer that sends and never reads its acknowledgements
+ * reaches this.
+ */
 const OVERFLOW_BYTES = 4 << 20
 
-/** ICE takes 30 seconds to notice a dead path, by when the swarm has given the peer up. Empty messages notice it in time. */
+/**
+ * The interval of empty keepalive messages, and how many may be missed. ICE takes 30 seconds to notice a dead path, by
+ * when the swarm has given the peer up.
+ */
 const KEEPALIVE = { ms: 1_000, mostMissed: 6 }
 
-/** Without a relay to fall back on, a stall is waited out. */
+/** The keepalives that may be missed where there is no relay to fall back on, so that a stall is waited out. */
 const MOST_MISSED_ALONE = 25
 
 export interface ChannelInit extends AbstractMultiaddrConnectionInit {
-  /** Undefined if the other side is of a release whose messages are bare bytes. */
+  /**
+   * The way through the relay for when the channel stalls. Undefined if the other side is of a release whose messages
+   * are bare bytes.
+   */
   detours?: Detours | undefined
 }
 
-/** The part of `RTCDataChannel` that is used here: Node has no such type. */
+/** The members of `RTCDataChannel` that are used here: Node has no such type. */
 export interface DataChannel extends EventTarget {
   binaryType: string
   bufferedAmountLowThreshold: number
@@ -34,12 +43,15 @@ export interface DataChannel extends EventTarget {
   close(): void
 }
 
-/** A WebRTC data channel as libp2p's connections are. */
+/** Adapts a WebRTC data channel to libp2p's interface for raw connections. */
 export class ChannelConnection extends AbstractMultiaddrConnection {
   readonly link: ResumableLink | undefined
   readonly #detours: Detours | undefined
   readonly #channel: DataChannel
-  /** Counted in timer ticks, so that a stall of this process is not held against the path. */
+  /**
+   * The keepalives missed in a row. They are counted in timer ticks, so that a stall of this process is not held
+   * against the path.
+   */
   #missed = 0
 
   constructor(channel: DataChannel, { detours, ...init }: ChannelInit) {
@@ -118,7 +130,10 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
     if (this.writableNeedsDrain && this.#hasRoom()) this.safeDispatchEvent('drain')
   }
 
-  /** A channel closes on another thread, before its event arrives. The layers above send from event listeners, where nobody catches. */
+  /**
+   * Runs an action, and aborts the connection if it throws. A channel closes on another thread, before its event
+   * arrives, and the layers above send from event listeners, where nobody catches.
+   */
   #guarded<T>(action: () => T): T | undefined {
     try {
       return action()
@@ -139,7 +154,7 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
     this.#channel.close()
   }
 
-  /** A channel cannot hold the sender back: yamux does, stream by stream. */
+  /** Does nothing, because a data channel cannot hold the sender back. yamux does that, stream by stream. */
   sendPause(): void {}
   sendResume(): void {}
 }

@@ -29,7 +29,7 @@ const Description = z.strictObject({
     .refine(sdp => !/^m=(?!application )/m.test(sdp), 'only a data channel may be described'),
 })
 
-/** Over a relayed connection: one offer, one answer, both JSON. */
+/** Negotiates a WebRTC connection over a relayed one, with one offer and one answer in JSON. */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/webrtc/1.0.0',
   schemas: { question: Description, answer: Description },
@@ -38,10 +38,10 @@ const PROTOCOL = declareProtocol({
   inSecureRun: 'allowed',
 })
 
-/** The same, for a channel that carries the frames of a `ResumableLink`. */
+/** Negotiates in the same way a channel that carries the frames of a `ResumableLink`. */
 const RESUMABLE_PROTOCOL = declareProtocol({ ...PROTOCOL, id: '/murmuration/webrtc/2.0.0' })
 
-/** Over a relayed connection: those frames, while the channel stalls. */
+/** Carries the frames of a `ResumableLink` over a relayed connection while the channel stalls. */
 const DETOUR_PROTOCOL = declareProtocol({
   id: '/murmuration/detour/1.0.0',
   schemas: {},
@@ -50,7 +50,7 @@ const DETOUR_PROTOCOL = declareProtocol({
   inSecureRun: 'allowed',
 })
 
-/** Attempts with one peer, whoever begins. */
+/** The limit on attempts with one peer, whichever side begins them. */
 const MOST_ATTEMPTS = { most: 6, ms: 60_000 }
 
 /** The pause between attempts grows by `factor`. They never end, as a laptop may move to a better network. */
@@ -61,9 +61,9 @@ const SETTLING_MS = 5_000
 const POLL_MS = 50
 
 export interface DirectConnectionsInit {
-  /** Only members learn this host's addresses. */
+  /** Whether a peer is a member of the run. Only members learn this host's addresses. */
   isMember(peer: PeerId): boolean
-  /** @default all local addresses */
+  /** The only local IP address to use. @default all local addresses */
   bindAddress?: string
 }
 
@@ -117,14 +117,14 @@ export class DirectConnections {
     this.#node.addEventListener('peer:identify', onIdentify, { signal })
   }
 
-  /** Ends what the stopped node could not close politely. */
+  /** Ends the sessions that the node could not close in order. Call it after the node has stopped. */
   close(): void {
     for (const session of this.#sessions) session.close()
   }
 
   /**
-   * A stream stays on the path on which it began, so a transfer waits for a direct connection that may be about to open: for a
-   * second, which no caller takes for a failure, or longer if it is large.
+   * Waits for a direct connection that may be about to open, because a stream stays on the path on which it began. It
+   * waits for a second, which no caller takes for a failure, or longer if the transfer is large.
    */
   async beforeTransfer(relayed: Connection, bytes: number, signal: AbortSignal): Promise<void> {
     const end = systemClock.now() + Math.max(1_000, bytes / 4_000)

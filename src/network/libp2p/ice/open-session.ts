@@ -5,10 +5,10 @@ import { unmapped } from '../../host.ts'
 import { ChannelConnection, type DataChannel } from './channel-connection.ts'
 import { GATHERING_MS, type IceSession, type SessionInit } from './session.ts'
 
-/** Each has a UDP socket and up to 2 MiB of SCTP buffers. */
+/** The largest number of ICE sessions. Each has a UDP socket and up to 2 MiB of SCTP buffers. */
 export const MAX_SESSIONS: number = 128
 
-/** A session on libdatachannel, which is loaded on first use. Rejects on platforms for which it has no binary. */
+/** Opens a session on libdatachannel, which is loaded on first use. Rejects on platforms for which it has no binary. */
 export async function openSession({ connection, stun, bindAddress }: SessionInit): Promise<IceSession> {
   const { PeerConnection } = await import('node-datachannel')
   const { RTCDataChannel } = await import('node-datachannel/polyfill')
@@ -30,7 +30,7 @@ class NativeSession implements IceSession {
     peer.onStateChange(state => {
       if (state === 'failed' || state === 'closed') this.close()
     })
-    // Nobody would read a second channel. Without a listener for its end, it would keep the process alive.
+    // Nobody would read a second channel. Without a listener for its end, it would prevent the process from exiting.
     peer.onDataChannel(extra => {
       extra.onClosed(() => extra.close())
       this.close()

@@ -4,10 +4,10 @@ import type { Channel } from '../../transport.ts'
 const KIND = { data: 0, acknowledgement: 1 }
 const HEADER_BYTES = 9
 
-/** A frame must fit into one message of a `Channel`. */
+/** The largest payload of a frame, which must fit into one message of a `Channel`. */
 export const PAYLOAD_BYTES: number = 33 * 1024
 
-/** What is kept for sending again. SCTP itself has at most 1 MiB in flight. */
+/** The limits on what is stored for sending again. SCTP itself has at most 1 MiB in flight. */
 const MOST_UNACKNOWLEDGED = { bytes: 2 << 20, frames: 4096 }
 
 /** Ticks without an acknowledgement on the channel after which a detour begins, and after which the channel is given up. */
@@ -18,7 +18,7 @@ type Detour = Pick<Channel, 'send' | 'receive' | 'abort'>
 
 export interface Detours {
   isAvailable(): boolean
-  /** A stream through the relay, which the other side passes to `serve`. */
+  /** Opens a stream through the relay, which the other side passes to `serve`. */
   open(signal: AbortSignal): Promise<Detour>
 }
 
@@ -30,9 +30,9 @@ export interface LinkEnds {
 }
 
 /**
- * Carries a data channel's messages through the relay while the channel stalls, as usrsctp does for ten seconds after it has lost a whole
- * flight. It lies below Noise, so streams notice nothing. Both paths keep order, and each begins with the oldest unacknowledged frame:
- * the receiver only has to drop what it has seen.
+ * Carries a data channel's messages through the relay while the channel stalls, as usrsctp does for ten seconds after
+ * it has lost a whole flight. It lies below Noise, so streams notice nothing. Both paths preserve order, and each
+ * begins with the oldest unacknowledged frame: the receiver only has to drop what it has seen.
  */
 export class ResumableLink {
   readonly #ends: LinkEnds
@@ -83,7 +83,7 @@ export class ResumableLink {
     return undefined
   }
 
-  /** To be called once a second. @throws Error if the channel does not recover */
+  /** Detects stalls and sends keepalives. Call it once a second. @throws Error if the channel does not recover */
   tick(): void {
     const isWaiting = this.#unacknowledged.length > 0 || this.#detour !== undefined
     if (isWaiting && ++this.#stalledTicks > TICKS.giveUp) throw new Error('The direct path has stalled')
@@ -110,7 +110,7 @@ export class ResumableLink {
     for (const frame of unsent) this.#ends.sendDirectly(frame)
   }
 
-  /** @returns the acknowledgement */
+  /** Delivers a data frame if it is the next one expected. @returns the acknowledgement */
   #take(frame: Uint8Array): Frame {
     const number = numberOf(frame, KIND.data)
     if (number === this.#expected) {

@@ -7,7 +7,7 @@ export const GATHERING_MS = 2_000
 
 export interface SessionInit {
   connection: ChannelInit
-  /** Without one, only hosts that reach each other's own addresses connect. */
+  /** The STUN server. Without one, only hosts that reach each other's own addresses connect. */
   stun: Endpoint | undefined
   /** The only local IP address to use. Browsers ignore it. @default all */
   bindAddress?: string
@@ -17,7 +17,10 @@ export interface SessionInit {
 export interface IceSession {
   /** Fires when the connection cannot be made or is lost, and after `close`. */
   readonly ended: AbortSignal
-  /** @returns this side's offer, or its answer to the given one */
+  /**
+   * Gathers candidates and describes this side. Call it once, before `accept` and `opened`.
+   * @returns this side's offer, or its answer to the given one
+   */
   describe(offer?: string): Promise<string>
   accept(answer: string): void
   /** Resolves when bytes can be sent. The session and the connection end together. */

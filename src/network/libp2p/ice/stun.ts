@@ -1,4 +1,7 @@
-/** STUN's Binding method (RFC 8489), by which a host behind NAT learns its public address. */
+/**
+ * The size of a STUN header. This file implements STUN's Binding method (RFC 8489), by which a host behind NAT learns
+ * its public address.
+ */
 import { randomBytes } from 'node:crypto'
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
@@ -16,7 +19,7 @@ const BINDING_SUCCESS = 0x0101
 const MAGIC_COOKIE = 0x2112a442
 const XOR_MAPPED_ADDRESS = 0x0020
 
-/** Responses to one host. The source of a datagram can be forged, and its owner must not be flooded. */
+/** The limit on responses to one host. The source of a datagram can be forged, and its owner must not be flooded. */
 const RESPONSES = { most: 100, ms: 1_000 }
 
 const RETRANSMIT_MS = 500
