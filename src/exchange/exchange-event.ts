@@ -5,7 +5,7 @@ export type ExchangeReport = Pick<ExchangeEvent, 'weight' | 'staleness' | 'dista
 
 type Known = 'role' | 'id' | 'partner' | 'shard' | 'outcome' | 'ms'
 
-/** The event that reports an exchange: what is left out was nothing. */
+/** Builds the event that reports an exchange. Numbers that are left out are 0. */
 export function exchangeEvent(event: Pick<ExchangeEvent, Known> & Partial<Omit<ExchangeEvent, Known>>): ExchangeEvent {
   return { type: 'exchange', weight: 0, staleness: 0, distance: 0, bytesSent: 0, bytesReceived: 0, ...event }
 }

@@ -17,7 +17,7 @@ interface MeterComponents {
   processorTime?: (() => ProcessorTime) | undefined
 }
 
-/** Of a transfer: when its first bytes arrived, and how many came later. */
+/** When the first bytes of a transfer arrived, and how many came later. */
 interface Arrivals {
   first?: number
   later: number
@@ -115,7 +115,7 @@ export class MeteredChannel implements Channel, Traffic {
     this.#channel.abort(error)
   }
 
-  /** Neither time nor throughput include the wait for the first bytes. */
+  /** Counts a chunk that has arrived. Neither time nor throughput include the wait for the first bytes. */
   #count({ byteLength }: Uint8Array, arrivals: Arrivals): void {
     const now = this.#c.clock.now()
     if (arrivals.first === undefined) {

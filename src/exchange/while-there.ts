@@ -5,13 +5,16 @@ import { stopwatch } from '../core/stopwatch.ts'
 import type { ExchangeFailure } from '../core/telemetry.ts'
 import { failureOf } from './failure.ts'
 
-/** Milliseconds between two looks at a peer. */
+/** Milliseconds between two checks of a peer. */
 const LOOK_MS = 1000
 
-/** Looks in a row at which the peer was silent after which the task ends, if it is gone. Until then it may finish what it does for others. */
+/**
+ * The task ends once its peer is gone, and has been silent at this many checks in a row. Until then the peer may finish
+ * what it does for others.
+ */
 const SILENT_LOOKS = 2
 
-/** This process stood still if a look came so many milliseconds late. */
+/** This process stood still if a check came this many milliseconds late. */
 const STANDSTILL_MS = 2000
 
 /** Failures that follow from a standstill. */
@@ -72,7 +75,7 @@ export async function whileThere<T>(
   }
 }
 
-/** An explicit reason: the exception that `abort` creates by default costs more. */
+/** The reason with which the watch is cancelled. The exception that `abort` creates by default costs more. */
 const ENDED = 'ended'
 
 function gone(): MurmurError {

@@ -1,11 +1,11 @@
 import { addScaled } from '../../core/vector.ts'
 
 /**
- * How another peer's values count at this one, in place: `own += weight (theirs - reference)` for the mean. A robust rule bounds
- * the difference instead of taking it as it is, such as clipping its norm (He, Karimireddy and Jaggi 2022, arXiv:2202.01545).
- * Deterministic: peers that apply it to the same values come to the same result.
- * @param reference `own` before the first of several peers was counted. Absent where `theirs` is a difference already: a
- *   gradient, a change, the delta of a pair.
+ * Adds another peer's values to this peer's, in place: `own += weight (theirs - reference)` for the mean. A robust rule
+ * bounds the difference instead of taking it as it is, such as clipping its norm (He, Karimireddy and Jaggi 2022,
+ * arXiv:2202.01545). Deterministic: peers that apply it to the same values come to the same result.
+ * @param reference the value of `own` before the first of several peers was counted. Absent where `theirs` is a
+ * difference already: a gradient, a change, the delta of a pair.
  */
 export type AggregationRule = (
   own: Float32Array,
@@ -19,7 +19,7 @@ export const mean: AggregationRule = (own, theirs, weight, reference) => {
   else addScaled(own, theirs, weight)
 }
 
-/** target += weight (a - b): 0 to the bit where a = b. */
+/** Computes target += weight (a - b), which adds exactly 0 where a = b. */
 export function addDifference(
   target: Float32Array | Float64Array,
   a: Float32Array,

@@ -2,8 +2,9 @@ import { distancesBetween } from './distances.ts'
 import { type GroupRule, liarsAmong } from './group-rule.ts'
 
 /**
- * The mean of differences from a centre, none of which counts for more than its usual length (Karimireddy, He and Jaggi 2021,
- * arXiv:2012.10333). The centre is the member to which most others are nearest. The mean itself if nobody is far away.
+ * Averages the members' differences from a centre, each clipped to the usual length (Karimireddy, He and Jaggi 2021,
+ * arXiv:2012.10333). The centre is the member to which most others are nearest. If nobody is far away, the result is
+ * the plain mean.
  */
 export const centredClipping: GroupRule = (members, into) => {
   const distances = distancesBetween(members)

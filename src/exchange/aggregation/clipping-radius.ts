@@ -2,13 +2,16 @@ import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { sampleOf } from './value-sample.ts'
 
-/** Partners whose distances are remembered: enough for a median, few enough to follow a change. */
+/** The number of partners whose distances are remembered: enough for a median, few enough to follow a change. */
 const REMEMBERED = 16
 
 /** The radius, in multiples of how far away the others are, and of how far this peer's own steps can have taken two peers apart. */
 const SLACK = 1.5
 
-/** Share of the other partners that are nearer than what counts: the rest may lie. If more are far away, the swarm was split. */
+/**
+ * The quantile of the other partners' distances that sets the radius. Those beyond it may be lying; if more are far
+ * away, the swarm was split.
+ */
 const NEAR = 2 / 3
 
 /** The least radius while fewer than two other partners are known, as a share of this peer's size: honest ones were 0.007 to 0.044 apart. */
@@ -18,8 +21,9 @@ const FIRST = 0.05
 const LARGEST = { byOthers: 0.5, bySteps: 1 }
 
 /**
- * Radii beyond which a partner is no peer that learns the same along with this one, and sizes of this peer beyond which it is none in
- * any case: models of which steps of pure noise are left are 1.4 apart, and one with flipped signs is 2 away.
+ * A partner beyond this many `radii` does not seem to learn the same as this peer, and one beyond this many times the
+ * peer's own size certainly does not. Models that hold only noise are 1.4 sizes apart, and one with flipped signs is 2
+ * away.
  */
 export const FAR = { radii: 2, sizes: 1.5 }
 
@@ -36,7 +40,7 @@ export interface OwnValues {
  * mostly noise, as with private data, two peers walk at random, and an average with another takes back half of the variance.
  */
 export class ClippingRadius {
-  /** Partner -> root mean square distance when they last met, latest last. */
+  /** The root mean square distance to each partner at their last meeting, the latest last. */
   readonly #distances = new Map<PeerId, number>()
   /** Some of this peer's values as its last exchange left them. */
   #sample: Float32Array | undefined
@@ -44,7 +48,10 @@ export class ClippingRadius {
   #left = 0
   readonly #hasOwnData: boolean
 
-  /** @param hasOwnData a site with new data then moves much faster than this one, and once clipped would only drift further */
+  /**
+   * @param hasOwnData whether sites bring their own data. A site with new data then moves much faster than this one,
+   * and once clipped would only drift further.
+   */
   constructor(hasOwnData = false) {
     this.#hasOwnData = hasOwnData
   }
@@ -60,8 +67,9 @@ export class ClippingRadius {
   }
 
   /**
-   * How much a partner counts that moves this peer alone: within the radius in full, and beyond as from its edge. One further away than
-   * an unrelated model moves it the less, the further it is. Where both sides of a pair have to agree, `PartnerTrust` says it.
+   * Records a meeting, and returns the weight of a partner that moves only this peer: 1 within the radius, and beyond
+   * it as if the partner stood at its edge. One further away than an unrelated model counts the less, the further it
+   * is. Where both sides of a pair have to agree on a weight, use `PartnerTrust`.
    */
   weigh(partner: PeerId, distance: number, own: OwnValues): number {
     const radius = this.for(partner, own)

@@ -13,7 +13,7 @@ const rules = {
 
 type Aggregation = 'mean' | keyof typeof rules
 
-/** The setting of an algorithm whose groups meet. */
+/** The setting `aggregation` of the algorithms that average in groups. */
 export const groupAggregation = () =>
   z
     .enum(['mean', ...(Object.keys(rules) as (keyof typeof rules)[])])
@@ -27,7 +27,10 @@ export const groupAggregation = () =>
 export const groupRule = (aggregation: Aggregation): GroupRule | undefined =>
   aggregation === 'mean' ? undefined : rules[aggregation]
 
-/** Checks that the values of each member are at hand: few values of a change have no order, and their sum is no member's. */
+/**
+ * Refuses a robust rule together with a compressor. Such a rule needs all values of each member, and a compressor sends
+ * only a few.
+ */
 export function requireWholeValues(
   { aggregation, compressor }: { aggregation: Aggregation; compressor?: string | undefined },
   context: z.RefinementCtx,

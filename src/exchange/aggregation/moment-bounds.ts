@@ -10,16 +10,19 @@ const SECOND_SLACK = 16
 const REMEMBERED = 8
 
 /**
- * The largest moments of one shard that a site takes from a partner. An honest site with other data has larger gradients, but a
- * Byzantine one could freeze the model with such a claim. No bound has slack over what partners have sent: each exchange would then
- * raise the bound for the next.
+ * Computes the largest moments of one shard that a site takes from a partner. An honest site with other data has larger
+ * gradients, but a Byzantine one could freeze the model with such a claim. No bound has slack over what partners have
+ * sent: each exchange would then raise the bound for the next.
  */
 export class MomentBounds {
   readonly #partners = new Map<PeerId, MomentSize>()
-  /** The mean of the second moment, and the part of it that arose between exchanges. */
+  /** The mean of the second moment, and the amount of it that arose between exchanges. */
   #second = { all: 0, own: 0 }
 
-  /** @param second the exact mean of this site's second moment, since errors of rounding would add up */
+  /**
+   * Records this site's moments when they are read for an exchange.
+   * @param second the exact mean of the second moment, since errors of rounding would add up
+   */
   onRead(second: number): void {
     const { all, own } = this.#second
     this.#second = { all: second, own: Math.min(second, own + Math.max(0, second - all)) }
@@ -31,14 +34,20 @@ export class MomentBounds {
     return { second: SECOND_SLACK * this.#second.own, first: largest('first'), step: largest('step') }
   }
 
-  /** @param taken the partner's moments within the bounds @param added to the mean of the second moment */
+  /**
+   * Records that a partner's moments were mixed in.
+   * @param taken the size of the partner's moments within the bounds
+   * @param added what the mixing added to the mean of the second moment
+   */
   onMixed(partner: PeerId, taken: MomentSize, added: number): void {
     remember(this.#partners, partner, taken, REMEMBERED)
     this.#second.all += added
   }
 }
 
-/** The factors that bring moments within the bounds. @param bounds @default none, as earlier releases state none */
+/**
+ * The factors that bring moments within the bounds. Without `bounds`, which earlier releases do not state, they are 1.
+ */
 export function factorsWithin(size: MomentSize, bounds: MomentSize | undefined): Record<keyof Moments, number> {
   const factor = (key: keyof MomentSize): number => (bounds && size[key] > bounds[key] ? bounds[key] / size[key] : 1)
   const second = factor('second')

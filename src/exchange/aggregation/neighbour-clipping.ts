@@ -3,15 +3,20 @@ import type { PeerId } from '../../network/transport.ts'
 import { addDifference } from './aggregation-rule.ts'
 import { ClippingRadius } from './clipping-radius.ts'
 
-/** Bounds how far each neighbour moves a peer in a round of mixing: clipped gossip (He, Karimireddy and Jaggi 2022, arXiv:2202.01545). */
+/**
+ * Bounds how far each neighbour moves a peer in an averaging round: clipped gossip (He, Karimireddy and Jaggi 2022,
+ * arXiv:2202.01545).
+ */
 export interface NeighbourClipping {
-  /** Takes note of the values from which the next steps begin. @param before a round changed them */
+  /**
+   * Records the values from which the next steps begin. @param before the values before an averaging round changed them
+   */
   begin(values: Float32Array, before?: Float32Array): void
-  /** The share of its weight that a neighbour keeps. */
+  /** Records a meeting, and returns the factor on this neighbour's weight, in [0, 1]. */
   counts(peer: PeerId, theirs: Float32Array, own: Float32Array): number
 }
 
-/** Each neighbour keeps all of its weight with `mean`. */
+/** Creates the clipping for one peer. With `mean`, every neighbour counts in full. */
 export function neighbourClipping(allocate: () => Float32Array, aggregation: 'clipping' | 'mean'): NeighbourClipping {
   if (aggregation === 'mean') return { begin: () => {}, counts: () => 1 }
   const radius = new ClippingRadius()

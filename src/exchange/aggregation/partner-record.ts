@@ -2,7 +2,7 @@ import { lowerMedian, median } from '../../core/median.ts'
 import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 
-/** Exchanges that are remembered, with all partners together. */
+/** The number of exchanges that are remembered, with all partners together. */
 const REMEMBERED = 64
 
 /** Meetings after which a partner counts in full, where others have had as many. */
@@ -17,7 +17,7 @@ const ALONE = 256
 /** Standard errors by which a partner's corrections are worse than those of others: trusted up to the first, hardly beyond the second. */
 const SUSPICIOUS = { from: 2, to: 4 }
 
-/** What is left of a partner that harms: enough to notice if it does no longer. */
+/** The least weight of a partner that does harm. It is enough to notice when the harm stops. */
 const LEAST = 0.05
 
 /** Exchanges with others that are needed before anybody can stand out. */
@@ -26,31 +26,35 @@ const ENOUGH = 8
 /** Where the usual partner clearly points uphill, the peers' data differs, and an honest one may cause this many times the usual harm. */
 const HETEROGENEOUS = 3
 
-/** Partners whose number of meetings is remembered. */
+/** The largest number of partners whose meetings are counted. */
 const MAX_ACQUAINTANCES = 1024
 
 interface Meeting {
   partner: PeerId
-  /** Local steps finished. */
+  /** The local steps finished at the meeting. */
   step: number
   /** What the whole correction did to the loss on this peer's own text, to first order. */
   harm: number | undefined
   /**
-   * Harm that is no evidence. On disjoint data honest partners point uphill too, and the more so the less they are followed, so that
-   * suspicion would feed itself. @default 0
+   * The amount of harm that is no evidence against a partner. On disjoint data honest partners point uphill too, and
+   * the more so the less they are followed, so that suspicion would feed itself. @default 0
    */
   tolerance?: number
-  /** This peer chose the partner. @default false */
+  /** Whether this peer chose the partner. @default false */
   initiated?: boolean
 }
 
 /**
- * What this peer has experienced with each partner lately. Who averages with a liar has to learn again what that one undid, so the
- * liar's corrections point uphill by the gradients of one's own text. A single one says little, because gradients are noisy.
+ * What this peer has experienced with each partner lately. A peer that averages with a liar has to learn again what
+ * that one undid, so the liar's corrections point uphill by the gradients of one's own text. A single one says little,
+ * because gradients are noisy.
  */
 export class PartnerRecord {
   #meetings: Meeting[] = []
-  /** Meetings ever: a partner that crowds the others out of the latest ones must not make strangers of them. */
+  /**
+   * The number of meetings with each partner over the whole session, so that a partner that crowds the others out of
+   * the latest ones does not make strangers of them.
+   */
   readonly #met = new Map<PeerId, number>()
   /** The latest meetings with two different partners: one that comes all the time cannot make this peer forget that there are others. */
   #latest: readonly Meeting[] = []
@@ -68,19 +72,22 @@ export class PartnerRecord {
     if (meeting) meeting.initiated = true
   }
 
-  /** A refused partner sets no norm for the others, and is a stranger if it comes back. */
+  /** Forgets a refused partner, so that it sets no norm for the others and is a stranger if it comes back. */
   refuse(partner: PeerId): void {
     this.#met.delete(partner)
     this.#meetings = this.#meetings.filter(met => met.partner !== partner)
     this.#latest = this.#latest.filter(met => met.partner !== partner)
   }
 
-  /** How much this partner counts, in (0, 1]. @param step local steps finished */
+  /** How much this partner counts, in (0, 1]. @param step the number of local steps finished */
   standing(partner: PeerId, step: number): number {
     return this.#acquaintance(partner, step) * this.#benevolence(partner)
   }
 
-  /** Less for one that is new here, and for one that comes all the time, unless it is the only one. */
+  /**
+   * A factor that is lower for a partner that is new here, and for one that comes all the time, unless it is the only
+   * one.
+   */
   #acquaintance(partner: PeerId, step: number): number {
     const counts = new Map<PeerId, number>()
     for (const { partner: met } of this.#meetings) counts.set(met, (counts.get(met) ?? 0) + 1)

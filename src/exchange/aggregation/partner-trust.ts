@@ -7,7 +7,7 @@ import { ClippingRadius, FAR, type OwnValues } from './clipping-radius.ts'
 import { PartnerRecord } from './partner-record.ts'
 import { RollbackWatch } from './rollback-watch.ts'
 
-/** The setting of an algorithm of pairs. */
+/** The setting `aggregation` of the algorithms that average in pairs. */
 export const pairAggregation = () =>
   z.enum(['clipping', 'mean']).default('clipping').register(keyDocumentation, {
     description:
@@ -27,7 +27,10 @@ const CLOSER = 1 - GENTLE / 2
  */
 const ACCEPTED = { related: 1.05, unrelated: 0.98 }
 
-/** A trial costs two thirds of a step: one in so many steps takes 1% of the time, and some are saved up for the start of a run. */
+/**
+ * The budget for trials. A trial costs two thirds of a step, so one in `every` steps takes 1% of the time. Up to
+ * `saved` are saved up, as for the start of a run.
+ */
 const TRIALS = { every: 64, saved: 8 }
 
 /** Local steps until a partner that was tried in vain is tried again, and how many are remembered. */
@@ -37,8 +40,8 @@ const FAILED = { steps: 256, partners: 256 }
 const RECENT_RADII = 8
 
 /**
- * A trainer that cannot run trials has only the distance to go by. Honest peers that began at zero can be unrelated or even opposite,
- * which is 1.4 or 2 times their size apart.
+ * Without trials, a partner is refused beyond this many times the peer's own size. Honest peers that began at zero can
+ * be unrelated or even opposite, which is 1.4 or 2 times their size apart.
  */
 const HOSTILE_SIZES = 3
 
@@ -49,11 +52,14 @@ interface Offered {
   /** Root mean square of the whole way. */
   distance: number
   own: OwnValues
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step: number
 }
 
-/** Of a far partner. `unproven`: it cannot be tried now, does neither harm nor enough good, or does a little harm again. `untried`: this trainer runs no trials. */
+/**
+ * The result of trying a far partner's correction. `unproven`: it cannot be tried now, does neither harm nor enough
+ * good, or does a little harm again. `untried`: this trainer runs no trials.
+ */
 type Verdict = 'fits' | 'harms' | 'unproven' | 'untried'
 
 interface ShardTrust {
@@ -67,22 +73,26 @@ interface ShardTrust {
 /** What is to be corrected. */
 interface Subject {
   shard: string
-  /** Present where it is only some of the shard's values, others each time. */
+  /** The number of a random draw, where only some of the shard's values are corrected, and others each time. */
   draw?: number
   tryOut?(delta: Float32Array<SharedArrayBuffer>, scale: number): Promise<Trial | undefined>
 }
 
 /**
- * How far this peer follows a partner, whatever that one offers. Clipped gossip (He, Karimireddy and Jaggi 2022): a correction
- * counts in full within a radius, and beyond it as one of that length. Both sides of a pair take the smaller weight, so the sum over
- * the swarm stays what it is. One that is far beyond may be from the other half of a swarm that was split: it is followed gently if
- * that does little harm on this peer's own data, and else not at all.
+ * Decides how far this peer follows a partner, whatever that one offers. This is clipped gossip (He, Karimireddy and
+ * Jaggi 2022): a correction counts in full within a radius, and beyond it as one of that length. Both sides of a pair
+ * take the smaller weight, so the sum over the swarm stays what it is. One that is far beyond may be from the other
+ * half of a swarm that was split: it is followed gently if that does little harm on this peer's own data, and else not
+ * at all.
  */
 export class PartnerTrust {
   readonly #shards = new Map<string, ShardTrust>()
-  /** Shard and partner -> local steps when it was tried in vain, oldest first. */
+  /** For each shard and partner, the local step at which it last failed a trial, oldest first. */
   readonly #failed = new Map<string, number>()
-  /** Shard and partner -> when it last passed a trial although the loss rose, oldest first. */
+  /**
+   * For each shard and partner, the distance and step at which it last passed a trial although the loss rose, oldest
+   * first.
+   */
   readonly #tolerated = new Map<string, Pick<Offered, 'distance' | 'step'>>()
   /** Local steps that all trials so far have used up. */
   #paid = -TRIALS.saved * TRIALS.every
@@ -90,13 +100,13 @@ export class PartnerTrust {
   readonly #site: { readonly isCoordinated: boolean } | undefined
   readonly #hasEqualSteps: boolean
 
-  /** @param sites given where each has its own data */
+  /** @param sites the facts about the sites, given only where each has its own data */
   constructor(sites?: { hasEqualSteps: boolean; isCoordinated: boolean }) {
     this.#site = sites
     this.#hasEqualSteps = sites?.hasEqualSteps ?? false
   }
 
-  /** Takes note of the values with which this peer begins. */
+  /** Records the values with which this peer begins. Call it before the shard's first `weigh`. */
   begin({ shard, draw }: Subject, own: Float32Array): void {
     if (draw === undefined) this.#of(shard).radius.begin(own)
     if (draw === undefined && this.#hasEqualSteps) this.#of(shard).rollback = new RollbackWatch(own)
@@ -124,7 +134,7 @@ export class PartnerTrust {
         record.refuse(partner)
         return 0
       case 'untried':
-        return clipped // no trial will ever let it in, so any less would keep the sides of a split swarm apart
+        return clipped // no trial will ever let it in, so with any less the sides of a split swarm would stay apart
       case 'unproven':
         return (clipped * FAR.radii * radius) / distance // the further away, the less it can move this peer
     }

@@ -3,16 +3,21 @@ import { allFinite, rootMeanSquare } from '../../core/vector.ts'
 import { distanceBetween } from './distances.ts'
 
 /**
- * Largest distance of a partner's parameters, in multiples of one's own size. Unrelated models of one size are 1.4 apart;
- * beyond this it is no model of the run but damage, by accident or by intent, that one step could not survive.
+ * Largest distance of a partner's parameters, in multiples of one's own size. Unrelated models of one size are 1.4
+ * apart; values beyond this limit are damaged, by accident or by intent, and one exchange with them would ruin the
+ * model.
  */
 const MOST_RELATIVE_DISTANCE = 10
 
-/** A model that begins at zero has a tiny size after its first step, when a faster partner has made a hundred. */
+/**
+ * The least size that the limit assumes. A model that begins at zero is tiny after its first step, when a faster
+ * partner has made a hundred.
+ */
 const LEAST_SIZE = 0.01
 
 /**
- * @param source whose they are: `peer 12D3...`
+ * Refuses parameters that are too far from this peer's to be a model of the same run.
+ * @param source who sent them, for the message: `peer 12D3...`
  * @param distance root mean square of the difference over the shard
  * @param size root mean square of the own parameters; 0 before training gave them any
  * @throws MurmurError `MESSAGE_INVALID`
@@ -27,7 +32,7 @@ export function requirePlausible(source: string, distance: number, size: number)
 }
 
 /**
- * The root mean square distance of what a round made of this peer's own values to them.
+ * Checks the result of an averaging round, and returns its root mean square distance from this peer's own values.
  * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID`
  */
 export function plausibleDistance(source: string, result: Float32Array, own: Float32Array): number {

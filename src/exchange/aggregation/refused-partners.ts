@@ -17,7 +17,7 @@ const ENOUGH = 8
 
 const MAX_PARTNERS = 256
 
-/** Identities are free, so their number must not fill the log. */
+/** The most warnings in a session. Identities are free, so their number must not fill the log. */
 const MAX_WARNINGS = 32
 
 /** The partners with which the latest exchange of some shard was refused, by either side, and those that were refused most of the time. */
@@ -25,9 +25,11 @@ export class RefusedPartners {
   readonly #telemetry: Telemetry
   readonly #describe: (peer: PeerId) => string
   readonly #shards = new Map<PeerId, Set<string>>()
-  /** The exchanges that this peer initiated, as far as an update arrived in them. */
+  /**
+   * For each partner, the exchanges that this peer initiated and in which an update arrived, and how many were refused.
+   */
   readonly #tallies = new Map<PeerId, { tried: number; refusals: number }>()
-  /** In either role. */
+  /** The number of refusals of each kind, whether this peer initiated or answered. */
   #refusals: Record<Refusal, number> = { 'too-stale': 0, 'too-far': 0 }
   #warnings = 0
 
@@ -52,7 +54,10 @@ export class RefusedPartners {
     return stale + far === 0 ? undefined : stale > far ? 'too-stale' : 'too-far'
   }
 
-  /** When this peer's own values were to blame, and have been replaced. */
+  /**
+   * Forgets the refusals that were due to values. Call it when this peer's own values were to blame, and have been
+   * replaced.
+   */
   forget(): void {
     for (const shards of this.#shards.values()) shards.clear()
     if (this.usual !== 'too-far') return

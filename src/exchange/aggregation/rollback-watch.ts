@@ -3,10 +3,13 @@ import { remember } from '../../core/remember.ts'
 import { distanceBetween } from './distances.ts'
 import { sampleOf } from './value-sample.ts'
 
-/** Shares of the way to a partner that lead back to the start: above the first it is suspect, if the usual partner is below the second. */
+/**
+ * Thresholds for the share of the way to a partner that leads back to the start. A partner above `suspect` is refused,
+ * if the usual partner is below `usual`.
+ */
 const BACKWARDS = { suspect: 0.7, usual: 0.5 }
 
-/** Meetings that are needed, and remembered. */
+/** The number of meetings that are needed for a judgement, and that are remembered. */
 const MEETINGS = { least: 3, most: 8 }
 const MOST_PARTNERS = 64
 
@@ -22,7 +25,10 @@ export class RollbackWatch {
     this.#start = sampleOf(start)
   }
 
-  /** Takes note of a meeting. @param half half of the way from the partner's values to `values` */
+  /**
+   * Records a meeting, and returns whether the partner undoes training. @param half half of the way from the partner's
+   * values to `values`
+   */
   isRollingBack(partner: string, values: Float32Array, half: Float32Array): boolean {
     const own = sampleOf(values)
     const theirs = sampleOf(half).map((part, i) => own[i]! - 2 * part)

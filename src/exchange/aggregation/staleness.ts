@@ -3,7 +3,7 @@ import { configurable, oneOf } from '../../core/settings/configurable.ts'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
 
 /**
- * What becomes of a delta that was computed `staleness` local steps ago: its weight in (0, 1], or undefined to refuse
+ * Weighs a delta that was computed `staleness` local steps ago. It returns a weight in (0, 1], or undefined to refuse
  * it. Both sides of a pair use one weight, else the sum over the swarm would not be preserved.
  */
 export type StalenessPolicy = (staleness: number) => number | undefined
@@ -73,8 +73,8 @@ const hinge = configurable(
 )
 
 /**
- * As synchronous training with backup workers drops what comes late: `bounded` at its strictest, for exchanges that are faster
- * than steps.
+ * Drops every late delta, as synchronous training with backup workers does. This is `bounded` at its strictest, for
+ * exchanges that are faster than steps.
  */
 const drop = configurable(
   settings(
@@ -93,6 +93,6 @@ function upTo(bound: number): StalenessPolicy {
 
 export const stalenessPolicy = oneOf('policy', { none, bounded, polynomial, hinge, drop }, 'none')
 
-/** The setting of an algorithm whose deltas may be late. */
+/** The setting `staleness` of the algorithms whose deltas may be late. */
 export const staleness = () =>
   stalenessPolicy.settings.prefault({}).register(keyDocumentation, { description: 'How stale updates are handled.' })

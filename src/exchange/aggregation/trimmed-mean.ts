@@ -1,6 +1,8 @@
 import { type GroupRule, liarsAmong } from './group-rule.ts'
 
-/** Of every value the mean without the highest and the lowest ones (Yin et al. 2018, arXiv:1803.01498). */
+/**
+ * Takes, for every coordinate, the mean without the highest and the lowest values (Yin et al. 2018, arXiv:1803.01498).
+ */
 export const trimmedMean: GroupRule = (members, into) => {
   const trimmed = liarsAmong(members.length)
   const column = new Float32Array(members.length)

@@ -1,19 +1,25 @@
 import { median } from '../../core/median.ts'
 import { blend, rootMeanSquare } from '../../core/vector.ts'
 
-/** Multiples of the usual size: to which larger values are reduced, and beyond which they are no accident. */
+/**
+ * Values are scaled down to this multiple of the usual size. Beyond `IMPLAUSIBLE` times that size, they are no
+ * accident.
+ */
 const MOST = 4
 const IMPLAUSIBLE = 100
 
-/** Answers whose median is the usual size at first. */
+/** The number of first answers whose median is taken as the usual size. */
 const FIRST = 8
 
-/** By how much each later answer moves it: towards the median of all, however large a single one is. */
+/**
+ * The factor by which each later answer moves the usual size. It thus follows the median of all, however large a single
+ * one is.
+ */
 const STEP = 1.1
 
 /**
- * Keeps values of other peers, from which gradients are made, within the size that is usual. One answer with a thousand times that size would else outweigh
- * hundreds of others.
+ * Limits other peers' values, from which gradients are made, to about the usual size. One answer with a thousand times
+ * that size would otherwise outweigh hundreds of others.
  */
 export class UsualSize {
   /** Root mean squares, by the kind of values. */
@@ -21,7 +27,7 @@ export class UsualSize {
 
   /**
    * Reduces values that are too large.
-   * @param kind of values that have a size of their own, such as a layer's. @default all are of one kind
+   * @param kind names values that have a size of their own, such as a layer's. @default all are of one kind
    * @returns whether their size was plausible
    */
   limit(values: Float32Array, kind = ''): boolean {

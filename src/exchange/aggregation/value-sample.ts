@@ -1,4 +1,4 @@
-/** Values of a sample at most. */
+/** The largest number of values in a sample. */
 const SAMPLE = 1024
 
 /** Evenly spaced values of a vector, always from the same places. The sample of a sample is that sample. */
@@ -7,13 +7,13 @@ export class ValueSample {
   readonly #length: number
   #taken = 0
 
-  /** @param length of the vector */
+  /** @param length the length of the whole vector */
   constructor(length: number) {
     this.values = new Float32Array(Math.min(SAMPLE, length))
     this.#length = length
   }
 
-  /** Takes its values from the next part of the vector, which begins at `start`. */
+  /** Takes the sample's values from the next piece of the vector, which begins at `start`. Pass the pieces in order. */
   take(part: Float32Array, start: number): void {
     const { values } = this
     for (; this.#taken < values.length; this.#taken++) {

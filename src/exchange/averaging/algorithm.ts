@@ -4,7 +4,7 @@ import type { AveragerFactory } from '../averager.ts'
 import type { NamedCodec } from '../compression/codecs.ts'
 import { Topology } from '../topology/topology.ts'
 
-/** What run.yaml can only name, and a program may hand in itself. */
+/** The settings that run.yaml can only name, but for which a program may pass its own implementation. */
 interface OwnParts {
   codec: NamedCodec
   topology: Topology
@@ -14,7 +14,10 @@ type WithOwnParts<Settings> = {
   [Key in keyof Settings]: Settings[Key] | (Key extends keyof OwnParts ? OwnParts[Key] : never)
 }
 
-/** An averaging algorithm and its settings, declared once: as `configurable`, but a program may use parts of its own. */
+/**
+ * Declares an averaging algorithm with its settings. It works like `configurable`, but a program may pass its own codec
+ * or topology.
+ */
 export function algorithm<Settings extends z.ZodObject>(
   settings: Settings,
   create: (settings: WithOwnParts<z.output<Settings>>) => AveragerFactory,

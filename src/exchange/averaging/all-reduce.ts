@@ -66,7 +66,7 @@ export const allReduce = algorithm(options, init => {
       const parameters = groupMean(allocate, 'float32', rule)
       const plain = formatOf ? allGather(allocate, formatOf) : groupMean(allocate, codec, rule)
       const gradients = weighGradients(plain, components.contribution, onWeight)
-      // Under a rule, each member keeps what a lossy codec left out of its own gradient, so models differ anyway.
+      // Under a rule, each member retains what a lossy codec left out of its own gradient, so models differ anyway.
       const areEqual = !rule || codec === 'float32'
       return {
         mix: async (group, values) => {
@@ -84,8 +84,9 @@ export const allReduce = algorithm(options, init => {
 const MODELS_DIFFER = -1
 
 /**
- * Both kinds of round have the same messages, so only the first note keeps one member's gradient out of another's parameters.
- * The second is the model's checksum: a round that breaks at its very end counts for some members, and the others are then a step behind.
+ * Wraps a mean so that its messages carry two notes. The first says what is being averaged: rounds of parameters and of
+ * gradients have the same messages, and must not be mixed. The second is the model's checksum: a round that breaks at
+ * its very end counts for some members, and the others are then a step behind.
  * @returns a mean that resolves with the other members' first notes
  */
 function marked({ mean }: GroupMean, own: number, model: Pick<AveragerComponents, 'checksum' | 'onOtherModel'> = {}) {

@@ -30,7 +30,7 @@ const SLOWEST_LINK = 32
 interface AsynchronousInit {
   /** Local steps between two exchanges of a shard; `auto`: as often as `ExchangeBudget` allows. */
   every: number | 'auto'
-  /** Most megabytes an hour that exchanges may take under `auto`. @default any number */
+  /** The most megabytes an hour that exchanges may take under `auto`. @default any number */
   budget?: number | undefined
   /** Seconds for one exchange. */
   timeout: number
@@ -38,18 +38,21 @@ interface AsynchronousInit {
 
 /** What an asynchronous algorithm does when a shard is due, and when others ask. */
 export interface ExchangeProtocol {
-  /** Streams it answers, by protocol. A handler ends when its signal fires. */
+  /** The handlers of the streams that the algorithm answers, by protocol. A handler ends when its signal fires. */
   readonly answers?: Readonly<Record<string, ChannelHandler>>
-  /** Before the first answer. */
+  /** Prepares the algorithm. It is called once, before the first answer. */
   begin?(): Promise<void>
-  /** One at a time; never rejects; ends soon once the signal fires. */
+  /** Exchanges a shard. Calls never overlap. It must not reject, and must end soon once the signal fires. */
   exchange(shard: Shard, signal: AbortSignal): Promise<ExchangeResult | OpenExchange>
-  /** The shards whose exchange partners have begun, and in which this peer has yet to do its part. `wake` has them looked at. */
+  /**
+   * Lists the shards whose exchange partners have begun, and which this peer has yet to answer. Call
+   * `ExchangeContext.wake` when there may be more.
+   */
   requested?(): Iterable<string>
   onStep?(): void
-  /** From now on nothing new is accepted; what is under way may end. */
+  /** Stops accepting new exchanges; those under way may end. It is called first when the averager stops. */
   refuse?(): void
-  /** After everything has ended. */
+  /** Cleans up. It is called when the averager stops, after all exchanges have ended. */
   end?(signal: AbortSignal): Promise<void>
   readonly barriers?: Barriers
 }
@@ -62,9 +65,12 @@ export interface ExchangeResult {
   distance?: number
 }
 
-/** An exchange in which this peer has done its part. Other shards go on meanwhile, but the same shard waits for the result. */
+/**
+ * An exchange in which this peer has done its share. Other shards go on meanwhile, but the same shard waits for the
+ * result.
+ */
 export interface OpenExchange {
-  /** Never rejects. */
+  /** The exchange's result. This promise never rejects. */
   result: Promise<ExchangeResult>
 }
 
@@ -73,7 +79,7 @@ export interface ExchangeContext {
   counters: AveragingCounters
   /** Milliseconds for one exchange. */
   timeout: number
-  /** Values of the longest shard. */
+  /** The number of values in the longest shard. */
   longest: number
   /** Local steps finished, as last reported. */
   step(): number
@@ -105,6 +111,7 @@ export function asynchronousAverager(
   return new AsynchronousAverager(components, init, createProtocol)
 }
 
+/** Schedules the exchanges of an `ExchangeProtocol` beside training, and counts their outcomes. */
 class AsynchronousAverager implements Averager {
   readonly hosts: readonly string[]
   readonly counters = zeroCounters()
@@ -166,6 +173,7 @@ class AsynchronousAverager implements Averager {
     for (const [protocol, answer] of Object.entries(this.#protocol.answers ?? {})) {
       await this.#components.transport.handle(protocol, async (channel, signal) => {
         const answering = answer(channel, AbortSignal.any([signal, this.#cut.signal]))
+        // This promise only lets `stop` wait for the answer. Its error reaches the transport below.
         const settled = answering.catch(() => {})
         this.#answering.add(settled)
         await answering.finally(() => this.#answering.delete(settled))

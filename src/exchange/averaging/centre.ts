@@ -5,18 +5,18 @@ import type { AveragerComponents } from '../averager.ts'
 import type { View } from '../pairing/view.ts'
 
 /**
- * A vector that all peers meet at, kept by one of them beside its own parameters: the one with the lowest id among those
- * that train. When it has gone, the next one takes over, and the centre is then what that one's parameters are. Peers
- * whose views of the swarm differ may ask the wrong one; they are refused until their views agree.
+ * A vector that all peers meet at, held by one of them beside its own parameters: the one with the lowest id among
+ * those that train. When it has gone, the next one takes over, and the centre is then what that one's parameters are.
+ * Peers whose views of the swarm differ may ask the wrong one; they are refused until their views agree.
  */
 export interface Centre {
-  /** The peer that keeps it; undefined while no other peer trains. */
+  /** The peer that holds the centre; undefined while no other peer trains. */
   keeper(shard: string): PeerId | undefined
-  /** Whether this peer does. */
+  /** Whether this peer holds the centre. */
   isKeptHere(shard: string): boolean
-  /** Peers that meet there, this one included. */
+  /** The number of peers that meet at the centre, this one included. */
   members(shard: string): number
-  /** The values of a shard of it, to be changed in place; this peer keeps them from now on. */
+  /** Returns the centre's values of a shard, to be changed in place. This peer holds them from now on. */
   values(shard: Shard): Promise<Float32Array<SharedArrayBuffer>>
   /** What a pair averages where one side is the centre. */
   view(shard: Shard): View
@@ -25,8 +25,9 @@ export interface Centre {
 type CentreComponents = Pick<AveragerComponents, 'transport' | 'parameters' | 'training' | 'reputation'>
 
 /**
- * @param step local steps finished
- * @param onBegin receives a shard's first values when this peer begins to keep it
+ * Creates this peer's view of the centre, for EASGD and the parameter server.
+ * @param step returns the number of local steps finished
+ * @param onBegin receives a shard's first values when this peer begins to hold it
  */
 export function centre(
   components: CentreComponents,
@@ -34,13 +35,16 @@ export function centre(
   onBegin: (shard: string, values: Float32Array) => void = () => {},
 ): Centre {
   const { transport, parameters, reputation } = components
-  /** Without those that were asked and did nothing: one of them would else keep the centre, and nobody would ever meet. */
+  /**
+   * The other peers that train a shard, without those that fail again and again. One of them could otherwise hold the
+   * centre, and nobody would ever meet.
+   */
   const training = (shard: string) => components.training(shard).filter(peer => !reputation.keepsFailing(peer))
   const buffers = new Map<string, Float32Array<SharedArrayBuffer>>()
   const kept = new Map<string, Promise<Float32Array<SharedArrayBuffer>>>()
   const isKeptHere = (shard: string) => {
     const here = training(shard).every(peer => transport.id < peer)
-    if (!here) kept.delete(shard) // its present keeper has started from new values
+    if (!here) kept.delete(shard) // its present holder has started from new values
     return here
   }
   const begin = async ({ name, offset, length }: Shard) => {

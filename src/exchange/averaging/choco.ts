@@ -25,7 +25,7 @@ const options = settings(
   {
     every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('int8'),
-    // Graphs that stay the same: each neighbour costs a copy.
+    // Only graphs that stay the same are offered, because each neighbour costs a copy.
     topology: fixedGraphOr(['ring', 'star', 'complete', 'torus', 'random-regular'])
       .default('ring')
       .register(keyDocumentation, {
@@ -48,12 +48,14 @@ const options = settings(
 )
 
 /**
- * CHOCO-SGD (Koloskova et al. 2019, arXiv:1902.00340): each peer keeps a public copy x^ of its parameters, which its neighbours
- * have too, and sends only the compressed difference. q = C(x - x^); x^ += q; x += gamma sum_j W_ij (x^_j - x^). Whatever C
- * leaves out stays in the next difference, and the sum over the peers is preserved. Waits for its neighbours alone.
+ * CHOCO-SGD (Koloskova et al. 2019, arXiv:1902.00340): each peer holds a public copy x^ of its parameters, which its
+ * neighbours have too, and sends only the compressed difference. q = C(x - x^); x^ += q; x += gamma sum_j W_ij (x^_j -
+ * x^). Whatever C leaves out stays in the next difference, and the sum over the peers is preserved. Waits for its
+ * neighbours alone.
  *
- * Copies begin with the parameters with which training begins, and are sent in full, once, to a neighbour that has not got
- * the last one: new, or back from a round that failed (`public-copies.ts`). Keeps 4 vectors and one for each neighbour.
+ * Copies begin with the parameters with which training begins, and are sent in full, once, to a neighbour that has not
+ * got the last one: new, or back from a round that failed (`public-copies.ts`). It needs 4 vectors and one for each
+ * neighbour.
  */
 export const choco = algorithm(options, init => {
   const formatOf = sparseFormat(init.compressor, init.fraction, init.codec)
@@ -72,7 +74,7 @@ export const choco = algorithm(options, init => {
 
 interface ChocoMixing {
   neighboursOf(group: PeerGroup): Neighbour[]
-  /** Of the differences that `sender` sends in this round. */
+  /** The format of the differences that `sender` sends in this averaging round. */
   formatOf(sender: PeerId, round: number): WireFormat
   gamma: number
   aggregation: 'clipping' | 'mean'

@@ -16,7 +16,7 @@ const options = settings(
   {
     every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
-    // Those whose weights are doubly stochastic in every round.
+    // Only graphs whose weights are doubly stochastic in every averaging round are offered.
     topology: fixedGraphOr([
       'ring',
       'star',

@@ -34,11 +34,11 @@ const options = settings(
 ).superRefine(requireWholeValues)
 
 /**
- * DiLoCo (Douillard et al. 2023, arXiv:2311.08105): local steps, then an outer step of Nesterov's momentum on what the mean
- * of all peers moved since the last one. Delta = phi - mean theta; m <- mu m + Delta; phi <- phi - nu (Delta + mu m);
- * theta <- phi. Every peer keeps phi and m; one that came late gets them from the others. Under a lossy
- * codec or a compressor only theta - phi travels, with error feedback.
- * What a compressor leaves out then acts like momentum already: SparseLoCo (Sarfi et al. 2025, arXiv:2508.15706) has mu = 0.
+ * DiLoCo (Douillard et al. 2023, arXiv:2311.08105): local steps, then an outer step of Nesterov's momentum on what the
+ * mean of all peers moved since the last one. Delta = phi - mean theta; m <- mu m + Delta; phi <- phi - nu (Delta + mu
+ * m); theta <- phi. Every peer holds phi and m; one that came late gets them from the others. Under a lossy codec or a
+ * compressor only theta - phi travels, with error feedback. What a compressor leaves out then acts like momentum
+ * already: SparseLoCo (Sarfi et al. 2025, arXiv:2508.15706) has mu = 0.
  */
 export const diloco = algorithm(options, init => {
   const formatOf = deltaFormat(init)

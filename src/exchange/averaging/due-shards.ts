@@ -1,6 +1,6 @@
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
 
-/** The setting of every algorithm that averages now and then. */
+/** The setting `every` of the algorithms that average now and then. */
 export const every = (steps: number, description = 'Time between two exchanges of the same shard.') =>
   count(1_000_000_000).default(steps).register(keyDocumentation, { description, unit: 'local steps' })
 

@@ -39,10 +39,16 @@ const LINK_SHARE = 0.5
 /** The fastest of so many transfers says what the link carries; one with a slow partner says nothing about it. */
 const RECENT_TRANSFERS = 16
 
-/** Local steps after which a shard is due although exchanges have used their shares: peers that never exchange drift apart. */
+/**
+ * The number of local steps after which a shard is due although exchanges have used their shares: peers that never
+ * exchange drift apart.
+ */
 const LONGEST_PERIOD = 100
 
-/** Partners are far away at this multiple of a shard's usual distance, a mean over about as many exchanges as `USUAL_OVER`. */
+/**
+ * Partners count as far away at this multiple of a shard's usual distance, which is a mean over about `USUAL_OVER`
+ * exchanges.
+ */
 const FAR = 2
 const USUAL_OVER = 16
 
@@ -50,24 +56,24 @@ const USUAL_OVER = 16
 const MOST_OWED = 4
 
 export interface PaceInit {
-  /** Their number. */
+  /** The number of shards. */
   shards: number
-  /** Most bytes an hour that exchanges may take, sent and received. @default any number */
+  /** The most bytes an hour that exchanges may take, sent and received. @default any number */
   budget?: number | undefined
 }
 
 interface PaceComponents {
   contribution?: Pick<Contribution, 'period'> | undefined
   clock: Clock
-  /** Absent where exchanges take no processor time, as in virtual time. */
+  /** Reads the processor time used so far. Absent where exchanges take none, as in virtual time. */
   processorTime?: (() => ProcessorTime) | undefined
 }
 
 /**
- * When a peer can afford its next exchange. Every exchange, initiated or answered, is charged to accounts: of processor
- * time, of time on the link, and of bytes where there is a budget. The time that passes pays them off at a fixed rate, and the next
- * exchange is due when nothing is owed. At most one exchange of a shard begins at each step. While partners are far away, as after
- * a network was split, time pays twice as much.
+ * Decides when a peer can afford its next exchange. Every exchange, initiated or answered, is charged to accounts: of
+ * processor time, of time on the link, and of bytes where there is a budget. The time that passes pays them off at a
+ * fixed rate, and the next exchange is due when nothing is owed. At most one exchange of a shard begins at each step.
+ * While partners are far away, as after a network was split, time pays twice as much.
  */
 export class ExchangeBudget {
   readonly #processor: Account
@@ -77,7 +83,7 @@ export class ExchangeBudget {
   readonly #throughputs: number[] = []
   /** Local steps finished when each shard's last exchange began. */
   readonly #begun: number[]
-  /** Of each shard: the usual distance to a partner, and whether the last one was far away. */
+  /** For each shard, the usual distance to a partner, and whether the last one was far away. */
   readonly #distances = new Map<number, { usual: number; isFar: boolean }>()
 
   constructor({ clock, processorTime, contribution }: PaceComponents, { shards, budget }: PaceInit) {
@@ -88,7 +94,7 @@ export class ExchangeBudget {
     this.#begun = new Array<number>(shards).fill(0)
   }
 
-  /** The shard whose exchange is to begin now, if any: the one that has waited longest. */
+  /** Picks the shard that has waited longest, if an exchange may begin now, and counts that exchange as begun. */
   next(step: number): number | undefined {
     const oldest = Math.min(...this.#begun)
     const waited = step - oldest
@@ -106,7 +112,7 @@ export class ExchangeBudget {
     this.#begun[shard] = step
   }
 
-  /** @param distance to the partner of a shard's exchange, root mean square */
+  /** Records the root mean square distance to the partner of a shard's exchange. */
   found(shard: number, distance: number): void {
     const usual = this.#distances.get(shard)?.usual ?? distance
     this.#distances.set(shard, { usual: usual + (distance - usual) / USUAL_OVER, isFar: distance > FAR * usual })
@@ -122,7 +128,10 @@ export class ExchangeBudget {
     return Math.max(...this.#limits.map(account => account?.rest ?? 0))
   }
 
-  /** A site with a period answers its partners whatever that costs its processor, since they have one too. */
+  /**
+   * The accounts that limit answers. A site with a period answers its partners whatever that costs its processor, since
+   * they have one too.
+   */
   get #limits(): (Account | undefined)[] {
     return [this.#period() < Infinity ? undefined : this.#processor, this.#link, this.#budget]
   }
@@ -161,7 +170,9 @@ class Account {
     this.#highest = Math.max(this.#highest, amount)
   }
 
-  /** Below 0 if something is saved. @param haste by how much more the time since the last call pays */
+  /**
+   * What is owed now; below 0 if something is saved. @param haste a factor on what the time since the last call pays
+   */
   owed(haste = 1): number {
     const now = this.#time()
     this.#owed = Math.max(-this.#highest, this.#owed - haste * this.#rate * (now - this.#settled))

@@ -25,7 +25,7 @@ export class HostedValues {
     return this.#parameters.allocate(this.length)
   }
 
-  /** All from the same step only while training waits. */
+  /** Copies the hosted values. They are all from the same step only while training waits. */
   async snapshot(into: Float32Array<SharedArrayBuffer>): Promise<void> {
     for (const { offset, length, at } of this.#ranges) {
       await this.#parameters.snapshot(offset, into.subarray(at, at + length))
@@ -38,13 +38,13 @@ export class HostedValues {
     }
   }
 
-  /** Copies them out of a vector of all parameters, such as a gradient. */
+  /** Copies the hosted values out of a vector of all parameters, such as a gradient. */
   read(whole: Float32Array, into: Float32Array): void {
     for (const { offset, length, at } of this.#ranges)
       copyVector(into.subarray(at), whole.subarray(offset, offset + length))
   }
 
-  /** Copies them back. */
+  /** Copies the hosted values back into a vector of all parameters. */
   write(values: Float32Array, whole: Float32Array): void {
     for (const { offset, length, at } of this.#ranges)
       copyVector(whole.subarray(offset), values.subarray(at, at + length))

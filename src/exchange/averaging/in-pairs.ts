@@ -22,9 +22,12 @@ export interface PairsInit extends PartnerChoice {
   policy: StalenessPolicy
   /** Bounds what a partner can do, unless the program has a rule of its own for that. @default each counts in full */
   trust?: PartnerTrust | undefined
-  /** Where views are of the parameters themselves. @default all sites weigh the same, and keep their moments */
+  /**
+   * How this site counts, where views are of the parameters themselves. @default all sites weigh the same, and share no
+   * moments
+   */
   contribution?: Contribution | undefined
-  /** Values of the longest view. @default those of the longest shard */
+  /** The number of values in the longest view. @default that of the longest shard */
   longest?: number
   /** What to exchange of a shard that is due. */
   view(shard: Shard): View
@@ -32,7 +35,10 @@ export interface PairsInit extends PartnerChoice {
   find(offer: Pick<PairOffer, 'shard' | 'draw'>): View | undefined
 }
 
-/** Exchanges of pairs by a single delta, one at a time, initiated or answered. */
+/**
+ * Creates the exchanges of an algorithm in which pairs agree on a single delta. They run one at a time, whether
+ * initiated or answered.
+ */
 export function inPairs(components: AveragerComponents, context: ExchangeContext, init: PairsInit): ExchangeProtocol {
   const { timeout, longest, step, stepMs, isOverdrawn, rest, onBytes, counters } = context
   const { reputation } = components
@@ -66,7 +72,10 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
   const { turns } = responder
   const initiator = new Initiator({ ...components, swap, turns }, shared)
   const pace = new PartnerPace(components.clock)
-  /** One slow link would otherwise take most of the time of its fast partners. */
+  /**
+   * The milliseconds for which to avoid a slow partner. One slow link would otherwise take most of the time of its fast
+   * partners.
+   */
   const restOfSlow = (outcome: ExchangeOutcome, ms: number) => {
     if (outcome === 'ok') fastest = Math.min(fastest, ms)
     if (site) return 0 // no other partner can stand in for a site's data
@@ -82,6 +91,7 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
     async exchange(shard, signal) {
       let failed: ExchangeResult | undefined
       while (!signal.aborted) {
+        // This rejects only when the signal fires, and the exchange below then ends at once.
         await turns.idle(signal).catch(() => {})
         const partner = components.isHeld?.() ? undefined : init.pick(shard.name)
         if (partner === undefined || !pace.isDue(partner)) return failed ?? { outcome: 'no-partner' }
@@ -110,5 +120,5 @@ export function inPairs(components: AveragerComponents, context: ExchangeContext
 const SLOW = 4
 const REST = 8
 
-/** Milliseconds. Where exchanges take less, none is worth avoiding. */
+/** An exchange that takes fewer milliseconds than this is never slow enough to avoid its partner. */
 const LEAST_SLOW_MS = 1000

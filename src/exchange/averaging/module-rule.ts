@@ -23,7 +23,10 @@ const options = settings(
   },
 )
 
-/** Settings may come from another peer, so they never load code. A peer whose user has named the file gets it as its `averager`. */
+/**
+ * The algorithm `module`, which here only refuses: settings may come from another peer, so they never load code. A peer
+ * whose user has named the file gets that rule as its `averager` instead.
+ */
 export const moduleRule = algorithm(options, ({ module }) => {
   throw new MurmurError({
     code: 'MODEL_MISSING',

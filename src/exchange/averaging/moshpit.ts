@@ -29,7 +29,10 @@ const options = settings(
       description: 'Maximum group size.',
       unit: 'peers',
     }),
-    /** Exact after as many rounds as there are axes if the grid is full, but slower than random groups where peers come and go. */
+    /**
+     * A full grid gives the exact mean after as many averaging rounds as it has axes, but is slower than random groups
+     * where peers come and go.
+     */
     grid: z.boolean().default(false).register(keyDocumentation, {
       description:
         'Groups along the axes of a grid in turn instead of random ones. A new run without `secure` gets `true`.',
@@ -42,9 +45,10 @@ const options = settings(
 )
 
 /**
- * Moshpit SGD (Ryabinin et al. 2021, arXiv:2103.03239): every H steps the peers form small groups, other ones in every round, and
- * each group sets its parameters to its mean by ring all-reduce, x_i <- x_i + mean(Q(x)) - Q(x_i), which is exact unless the codec Q is lossy, and
- * keeps equal parameters what they are. Waits for the own group alone, and sends 2 P (g-1)/g values.
+ * Moshpit SGD (Ryabinin et al. 2021, arXiv:2103.03239): every H steps the peers form small groups, other ones in every
+ * round, and each group sets its parameters to its mean by ring all-reduce, x_i <- x_i + mean(Q(x)) - Q(x_i), which is
+ * exact unless the codec Q is lossy, and leaves equal parameters unchanged. Waits for the own group alone, and sends 2
+ * P (g-1)/g values.
  */
 export const moshpit = algorithm(options, ({ every, codec, timeout, groupSize, grid, aggregation, secure }) => {
   const format = wireFormat(codec)
@@ -75,7 +79,7 @@ function axes(n: number, groupSize: number): number {
   return count
 }
 
-/** Of all peers at the barrier, the group of this one; it is alone if it idles in this round. */
+/** Selects this peer's group from all peers at the barrier. The peer is alone if it idles in this averaging round. */
 function ownGroup(everyone: PeerGroup, groupsOf: (n: number, round: number) => Grouping): PeerGroup {
   const { members, self, round } = everyone
   const group = groupOf(groupsOf(members.length, round), members.indexOf(self))

@@ -7,8 +7,8 @@ import { fingerprint } from '../rounds/fingerprint.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 import type { OuterState, OuterStep } from './outer-step.ts'
 
-// A member that is new, or has missed a round, gets DiLoCo's outer state from the others. That happens within a round: a state that it
-// fetched on joining would be out of date by then.
+// A member that is new, or has missed an averaging round, gets DiLoCo's outer state from the others. That happens
+// within a round: a state that it fetched on joining would be out of date by then.
 
 /** What a member has learned of the others' states. A higher one prevails. `unknown`: a member of an earlier release does not say. */
 const SEEN = { alike: 0, differs: 1, unknown: 2 }
@@ -19,12 +19,16 @@ const EXACT = wireFormat('float32')
 const markOf = ({ phi, velocity }: OuterState): number => fingerprint(phi) - fingerprint(velocity)
 
 interface Comparison {
-  /** For the round's mean, whose messages carry the comparison to all members at no cost. */
+  /** The group to use for the round's mean, whose messages then carry the comparison to all members at no cost. */
   group: PeerGroup
-  /** After the mean. @returns whether all members now have one state */
+  /**
+   * Hands the prevailing state to members that lack it. Call it after the mean. @returns whether all members now have
+   * one state
+   */
   align(): Promise<boolean>
 }
 
+/** Prepares an averaging round in which the members also find out whether they have the same outer state. */
 export function compareOuter(group: PeerGroup, outer: OuterStep): Comparison {
   const mark = markOf(outer.state)
   let seen = SEEN.alike
@@ -65,7 +69,7 @@ async function alignOuter(group: PeerGroup, outer: OuterStep, mark: number): Pro
 /** A state's fingerprint, the number of its updates, and up to two more integers. */
 type Claim = readonly number[]
 
-/** @returns the claims of all members, in their order */
+/** Sends this peer's claim to all members, and receives theirs. @returns the claims of all members, in their order */
 export async function swapClaims(group: PeerGroup, own: Claim): Promise<Map<PeerId, Claim>> {
   const { self, members } = group
   const claims = new Map(members.map(peer => [peer, own]))

@@ -1,27 +1,30 @@
 import type { Shard } from '../../core/layout.ts'
 import type { Allocate, Mixing } from './synchronous.ts'
 
-/** What an outer optimizer keeps between rounds. */
+/** What an outer optimizer carries from one averaging round to the next. */
 export interface OuterState {
   /** The parameters after the last outer step. */
   phi: Float32Array
-  /** Their momentum; 0 at first. */
+  /** The outer momentum; 0 at first. */
   velocity: Float32Array
 }
 
-/** Makes the next state of the last one and of the mean of the parameters that were trained meanwhile. */
+/** Computes the next outer state from the last one and the mean of the parameters that were trained meanwhile. */
 export type OuterRule = (last: Readonly<OuterState>, mean: Float32Array, next: OuterState) => void
 
 /** An outer step that can be tried again: `step` makes phi of the mean, `commit` remembers that it was made. */
 export interface OuterStep extends Required<Pick<Mixing, 'begin' | 'commit'>>, NonNullable<Mixing['outer']> {
-  /** Free until the next `step`. */
+  /** Spare vectors, which the caller may use until the next `step`. */
   readonly spare: OuterState
   step(mean: Float32Array): void
-  /** In the place of `step`: begins anew at `mean`, without momentum. */
+  /** Begins anew at `mean`, without momentum. Call it in place of `step`. */
   restart(mean: Float32Array): void
 }
 
-/** Keeps phi and velocity, each twice. The statistics of the shards keep the mean: momentum could make a variance negative. */
+/**
+ * Creates an outer step, which holds phi and velocity twice each. Batch statistics simply take the mean, since momentum
+ * could make a variance negative.
+ */
 export function outerStep(allocate: Allocate, rule: OuterRule, shards: readonly Shard[]): OuterStep {
   const ordered = shards.toSorted((a, b) => a.offset - b.offset)
   const last = { phi: allocate(), velocity: allocate(), age: 0 }

@@ -74,10 +74,13 @@ export const parameterServer = algorithm(options, init => {
 
 interface Settings extends Pick<z.output<typeof options>, 'serverLearningRate' | 'bound'> {
   codec: CodecId | NamedCodec
-  /** Of pushes. */
+  /** The format of pushes; undefined if they travel whole. */
   formatOf: FormatOfMessage | undefined
 }
 
+/**
+ * This peer's side of the parameter server. It pushes and pulls, and also serves the others while it holds the centre.
+ */
 class ParameterServer implements ExchangeProtocol {
   readonly answers: NonNullable<ExchangeProtocol['answers']>
   readonly barriers?: Barriers
@@ -93,7 +96,7 @@ class ParameterServer implements ExchangeProtocol {
   readonly #own: Float32Array<SharedArrayBuffer>
   readonly #pulled: { values: Float32Array<SharedArrayBuffer>; bounds: Float32Array }
   readonly #usualSize = new UsualSize()
-  /** Steps of peers that pushed here: fresher than their heartbeats. */
+  /** The step of each peer that pushed here, which is fresher than its heartbeat's. */
   readonly #pushedSteps = new Map<PeerId, number>()
 
   constructor(components: AveragerComponents, context: ExchangeContext, settings: Settings) {
@@ -164,7 +167,7 @@ class ParameterServer implements ExchangeProtocol {
     const inReturn = { values, bounds: this.#pulled.bounds }
     const transfer = { partner, shard: shard.name, values: change, fill, inReturn }
     const { status, outcome } = await this.#sender.send(transfer, signal)
-    // In doubt it is pushed again: a keeper that cannot be asked for so long is most likely gone, and its centre too.
+    // In doubt it is pushed again: a server that cannot be asked for so long is most likely gone, and its centre too.
     if (status === 'taken') addScaled(this.#pushed.get(shard.name)!, change, 1)
     if (outcome !== 'ok') return { outcome }
     return { outcome, staleness: (await this.#adopt(partner, shard, values, inReturn.bounds)) - step }

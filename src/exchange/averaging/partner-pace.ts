@@ -7,13 +7,13 @@ import { MOST_REST_MS } from '../pairing/protocol.ts'
 /** Milliseconds until the next offer to a partner that was busy, at least, or could not be reached. */
 const LEAST_MS = 1000
 
-/** Partners remembered at most. */
+/** The largest number of partners that are remembered. */
 const MOST_PARTNERS = 4096
 
 /**
- * When partners can afford the next exchange that take part less often than this peer, such as phones. They say it with each exchange;
- * one that refuses an offer all the same is left alone for twice as long. One that cannot be reached may be lost, which the swarm learns
- * seconds later.
+ * Tracks when slower partners, such as phones, can afford their next exchange. They say it with each exchange; one that
+ * refuses an offer all the same is left alone for twice as long. One that cannot be reached may be lost, which the
+ * swarm learns seconds later.
  */
 export class PartnerPace {
   readonly #clock: Pick<Clock, 'now'>
@@ -28,7 +28,8 @@ export class PartnerPace {
   }
 
   /**
-   * @param rest milliseconds for which the partner asked
+   * Records the outcome of an exchange.
+   * @param rest the milliseconds for which the partner asked to be left alone
    * @returns milliseconds until the next offer to it
    */
   after(partner: PeerId, outcome: ExchangeOutcome, rest: number): number {

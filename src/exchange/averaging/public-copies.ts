@@ -3,8 +3,8 @@ import type { PeerId } from '../../network/transport.ts'
 import type { Allocate } from './synchronous.ts'
 
 /**
- * Names the state of a peer's public copy: after which of its rounds, 0 being the beginning, and in which of its lives, for a
- * peer that was started again begins anew.
+ * Names the state of a peer's public copy by an averaging round, 0 being the beginning, and by the peer's session,
+ * since a restarted peer begins anew.
  */
 interface CopyVersion {
   incarnation: number
@@ -32,9 +32,12 @@ export interface PublicCopies {
     notes: readonly number[],
     own: CopyVersion,
   ): { upToDate: boolean; lacks: boolean }
-  /** Takes the copy to which the last difference was to be added. */
+  /**
+   * Completes a neighbour's copy with the values to which its last difference was to be added. Call it when `advance`
+   * says that the copy is not up to date.
+   */
   complete(peer: PeerId, base: Float32Array): void
-  /** Forgets the copies of all others; what they took serves new ones. */
+  /** Forgets the copies of all but these peers, and reuses their memory. */
   retain(peers: readonly PeerId[]): void
 }
 
@@ -44,13 +47,13 @@ export function publicCopies(allocate: Allocate): PublicCopies {
 
 interface Copy {
   values: Float32Array
-  /** Of the values; `NONE` until that to which the last difference is to be added has arrived. */
+  /** The version of the values; `NONE` until the base of the last difference has arrived. */
   version: CopyVersion
-  /** With the last difference. */
+  /** The version that the copy has once the last difference is added. */
   next: CopyVersion
 }
 
-/** No copy has it: a peer's life begins after 1970. */
+/** A version that no copy has, because every session begins after 1970. */
 const NONE: CopyVersion = { incarnation: 0, round: 0 }
 
 class Copies implements PublicCopies {

@@ -49,10 +49,12 @@ const PUSH_SUM_PROTOCOL = declareProtocol({
   isEssential: true,
 })
 
-/** A peer with less keeps it until somebody gives it more: what it could give would hardly move anybody. */
+/**
+ * A peer with less weight gives none away until somebody gives it more: what it could give would hardly move anybody.
+ */
 const LEAST_WEIGHT = 2 ** -10
 
-/** Peers that a leaver tries to give its mass to. */
+/** The number of peers that a leaving one tries to give its mass to. */
 const MAX_HANDOFF_ATTEMPTS = 3
 
 /**
@@ -63,7 +65,7 @@ const MAX_HANDOFF_ATTEMPTS = 3
 export const pushSum = algorithm(options, init => {
   return components =>
     asynchronousAverager(components, init, context => {
-      // Who trains no more gives nothing: what it gets would be lost to the others until it leaves.
+      // A peer that no longer trains gives nothing, so what it got would be lost to the others until it leaves.
       const choice = partnerChoice(init.topology, { ...components, partners: shard => components.training(shard) })
       return new PushSum(components, context, { codec: wireFormat(init.codec), choice, aggregation: init.aggregation })
     })
@@ -75,9 +77,10 @@ interface Settings {
   aggregation: 'clipping' | 'mean'
 }
 
+/** This peer's side of push-sum. It gives shares of its mass to neighbours, and takes in theirs. */
 export class PushSum implements ExchangeProtocol {
   readonly answers: NonNullable<ExchangeProtocol['answers']>
-  /** w of each shard. */
+  /** The push-sum weight w of each shard. */
   readonly #weights: Map<string, number>
   readonly #parameters: AveragerComponents['parameters']
   readonly #self: PeerId
@@ -88,11 +91,11 @@ export class PushSum implements ExchangeProtocol {
   readonly #sender: Sender
   readonly #receiver: Receiver
   readonly #step: () => number
-  /** Values on their way, kept until it is known that they were taken. */
+  /** The values on their way, which are held until it is known that they were taken. */
   readonly #given: Float32Array<SharedArrayBuffer>
   /** This peer's values while something is taken in. */
   readonly #own: Float32Array<SharedArrayBuffer>
-  /** Of values that are known exactly. */
+  /** Error bounds of zero, for values that are known exactly. */
   readonly #noBounds: Float32Array
   readonly #radii: ReadonlyMap<string, ClippingRadius>
   /** Values and weights change together, one change at a time. */
@@ -137,7 +140,7 @@ export class PushSum implements ExchangeProtocol {
     }
   }
 
-  /** w of a shard: with its values the mass that this peer holds. */
+  /** The push-sum weight w of a shard. Together with the shard's values, it is the mass that this peer holds. */
   weight(shard: string): number {
     return this.#weights.get(shard) ?? 0
   }
@@ -154,7 +157,7 @@ export class PushSum implements ExchangeProtocol {
     return { outcome, staleness }
   }
 
-  /** Leaves what it has to a neighbour. */
+  /** Gives all of this peer's mass to a neighbour before it leaves. */
   async end(signal: AbortSignal): Promise<void> {
     for (const shard of this.#shards) {
       for (let attempt = 0; attempt < MAX_HANDOFF_ATTEMPTS && !signal.aborted; attempt++) {

@@ -15,11 +15,11 @@ const fromBits = (bits: number): number => new Float32Array(Int32Array.of(bits).
 
 /** The vectors that a user's rule declares to be the same at all sites. */
 export class RuleState {
-  /** Results that the rule has committed. */
+  /** The number of results that the rule has committed. */
   age = 0
   readonly #vectors: readonly Float32Array[]
 
-  /** @param longest values that a message of a round may have. @throws TypeError */
+  /** @param longest the most values that a message of an averaging round may have. @throws TypeError */
   constructor(declared: Readonly<Record<string, Float32Array>>, longest: number) {
     for (const [name, vector] of Object.entries(declared))
       if (!(vector instanceof Float32Array) || vector.length > longest)
@@ -28,8 +28,9 @@ export class RuleState {
   }
 
   /**
-   * Gives all members of a round one state.
-   * @returns their median step and learning rate: a site that resumed counts other steps, and its own would part the states again
+   * Gives all members of an averaging round one state.
+   * @returns their median step and learning rate: a site that resumed counts other steps, and its own would make the
+   * states differ again
    * @throws MurmurError `MESSAGE_INVALID`, `VALUES_INVALID`
    */
   async align(group: PeerGroup, own: LastStep): Promise<LastStep> {

@@ -28,7 +28,7 @@ const options = settings(
   },
 )
 
-/** Draws are numbered below it. */
+/** Draws are numbered from 0 to below this number. */
 const DRAWS = 2 ** 32
 
 /**

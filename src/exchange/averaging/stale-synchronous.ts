@@ -3,14 +3,14 @@ import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, Barriers } from '../averager.ts'
 
-/** Milliseconds between two looks at how far the others are. */
+/** Milliseconds between two checks of how far the others are. */
 const LOOK_AGAIN = 50
 
 /** Milliseconds that a peer waits for the slowest, at most: one that hangs must not stop all others for good. */
 const MOST_PATIENCE = 120_000
 
 export interface StaleSynchronousInit {
-  /** s, local steps. */
+  /** The largest lead s over the slowest peer, in local steps. */
   bound: number
   /** The other peers that train. */
   others(): readonly PeerId[]
@@ -29,7 +29,7 @@ export function staleSynchronous(
 ): Barriers {
   const slowest = () => Math.min(Infinity, ...others().map(progress))
   return {
-    // While no other peer trains, check again later: one may have joined.
+    // While no other peer trains, this checks again later, since one may have joined.
     after: step => Math.max(step, Math.min(step, slowest()) + bound) + 1,
     async synchronize(step, signal) {
       try {

@@ -5,7 +5,10 @@ const REMEMBERED = 16
 /** The ends of so many steps are known. An older age is estimated from their pace. */
 const MOST_ENDS = 1024
 
-/** How long a peer's steps take: some values are read, and all are changed, between two of them, so that partners wait for their ends. */
+/**
+ * Measures how long a peer's steps take. Partners have to wait for a step's end, because some values are read, and all
+ * are changed, only between two steps.
+ */
 export class StepTime {
   readonly #clock: Pick<Clock, 'now'>
   readonly #latest: number[] = []

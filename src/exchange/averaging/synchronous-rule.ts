@@ -7,7 +7,10 @@ import { type Allocate, synchronousAverager as averagerOf, type Mixing } from '.
 
 /** A user's synchronous algorithm: see docs/reference/own-rule.md. */
 interface Rule extends Omit<Mixing, 'mix' | 'reduce'> {
-  /** Vectors that are the same at all sites. Checkpoints hold them, and a site that lacks them gets them before its next round. */
+  /**
+   * Vectors that are the same at all sites. Checkpoints hold them, and a site that lacks them gets them before its next
+   * averaging round.
+   */
   sharedState?: Readonly<Record<string, Float32Array>>
   mix(group: PeerGroup & LastStep, values: Float32Array): Promise<unknown>
   reduce?(group: PeerGroup & LastStep, gradient: Float32Array): Promise<unknown>
@@ -30,7 +33,7 @@ function mixingOf(rule: Rule, { shards, lastStep }: AveragerComponents): Mixing 
     const action = name ? await agreeOnSum(group, name) : 'sum'
     if (action !== 'sum') return action
     const own = lastStep?.() ?? { step: 0, learningRate: Number.NaN }
-    // Not as a third argument: a hook may be a `GroupMean.mean`, which has one of its own.
+    // The step is no third argument, because a hook may be a `GroupMean.mean`, which has one of its own.
     return await rule[hook]!({ ...group, ...(state ? await state.align(group, own) : own) }, values)
   }
   const counted = (hook: 'commit' | 'commitGradient') => () => {

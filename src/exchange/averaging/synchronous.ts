@@ -34,10 +34,15 @@ interface SynchronousInit {
   timeout: number
 }
 
-/** Returned by `mix` and `reduce` when some members brought parameters to the round and others a gradient. The result is dropped. */
+/**
+ * Returned by `mix` and `reduce` when some members brought parameters to the averaging round and others a gradient. The
+ * result is dropped.
+ */
 export const OUT_OF_STEP = Symbol('out of step')
 
-/** Rounds with unusable values after which a peer warns. One may be a member's passing fault. */
+/**
+ * The number of averaging rounds with unusable values after which a peer warns. One may be a member's passing fault.
+ */
 const DISCARDED_ROUNDS = 3
 
 /** What a synchronous algorithm makes of the parameters at a barrier. */
@@ -45,24 +50,24 @@ export interface Mixing {
   /** Takes note of the parameters with which training begins. */
   begin?(values: Float32Array): void
   /**
-   * Changes `values`, this peer's parameters, into what they are to become. May be called again, in a later round but with the
-   * same values, if something failed meanwhile: the algorithm's own state changes in `commit` alone.
+   * Changes `values`, this peer's parameters, into what they are to become. May be called again, in a later averaging
+   * round but with the same values, if something failed meanwhile: the algorithm's own state changes in `commit` alone.
    */
   mix(group: PeerGroup, values: Float32Array): Promise<unknown>
-  /** The result of the last `mix` was applied. */
+  /** Called once the result of the last `mix` has been applied. */
   commit?(): void
   /** Changes the gradient of a step into the swarm's, at every step. May resolve with the result of `actionFor`. */
   reduce?(group: PeerGroup, gradient: Float32Array, name?: SumName): Promise<unknown>
-  /** The step uses the result of the last `reduce`. */
+  /** Called when the step uses the result of the last `reduce`. */
   commitGradient?(): void
-  /** Goes into checkpoints. */
+  /** The algorithm's state between averaging rounds, which goes into checkpoints. */
   outer?: Pick<OuterOptimizer, 'resume'> & { readonly state: SavedOuterState }
 }
 
-/** Vectors as long as all of this peer's parameters. */
+/** Allocates a vector as long as all of this peer's parameters. */
 export type Allocate = () => Float32Array<SharedArrayBuffer>
 
-/** Takes this site's part of a weighted mean, for the run's report. */
+/** Receives this site's share of a weighted mean, for the run's report. */
 export type OnWeight = (weight: number) => void
 
 /** An averager that holds training up after every `every` steps until all peers have averaged. */
@@ -74,6 +79,7 @@ export function synchronousAverager(
   return new SynchronousAverager(components, init, createMixing)
 }
 
+/** Runs a `Mixing` in an averaging round at each barrier, and at every step if it reduces gradients. */
 class SynchronousAverager implements Averager {
   readonly hosts: readonly string[]
   readonly counters = zeroCounters()
@@ -88,9 +94,12 @@ class SynchronousAverager implements Averager {
   readonly #mixing: Mixing
   readonly #own: Float32Array<SharedArrayBuffer>
   readonly #values: Float32Array<SharedArrayBuffer>
-  /** One round at a time: they share this peer's buffers. */
+  /** Allows one averaging round at a time, since they share this peer's buffers. */
   readonly #turns = new Semaphore(1)
-  /** A peer that joined late or restarted counts other steps. The first to reach a barrier try again after each step, until all meet. */
+  /**
+   * Whether the last barrier found other members between barriers, as when one joined late or restarted. The first to
+   * reach a barrier then try again after each step, until all meet.
+   */
   #isPostponed = false
   /** The step from which barriers are counted. */
   #origin = 0
@@ -149,12 +158,15 @@ class SynchronousAverager implements Averager {
 
   onStep(): void {}
 
-  /** All shards are averaged together. */
+  /** Averages all shards together, whichever one is asked for. */
   exchange(): Promise<ExchangeOutcome> {
     return this.#turns.run(() => this.#average(new AbortController().signal))
   }
 
-  /** A failed round blames no partner, and the final mean would hide that the sites trained alone. */
+  /**
+   * Runs an averaging round, and warns if several gave unusable values. A failed round blames no partner, and the final
+   * mean would hide that the sites trained alone.
+   */
   async #runRound(task: (group: PeerGroup) => Promise<number>, signal: AbortSignal): Promise<ExchangeOutcome> {
     const outcome = await this.#rounds.runRound(task, signal)
     if ((outcome === 'not-finite' || outcome === 'invalid') && ++this.#discarded === DISCARDED_ROUNDS) {
@@ -203,8 +215,8 @@ class SynchronousAverager implements Averager {
 }
 
 /**
- * Turns the result of a round into the change to this peer's own values.
- * @returns the root mean square of that
+ * Turns the result of an averaging round into the change to this peer's own values.
+ * @returns the root mean square of the change
  * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID`
  */
 function subtract(result: Float32Array, own: Float32Array): number {

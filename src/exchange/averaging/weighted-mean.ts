@@ -7,7 +7,10 @@ import type { OnWeight } from './synchronous.ts'
 
 // A weighted mean is the plain mean of vectors that each member has multiplied by its weight over the mean weight.
 
-/** Weighs parameters by the sites' examples. The factors must add up exactly, or the model would be scaled, so the round averages the weights first. */
+/**
+ * Weighs parameters by the sites' examples. The factors must add up exactly, or the model would be scaled, so the
+ * averaging round averages the weights first.
+ */
 export function weighParameters(
   plain: GroupMean,
   contribution: Contribution | undefined,

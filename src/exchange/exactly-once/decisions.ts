@@ -2,7 +2,10 @@ import type { Clock } from '../../core/clock.ts'
 import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 
-/** Each holds an id and an answer. More than a peer can answer within a deadline, and a bound whatever happens. */
+/**
+ * The largest number of remembered decisions. It is more than a peer can answer within a deadline, and only bounds the
+ * memory.
+ */
 const MAX_DECISIONS = 4096
 
 /**
@@ -12,22 +15,22 @@ const MAX_DECISIONS = 4096
 export class Decisions<Answer> {
   readonly #clock: Clock
   readonly #ttl: number
-  /** Oldest first. */
+  /** The answers by peer and id, oldest first. */
   readonly #answers = new Map<string, { answer: Promise<Answer>; until: number }>()
 
-  /** @param ttl milliseconds */
+  /** @param ttl the milliseconds for which a decision is remembered */
   constructor(clock: Clock, ttl: number) {
     this.#clock = clock
     this.#ttl = ttl
   }
 
-  /** The answer, once the exchange is applied; undefined if nothing of this peer's was applied under this id. */
+  /** The answer to a peer's exchange, if that was applied; otherwise undefined. */
   find(peer: PeerId, id: string): Promise<Answer> | undefined {
     this.#prune()
     return this.#answers.get(`${peer} ${id}`)?.answer
   }
 
-  /** From now on the exchange counts as applied. */
+  /** Records an exchange as applied. */
   remember(peer: PeerId, id: string, answer: Promise<Answer>): void {
     answer.catch(() => {}) // reported to the peer that asks
     this.#prune()

@@ -14,26 +14,35 @@ import { type Offer, type Refusal, VERSION } from './offer.ts'
 import { Turns } from './turns.ts'
 import { type Present, whilePresent } from './while-present.ts'
 
-/** Partners that may wait while another is answered. */
+/** The number of partners that may wait while another is answered. */
 const WAITING_PARTNERS = 3
 
-/** A partner that has proven nothing gets a part of the time that others get, as others wait for their turn. */
+/** A partner that has proven nothing gets the timeout divided by this, since others wait for their turn. */
 const UNPROVEN_SHARE = 5
 
-/** Milliseconds between two looks at its pace. */
+/** Milliseconds between two checks of a slow partner's pace. */
 const LOOK_MS = 1000
 
-/** Steps at whose end a partner reads its values, if it cannot do so at any time, and judges those that it got. */
+/**
+ * The steps that a partner may have to wait for: one to read its values, if it cannot do so at any time, and one to
+ * judge those that it got.
+ */
 const STEPS = 2
 
 /** Milliseconds in which a partner can withdraw its offer: its message and this peer's have crossed. */
 const WITHDRAWAL_MS = 1000
 
-/** Whose turn it is in an exchange. Called in this order, by the exchange. */
+/**
+ * Lets an exchange say when it is the partner's turn, so that only the partner's own time is held against it. Call
+ * `begins` before `ends`.
+ */
 export interface PartnersPart {
-  /** This peer has done what others have to wait for, such as a step: what is left is the partner's. */
+  /** Says that this peer has done what others have to wait for, such as a step. What is left is up to the partner. */
   begins(): void
-  /** The partner has done its part: what is left takes this peer's time. Not called where the partner has a part to the end. */
+  /**
+   * Says that the partner has done its share, and the rest takes this peer's time. Do not call it if the partner has
+   * work until the end.
+   */
   ends(): void
 }
 
@@ -46,7 +55,7 @@ export interface IncomingExchangesInit {
   patience?(): number
   /** Whether offers are refused for a while. @default never */
   isOverdrawn?(): boolean
-  /** The same for a moment, so that partners need not back off. @default never */
+  /** Whether offers are refused for just a moment, so that partners need not back off. @default never */
   isHeld?: (() => boolean) | undefined
   /** Called with each stream when it is over. */
   onBytes(traffic: Traffic): void
@@ -62,7 +71,7 @@ type IncomingComponents = Pick<
  * as long as the initiator may ask.
  */
 export class IncomingExchanges<Answer> {
-  /** Of exchanges that were applied. An initiator asks for two timeouts at most. */
+  /** The answers to exchanges that were applied. An initiator asks for two timeouts at most. */
   readonly decisions: Decisions<Answer>
   /** An initiator that shares buffers with the responder takes turns with it. */
   readonly turns: Turns
@@ -144,7 +153,7 @@ export class IncomingExchanges<Answer> {
     }
   }
 
-  /** Runs an exchange in which the partner is to do its part soon, as others wait for it. */
+  /** Runs an exchange in which the partner is to do its share soon, as others wait for it. */
   async #watched(
     channel: Channel,
     shard: string,
@@ -173,7 +182,7 @@ export class IncomingExchanges<Answer> {
         if (ms < WITHDRAWAL_MS) reputation.withdrew(peer, ms)
         else {
           reputation.wasted(peer, ms)
-          throw new ExchangeRefused('timed-out') // it kept the turn from others
+          throw new ExchangeRefused('timed-out') // it withheld the turn from others
         }
       } else if (!(error instanceof ExchangeRefused) && !this.#isOwnFault(error, ms)) reputation.wasted(peer, ms)
       throw error
@@ -182,8 +191,8 @@ export class IncomingExchanges<Answer> {
   }
 
   /**
-   * Waits for a partner's part, and breaks the stream when its time is over and values hardly come any more. Over a slow link they take long, and a
-   * partner that is always cut off could never prove itself.
+   * Waits for a partner's share of an exchange, and breaks the stream when its time is over and values hardly come any
+   * more. Over a slow link they take long, and a partner that is always cut off could never prove itself.
    */
   async #inTime({ peer, moved }: Present, breakOff: (error: Error) => void, part: Promise<void>): Promise<void> {
     const { clock } = this.#components
@@ -196,7 +205,7 @@ export class IncomingExchanges<Answer> {
       late = new MurmurError({ code: 'TIMED_OUT', message: `Timed out: an exchange of ${peer}` })
       breakOff(late)
     }
-    watch().catch(() => {}) // the part was done first
+    watch().catch(() => {}) // the partner was done first
     try {
       await part
     } catch (error) {
@@ -212,7 +221,10 @@ export class IncomingExchanges<Answer> {
     return failureOf(error) === 'timed-out' && ms < this.#init.timeout / UNPROVEN_SHARE
   }
 
-  /** Milliseconds that a partner may take for its part at any pace: all that there are, if it is known to deliver. */
+  /**
+   * Milliseconds that a partner may take for its share at any pace. One that is known to deliver gets the whole
+   * timeout.
+   */
   #limitFor(peer: PeerId): number {
     const { timeout, stepMs } = this.#init
     if (this.#components.reputation.isProven(peer)) return timeout
@@ -221,7 +233,7 @@ export class IncomingExchanges<Answer> {
 
   /**
    * Runs a task when no other exchange uses this peer's buffers.
-   * @param turn what is urgent goes before offers that wait
+   * @param turn describes the request. An urgent one goes before offers that wait.
    * @throws ExchangeRefused if too many wait, or the turn does not come in time
    */
   async inTurn(

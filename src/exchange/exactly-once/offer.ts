@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { ExchangeRefused } from '../failure.ts'
 
-/** Of offers. A peer refuses those of another version. */
+/** The version of offers. A peer refuses those of another version. */
 export const VERSION = 1
 
 export const exchangeId = z.uuid()
@@ -34,7 +34,7 @@ export const refused = z.object({
 export type Offer = z.infer<typeof offer>
 export type Refusal = z.infer<typeof refused>['reason']
 
-/** @throws ExchangeRefused if the answer is a refusal */
+/** Returns an answer that is not a refusal. @throws ExchangeRefused if it is one */
 export function accepted<M extends { type: string }>(answer: M): Exclude<M, z.infer<typeof refused>> {
   if (isRefused(answer)) throw new ExchangeRefused(answer.reason)
   return answer as Exclude<M, z.infer<typeof refused>>

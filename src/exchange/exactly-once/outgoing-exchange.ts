@@ -32,7 +32,7 @@ interface OutgoingSubject {
   id: string
   partner: PeerId
   shard: string
-  /** Encoded values in both directions. */
+  /** The bytes of encoded values in both directions. */
   bytes: number
 }
 
@@ -69,7 +69,7 @@ export class OutgoingExchange {
     this.id = subject.id
   }
 
-  /** The first message: what the exchange is about. */
+  /** Builds the first message, which says what the exchange is about. */
   offer(values: Pick<Offer, 'length' | 'codec'>): Offer {
     const { shard } = this.#subject
     return { type: 'offer', version: VERSION, run: this.#components.run, id: this.id, shard, ...values }
@@ -130,8 +130,8 @@ export class OutgoingExchange {
 
   /**
    * Asks on new streams what became of the exchange, until the responder answers or time is up.
-   * @param cause why it is not known: thrown when time is up
-   * @param question an `ExchangeRefused` is an answer too
+   * @param cause the error that left the outcome unknown, which is thrown when time is up
+   * @param question asks on one stream. An `ExchangeRefused` from it is an answer too.
    */
   async ask<T>(cause: unknown, signal: AbortSignal, question: Conversation<T>): Promise<T> {
     try {
@@ -143,8 +143,8 @@ export class OutgoingExchange {
   }
 
   /**
-   * Another exchange began before this one. A silent partner has cost time nevertheless: where others ask often, this peer would else
-   * pick one silent partner after the other.
+   * Records that the offer was withdrawn, because another exchange began first. A silent partner has cost time
+   * nevertheless: where others ask often, this peer would otherwise pick one silent partner after the other.
    */
   withdraw(): void {
     const { clock, reputation } = this.#components
@@ -180,7 +180,7 @@ export class OutgoingExchange {
     }
   }
 
-  /** Waits as long as peers that are there take to answer. */
+  /** Runs a task with the deadline within which a live partner answers. */
   async #soon<T>(what: string, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { clock, reputation } = this.#components
     const { partner } = this.#subject
@@ -203,8 +203,8 @@ export class OutgoingExchange {
 }
 
 /**
- * Ids for a peer's exchanges. A partner may still remember those of an earlier start of this peer: another start, another
- * date, other ids.
+ * Returns a generator of ids for a peer's exchanges. They depend on the date, because a partner may still remember
+ * those of an earlier start of this peer.
  */
 export function exchangeIds(
   { random, clock }: Pick<AveragerComponents, 'random' | 'clock'>,

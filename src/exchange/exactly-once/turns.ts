@@ -12,22 +12,22 @@ const OTHERS_SHARE = 20
 
 interface Waiter {
   peer: PeerId
-  /** Of its host: identities are free, hosts are not. */
+  /** The address of the partner's host. Places count by host, because identities are free and hosts are not. */
   address: string
   /** Whether the peer has delivered before. */
   isProven: boolean
-  /** Of its exchange. */
+  /** The id of the partner's exchange. */
   id: string
-  /** Answers a question about an exchange that this peer may have applied. */
+  /** Whether the partner asks about an exchange that this peer may have applied. */
   urgent: boolean
   /** Called if its turn does not come at once. */
   onWait?(): void
   enter(): void
-  /** Another partner gets its place. */
+  /** Called when another partner gets this one's place in the queue. */
   giveUp(): void
 }
 
-/** Who asks for a turn. */
+/** A partner that asks for a turn. */
 export type Partner = Omit<Waiter, 'enter' | 'giveUp'>
 
 /**
@@ -49,13 +49,13 @@ export class Turns {
   readonly #waiting: Waiter[] = []
   readonly #idle: (() => void)[] = []
 
-  /** @param capacity proven partners that may wait, and as many others behind them */
+  /** @param capacity how many proven partners may wait, and how many others behind them */
   constructor(clock: Clock, capacity: number) {
     this.#clock = clock
     this.#capacity = capacity
   }
 
-  /** Whether this peer may enter or wait now. What is urgent may wait beyond the capacity. */
+  /** Whether a partner may enter or wait now. An urgent one may wait beyond the capacity. */
   admits(partner: Partner): boolean {
     if (!this.#turn && this.#waiting.length === 0) return true
     if (this.#waiting.some(({ peer }) => peer === partner.peer)) return false
@@ -63,8 +63,8 @@ export class Turns {
   }
 
   /**
-   * Waits for a partner's turn, what is urgent before the rest and those that have proven something before others; call what it returns when
-   * done.
+   * Waits for a partner's turn. Urgent partners go first, then proven ones, then the rest. Call the returned function
+   * when the exchange is over.
    * @throws MurmurError `TIMED_OUT` after `ms`; ExchangeRefused if a partner from another host gets the place
    */
   async enter(partner: Partner, ms: number, signal: AbortSignal): Promise<() => void> {
@@ -96,7 +96,10 @@ export class Turns {
     }
   }
 
-  /** This peer offers an exchange of its own. The signal fires when a partner's begins first. */
+  /**
+   * Records that this peer offers an exchange of its own; `begin` or `withdraw` must follow. The returned signal fires
+   * when a partner's exchange begins first.
+   */
   offer(id: string, partner: PeerId): AbortSignal {
     const overtaken = new AbortController()
     if (this.#turn) overtaken.abort(new ExchangeRefused('busy'))
@@ -104,25 +107,31 @@ export class Turns {
     return overtaken.signal
   }
 
-  /** The partner is ready: call what this returns when the exchange is over. */
+  /**
+   * Takes the turn for this peer's offer, once the partner is ready. Call the returned function when the exchange is
+   * over.
+   */
   begin(): () => void {
     this.#offered = undefined
     this.#turn = { isProven: true, begun: this.#clock.now() }
     return this.#leaveOnce()
   }
 
-  /** The offer came to nothing. */
+  /** Drops this peer's offer, which came to nothing. */
   withdraw(): void {
     this.#offered = undefined
     this.#next()
   }
 
-  /** Those that wait for the same places as this partner. */
+  /** The waiters that compete for the same places as this partner. */
   #alike({ isProven }: Partner): Waiter[] {
     return this.#waiting.filter(other => !other.urgent && other.isProven === isProven)
   }
 
-  /** The latest of those that have to make way for a partner from a host that has no place yet: of the host with several. */
+  /**
+   * Finds the waiter that must make way for a partner whose host has no place yet: the latest one from a host with
+   * several.
+   */
   #crowding(partner: Partner): Waiter | undefined {
     const alike = this.#alike(partner)
     const placesOf = (address: string) => alike.filter(other => other.address === address).length

@@ -12,8 +12,9 @@ export interface Present {
 export type PresenceComponents = Pick<AveragerComponents, 'clock' | 'partners' | 'recheck'>
 
 /**
- * `whileThere` for an exchange. Its partner may be frozen, and everybody who waits for this peer's turn would wait for it too. Where no
- * bytes move, it is asked whether it is there; one whose step is slow answers.
+ * Runs a task of an exchange, and ends it when the partner is gone: see `whileThere`. The partner may be frozen, and
+ * everybody who waits for this peer's turn would wait for it too. Where no bytes move, it is asked whether it is there;
+ * one whose step is slow answers.
  */
 export async function whilePresent<T>(
   { clock, partners, recheck }: PresenceComponents,

@@ -1,6 +1,9 @@
 import { cutOf, type Fragment, type Publication, type PublicationHeader } from './message.ts'
 
-/** The end of one publication may be overtaken by the next one, but not by two. */
+/**
+ * The most publications of a neighbour that are assembled at once. The end of one may be overtaken by the next one, but
+ * not by two.
+ */
 const MOST_INCOMPLETE = 2
 
 interface Incomplete {

@@ -93,7 +93,7 @@ export class FragmentExchanges implements ExchangeProtocol {
     }
   }
 
-  /** Nobody depends on the rest of a publication, so that is not sent. */
+  /** Ends all links at once. The rest of a publication is not sent, since nobody depends on it. */
   refuse(): void {
     this.#refused.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
     this.#exchanges.clear()
@@ -108,7 +108,7 @@ export class FragmentExchanges implements ExchangeProtocol {
     for (const { shard } of this.#requested) yield shard
   }
 
-  /** Values only grow older by waiting for other neighbours beyond the end of a step. */
+  /** Mixes what has arrived. Values only grow older by waiting for other neighbours beyond the end of a step. */
   onStep(): void {
     for (const exchange of this.#exchanges.values()) exchange.mixArrived()
   }
@@ -204,7 +204,10 @@ export class FragmentExchanges implements ExchangeProtocol {
     return this.#ranges.get(shard)?.find(range => range.start === start)
   }
 
-  /** A neighbour that is new, or has restarted, counts from 1 again, and needs an answer all the same. */
+  /**
+   * Whether a neighbour waits for this peer's next publication of a range. A neighbour that is new, or has restarted,
+   * counts from 1 again, and needs an answer all the same.
+   */
   #isRequested(range: Range): boolean {
     const isUnanswered = (link: Link): boolean =>
       this.#inbox.peek(link, range) !== undefined && !this.#exchanges.get(range)?.includes(link)
@@ -224,7 +227,10 @@ export class FragmentExchanges implements ExchangeProtocol {
     if (verdict.outcome !== 'too-stale') range.granted.set(link.peer, verdict.weight)
   }
 
-  /** A new neighbour's first publication may have overtaken its answer to the ping. */
+  /**
+   * Looks at all waiting publications again, because a new neighbour's first one may have overtaken its answer to the
+   * ping.
+   */
   #onLinksChanged(): void {
     this.#linksChanged.notifyAll()
     for (const range of this.#inbox.ranges()) this.#onNews(range)
@@ -256,7 +262,10 @@ export class FragmentExchanges implements ExchangeProtocol {
     })
   }
 
-  /** A neighbour that is only slower than the others has not failed. One that never delivers must make room for another. */
+  /**
+   * Records the neighbours that an exchange did not hear from. One that is only slower than the others has not failed,
+   * but one that never delivers must make room for another.
+   */
   #noteUnheard(
     links: readonly Link[],
     subject: { id: number; shard: string; ms: number },
@@ -273,7 +282,10 @@ export class FragmentExchanges implements ExchangeProtocol {
 
 const mostValues = ({ isPaced }: ExchangeContext, { length }: Settings): number => (isPaced ? Infinity : length)
 
-/** The verdict has this peer's own judgement. Repeating the neighbour's would keep both at the lowest weight that either ever gave. */
+/**
+ * Tells a neighbour what became of its publication, by this peer's own judgement. If each repeated the other's weight,
+ * both would stay at the lowest that either ever gave.
+ */
 function sendVerdict({ received: { link, id, header }, outcome, trusted }: Mixed): void {
   const own = outcome === 'too-far' && trusted > 0 ? 'ok' : outcome
   if (isVerdictOutcome(own))

@@ -12,7 +12,7 @@ const MOST_WAITING = 4
 
 interface InboxInit {
   fragmentBytes: number
-  /** Values of the longest range. */
+  /** The number of values in the longest range. */
   longest: number
   find(header: Pick<PublicationHeader, 'shard' | 'start'>): Range | undefined
   /** Called when a neighbour has begun a publication, and again when that is complete. */

@@ -23,7 +23,7 @@ const verdict = z.object({
   shard: z.string().max(128),
   start: z.int().min(0),
   outcome: verdictOutcome,
-  /** How much of it the defence against Byzantine peers let through. */
+  /** How much of the publication the defence against Byzantine peers let through. */
   weight: z.number().min(0).max(1),
 })
 
@@ -84,7 +84,7 @@ export class Link {
     this.#run = run
   }
 
-  /** Reads the neighbour's messages until the link ends. @throws why it ended */
+  /** Reads the neighbour's messages until the link ends. @throws the error that ended it */
   async listen(listener: LinkListener): Promise<never> {
     try {
       this.renew()
@@ -118,12 +118,15 @@ export class Link {
     return Math.min(this.#clock.now(), time + (this.#offset.least + this.#offset.most) / 2)
   }
 
-  /** Counts a verdict or a lost publication. Each of this peer's publications explains one of both, and more could fill the log. */
+  /**
+   * Counts a verdict or a lost publication, and returns whether it may be logged. Each of this peer's publications
+   * explains one of both, and more could fill the log.
+   */
   mayReport(publications: number): boolean {
     return ++this.#reports <= 2 * (publications + 1)
   }
 
-  /** Returns at once. A message that cannot be sent ends the link. */
+  /** Queues a message and returns at once. A message that cannot be sent ends the link. */
   send(content: z.infer<typeof message>): void {
     if (++this.#unsent > MOST_UNSENT)
       this.close(new MurmurError({ code: 'CHANNEL_BROKEN', message: `Peer ${this.peer} reads no messages` }))
@@ -151,7 +154,10 @@ export class Link {
     this.send({ type: 'pong', echo: time, time: now })
   }
 
-  /** The neighbour read its clock between the ping and now. Each pong narrows the interval, unless a clock has shifted. */
+  /**
+   * Narrows the interval of the clocks' offset, unless a clock has shifted. The neighbour read its clock between the
+   * ping and now.
+   */
   #onPong({ echo, time }: z.infer<typeof pong>, listener: LinkListener): void {
     if (!this.#awaitsPong || echo !== this.#pingedAt || this.#closed.signal.aborted) return
     this.#awaitsPong = false

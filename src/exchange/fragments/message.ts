@@ -12,7 +12,7 @@ import { PRECISIONS } from '../pairing/view.ts'
 
 const LENGTH_BYTES = 2
 
-/** A head has room for the bounds of `MOST_NEIGHBOURS`. */
+/** The largest head of a fragment, which has room for the bounds of `MOST_NEIGHBOURS`. */
 const MAX_HEAD_BYTES = 4096
 
 export const MOST_NEIGHBOURS = 32
@@ -20,7 +20,7 @@ export const MOST_NEIGHBOURS = 32
 /** The most bytes of a publication that fit into one published message. */
 export const MAX_FRAGMENT_BYTES = MAX_PUBLISH_BYTES - MAX_HEAD_BYTES - LENGTH_BYTES
 
-/** A peer that claims this sequence number only makes all later publications count as simultaneous. */
+/** The highest sequence number. A peer that claims it only makes all later publications count as simultaneous. */
 export const LAST_SEQUENCE = 2 ** 40
 
 const header = siteHeader.omit({ bounds: true }).extend({
@@ -47,7 +47,7 @@ const head = z.object({
   bytes: z.int().min(1),
   /** Marks the last fragment of a window, after which the publisher waits for receipts. */
   wantsReceipt: z.literal(true).optional(),
-  /** Only the first fragment has the header. */
+  /** The publication's header, which only the first fragment has. */
   header: header.optional(),
 })
 
@@ -73,10 +73,10 @@ export interface Publication {
   content: Uint8Array
 }
 
-/** Each peer publishes on a topic of its own, so that only its neighbours get its shards. */
+/** The topic of one peer's fragments. Each peer has its own, so that only its neighbours get its shards. */
 export const fragmentTopic = (run: string, publisher: PeerId): string => `${FRAGMENT_TOPIC.idIn(run)}/${publisher}`
 
-/** The end of an id tells neighbours apart, and keeps the header short. */
+/** The key of a neighbour in a header's `bounds`. The end of an id tells neighbours apart, and takes little room. */
 export const boundsKey = (peer: PeerId): string => peer.slice(-8)
 
 type Coded = Pick<PublicationHeader, 'codec' | 'length' | 'moments'>
@@ -101,7 +101,7 @@ export function encodeFragment({ content, ...fields }: Fragment): Uint8Array {
 }
 
 /**
- * Reads untrusted input.
+ * Parses and checks a fragment, which is untrusted input.
  * @param mostBytes the run's limit on the content of a fragment
  * @returns undefined if the fragment contradicts itself
  */

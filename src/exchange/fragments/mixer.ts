@@ -17,7 +17,7 @@ import type { OwnPublication } from './publisher.ts'
 import type { Range } from './range.ts'
 
 export interface MixingSettings {
-  /** The most of the way that one neighbour moves this peer. */
+  /** The largest share of the way that one neighbour moves this peer. */
   weight: number
   policy: StalenessPolicy
   /** Bounds what a neighbour can do. @default each counts in full */
@@ -32,7 +32,7 @@ export interface Received extends Publication {
 export interface Mixed extends ExchangeReport {
   received: Received
   outcome: ExchangeOutcome
-  /** The weight that this peer's defence gave it, whatever the neighbour's own has granted. */
+  /** The weight that this peer's defence gave the publication, whatever the neighbour's own has granted. */
   trusted: number
 }
 
@@ -51,7 +51,7 @@ export class Mixer {
   readonly #moments: SiteMoments
   readonly #turns = new Semaphore(1)
 
-  /** @param longest values of the longest range */
+  /** @param longest the number of values in the longest range */
   constructor(
     components: AveragerComponents,
     context: Pick<ExchangeContext, 'stepsSince'>,
@@ -102,7 +102,11 @@ export class Mixer {
     })
   }
 
-  /** Adds one neighbour's share to the change. @returns the root mean square of this peer's values @throws why it is refused */
+  /**
+   * Adds one neighbour's share to the change.
+   * @returns the root mean square of this peer's values
+   * @throws the reason for which the publication is refused
+   */
   async #add(range: Range, own: OwnPublication, mixed: Mixed, buffers: Buffers): Promise<number> {
     const [{ policy, trust }, { received }] = [this.#settings, mixed]
     const [{ link, header }, { half, bounds }] = [received, buffers]

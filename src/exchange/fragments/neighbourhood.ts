@@ -10,7 +10,9 @@ import { failureOf } from '../failure.ts'
 import { LINK_PROTOCOL, Link, type Receipt, type Verdict } from './link.ts'
 import { fragmentTopic, MOST_NEIGHBOURS } from './message.ts'
 
-/** With at most so many others, a peer hears them all. Every neighbour costs a copy of each shard, in both directions. */
+/**
+ * A peer with at most this many others hears them all. Every neighbour costs a copy of each shard, in both directions.
+ */
 const ALL_HEARD = 7
 
 /** Milliseconds before a link that has ended is opened again. */

@@ -26,7 +26,7 @@ const RECEIPT = { ms: 15_000, bytesPerMs: 32, fragments: 10 }
 /** Bytes that are coded between two turns of the event loop. */
 const TURN_BYTES = 2 ** 20
 
-/** This peer's publication, as it is kept to compare its neighbours' with. */
+/** This peer's publication, with what is needed to compare its neighbours' with it. */
 export interface OwnPublication extends Publication {
   momentSize: MomentSize | undefined
   /** Local steps finished before the values were read. */
@@ -48,10 +48,10 @@ export class Publisher {
   /** The neighbours that confirmed their latest window. The others, which may be asleep, do not hold up the rest. */
   readonly #prompt = new WeakSet<Link>()
   #awaited: (Omit<Receipt, 'type'> & { links: Set<Link> }) | undefined
-  /** In fragments. */
+  /** The size of the next window, in fragments. */
   #window = 1
 
-  /** @param longest values of the longest shard, and of the longest range */
+  /** @param longest the number of values in the longest shard, and in the longest range */
   constructor(components: AveragerComponents, fragmentBytes: number, longest: { shard: number; range: number }) {
     this.#c = components
     this.#fragmentBytes = fragmentBytes
@@ -90,7 +90,10 @@ export class Publisher {
     return { id: range.latest, header, content, momentSize, step }
   }
 
-  /** Resolves when the neighbours have confirmed the last window. @throws MurmurError `TIMED_OUT` if none confirms one */
+  /**
+   * Sends a publication window by window. Resolves when the neighbours have confirmed the last window. @throws
+   * MurmurError `TIMED_OUT` if none confirms one
+   */
   async publish({ id, header, content }: Publication, links: readonly Link[], signal: AbortSignal): Promise<void> {
     const { transport, clock, run } = this.#c
     const { count, size } = cutOf(content.length, this.#fragmentBytes)

@@ -74,7 +74,10 @@ export class RangeExchange {
     this.#changed.notifyAll()
   }
 
-  /** Call it when a neighbour has begun or completed a publication of the shard, or is gone. */
+  /**
+   * Looks for publications to mix. Call it when a neighbour has begun or completed a publication of the shard, or is
+   * gone.
+   */
   onNews(): void {
     if (this.#arrived().length > 0) this.#firstAt ??= this.#c.clock.now()
     if (!this.#isCollecting || this.#c.isOvertaken()) this.mixArrived()
@@ -92,14 +95,17 @@ export class RangeExchange {
     this.#batches.push(this.#c.mix(batch))
   }
 
-  /** Call it before the range is read again. @returns when every later snapshot holds all that was mixed */
+  /**
+   * Ends the exchange, and resolves when every later snapshot holds all that was mixed. Call it before the range is
+   * read again.
+   */
   async close(): Promise<void> {
     // A second publication of the same exchange would pair with the next one of this peer, and every later one would lag likewise.
     for (const link of this.#taken) if (this.#fits(link)) this.#c.inbox.remove(link, this.#range)
     await Promise.all(this.#batches)
   }
 
-  /** Once one neighbour has answered, the others get as long again, or a step. */
+  /** The time at which the wait for neighbours ends. Once one has answered, the others get as long again, or a step. */
   get #end(): number {
     const { timeout, stepMs } = this.#c.context
     if (this.#sentAt === undefined) return Infinity
@@ -118,7 +124,10 @@ export class RangeExchange {
     return this.unheard.flatMap(link => (link.isReady && this.#fits(link)) || [])
   }
 
-  /** A publication of a later exchange waits for this peer's answer to it. */
+  /**
+   * A neighbour's waiting publication, unless that belongs to a later exchange, and so waits for this peer's answer to
+   * it.
+   */
   #fits(link: Link): Received | undefined {
     const received = this.#c.inbox.peek(link, this.#range)
     return received && received.header.sequence <= this.#own.header.sequence ? received : undefined

@@ -5,7 +5,7 @@ import { PrecisionChoice } from '../pairing/precision-choice.ts'
 import { type MomentRange, momentRange } from '../pairing/site-moments.ts'
 import { shardView, type View } from '../pairing/view.ts'
 
-/** Each range has state of its own, so a tiny `length` gives longer ranges rather than more than these. */
+/** The most ranges of a shard. Each has state of its own, so a tiny `length` gives longer ranges rather than more. */
 const MOST_RANGES = 1024
 
 /** The parameters that are published together: a whole shard under `every: auto`, and else `length` values of one. */
@@ -13,7 +13,7 @@ export interface Range {
   readonly shard: string
   /** The index of the first value in the shard. */
   readonly start: number
-  /** The view's name tells the ranges of a shard apart. */
+  /** The range's parameters. The view's name tells the ranges of a shard apart. */
   readonly view: View
   readonly moments: MomentRange
   readonly precision: PrecisionChoice
@@ -29,7 +29,7 @@ export interface Range {
 export const rangeLength = (shard: number, most: number): number =>
   Math.max(Math.min(most, shard), Math.ceil(shard / MOST_RANGES))
 
-/** Cuts a shard into ranges. @param values those with which this peer begins */
+/** Cuts a shard into ranges. @param values the shard's values with which this peer begins */
 export function rangesOf(parameters: ParameterHost, shard: Shard, values: Float32Array, most: number): Range[] {
   const size = rangeLength(shard.length, most)
   return Array.from({ length: Math.ceil(shard.length / size) || 0 }, (_, i) => {

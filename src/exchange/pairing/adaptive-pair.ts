@@ -8,7 +8,7 @@ import type { Difference, Encoded, PairValues } from './pair-values.ts'
 import { PrecisionChoice } from './precision-choice.ts'
 import type { Precision, View } from './view.ts'
 
-/** int8, with more precision where `PrecisionChoice` asks for it. */
+/** Exchanges a pair's values as int8, or with more precision where `PrecisionChoice` asks for it. */
 export class AdaptivePair implements PairValues {
   readonly own: Float32Array<SharedArrayBuffer>
   readonly #components: Pick<AveragerComponents, 'parameters' | 'clock'>
@@ -18,7 +18,7 @@ export class AdaptivePair implements PairValues {
   #current: PairValues
   #history: PrecisionChoice | undefined
 
-  /** @param longest values of the longest view */
+  /** @param longest the number of values in the longest view */
   constructor(components: Pick<AveragerComponents, 'parameters' | 'clock'>, longest: number) {
     this.#components = components
     this.#coarse = new Int8Pair(components, longest)
@@ -61,7 +61,7 @@ export class AdaptivePair implements PairValues {
   }
 }
 
-/** Takes the sample before a codec has rounded the values. */
+/** Wraps a view so that `history` gets a sample of its values before a codec has rounded them. */
 function sampled(view: View, history: PrecisionChoice): View {
   return {
     ...view,

@@ -4,10 +4,10 @@ import type { AveragerComponents } from '../averager.ts'
 import type { View } from './view.ts'
 
 /**
- * Views whose deltas pass through this peer's aggregation rule. Both sides of a pair have the same delta and the same rule, so
- * what one adds the other still subtracts. Without a rule, the views themselves: a delta is half the difference, its mean.
- * All share one buffer: use one at a time.
- * @param longest values of the longest view
+ * Wraps views so that their deltas pass through this peer's aggregation rule; without a rule, it leaves them as they
+ * are. Both sides of a pair have the same delta and the same rule, so what one adds the other still subtracts. All
+ * wrapped views share one buffer, so use one at a time.
+ * @param longest the number of values in the longest view
  */
 export function aggregatedViews(
   { parameters, aggregate }: Pick<AveragerComponents, 'parameters' | 'aggregate'>,

@@ -9,8 +9,8 @@ export function drawLength(length: number, fraction: number): number {
 }
 
 /**
- * The coordinates of a draw, in ascending order: one at random in each of as many equal parts, so that each comes up with
- * the probability `fraction` and none twice. Peers that know seed, length and draw find the same ones.
+ * The coordinates of a draw, in ascending order: one at random in each of as many equal intervals, so that each comes
+ * up with the probability `fraction` and none twice. Peers that know seed, length and draw find the same ones.
  */
 export function drawCoordinates(seed: string, length: number, fraction: number, draw: number): Uint32Array {
   const count = drawLength(length, fraction)
@@ -25,8 +25,8 @@ export interface CoordinateViews {
 }
 
 /**
- * @param seed the same for all peers of a run
- * @param longest values of the longest shard
+ * @param seed a seed that is the same for all peers of a run
+ * @param longest the number of values in the longest shard
  */
 export function coordinateViews(
   parameters: ParameterHost,

@@ -7,12 +7,12 @@ import { requirePlausible } from '../aggregation/plausible.ts'
 import { boundsLength } from '../compression/codec.ts'
 import { halfCorrection } from './correction.ts'
 
-/** Values between two turns of the event loop. */
+/** The number of values that are corrected between two turns of the event loop. */
 const TURN = 8 * SLICE
 
 /**
- * Half of the way from a partner's values to one's own, written over `received`: see `halfCorrection`. Lets the event
- * loop turn now and then.
+ * Overwrites `received` with half of the way from a partner's values to one's own: see `halfCorrection`. It lets the
+ * event loop turn now and then.
  * @returns root mean squares of the whole way, and of one's own values
  * @throws MurmurError `VALUES_INVALID` if `own` is not finite, `MESSAGE_INVALID` if the partner is too far to be of this run
  */
@@ -31,7 +31,7 @@ export async function correctReceived(
 }
 
 /**
- * The same, wherever the values come from.
+ * Works like `correctReceived`, but the caller computes each slice, wherever the values come from.
  * @param correct fills the slice of `halves` that begins at `at`, and returns this peer's values of that slice
  */
 export async function correctInSlices(

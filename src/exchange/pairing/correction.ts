@@ -2,7 +2,8 @@ import { simdFor } from '../../core/arena.ts'
 import { BOUND_BLOCK, boundsLength } from '../compression/codec.ts'
 
 /**
- * Half of what separates `own` from a partner's values, known only up to coding errors; written over `received`.
+ * Overwrites `received` with half of what separates `own` from a partner's values, which are known only up to coding
+ * errors.
  *
  * With e = own - received and h the block's error bound, the true difference lies within h of e. The correction is the
  * largest one along e that cannot widen it wherever it lies: 0 for |e| <= h, 2(|e| - h) up to 2h, e beyond (firm

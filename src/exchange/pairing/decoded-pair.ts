@@ -8,17 +8,19 @@ import { correctReceived } from './correct-received.ts'
 import type { Difference, Encoded, PairValues } from './pair-values.ts'
 import type { View } from './view.ts'
 
-/** For any codec: decodes both vectors as they travel. Each vector's error bound counts. */
+/**
+ * Exchanges a pair's values with any codec, and decodes both vectors as they travel. Each vector's error bound counts.
+ */
 export class DecodedPair implements PairValues {
   readonly own: Float32Array<SharedArrayBuffer>
-  /** May change between two pairs. */
+  /** The codec, which may be changed between two exchanges. */
   codec: Codec
   readonly #clock: Clock
   readonly #received: Float32Array<SharedArrayBuffer>
   readonly #ownBounds: Float32Array
   readonly #bounds: Float32Array
 
-  /** @param longest values of the longest view */
+  /** @param longest the number of values in the longest view */
   constructor(
     { parameters, clock }: Pick<AveragerComponents, 'parameters' | 'clock'>,
     longest: number,

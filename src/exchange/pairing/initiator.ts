@@ -14,12 +14,12 @@ import type { View } from './view.ts'
 export interface InitiatorInit extends Omit<OutgoingExchangeInit, 'protocol'> {
   codec: NamedCodec
   policy: StalenessPolicy
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step(): number
 }
 
 interface InitiatorComponents extends AveragerComponents {
-  /** Shared with the responder. */
+  /** The swap, which is shared with the responder. */
   swap: Swap
   turns: Turns
 }
@@ -45,7 +45,7 @@ interface Attempt {
   correction?: Correction
   /** The weight asked for, once a commit may have left: from then on the responder alone knows whether it was applied. */
   asked?: number
-  /** See `InitiatedExchange`. */
+  /** Milliseconds after which the partner can afford the next exchange. */
   rest?: number
 }
 
@@ -65,7 +65,7 @@ export class Initiator {
   }
 
   /**
-   * Never throws; touches no buffer once it has resolved.
+   * Runs one exchange with a partner. It never throws, and touches no buffer once it has resolved.
    * @returns undefined if a partner's exchange began first
    */
   async exchange(view: View, partner: PeerId, signal: AbortSignal): Promise<InitiatedExchange | undefined> {
@@ -85,7 +85,10 @@ export class Initiator {
     return { outcome, staleness, distance, rest: attempt.rest ?? 0 }
   }
 
-  /** @param signals `present` fires also when the partner is gone. It may come back, and alone knows whether it applied its half. */
+  /**
+   * Runs the conversation, and then applies this peer's half. `present` also fires when the partner is gone. Asking
+   * about a commit ignores that, because the partner may come back, and alone knows whether it applied its half.
+   */
   async #run(attempt: Attempt, { present, signal }: { present: AbortSignal; signal: AbortSignal }): Promise<'ok'> {
     const { exchange, view } = attempt
     const weight = await exchange
@@ -102,7 +105,7 @@ export class Initiator {
     return 'ok'
   }
 
-  /** Everything up to the answer to the commit. Returns the weight that the responder applied. */
+  /** Runs the conversation up to the answer to the commit. Returns the weight that the responder applied. */
   async #converse(channel: MeteredChannel, attempt: Attempt, signal: AbortSignal): Promise<number> {
     const { swap, turns } = this.#components
     const { exchange, view } = attempt
@@ -123,6 +126,7 @@ export class Initiator {
     const allowed = this.#init.policy(report.staleness)
     if (allowed === undefined || attempt.correction.weight === 0) {
       await sendMessage(channel, { type: 'abort' }, signal)
+      // The stream only has to end, so a reset serves as well.
       await channel.receive(signal).catch(() => {}) // until the partner ends the stream: ending it here would overtake the message
       throw new ExchangeRefused(allowed === undefined ? 'too-stale' : 'too-far')
     }

@@ -16,22 +16,26 @@ import type { Difference, Encoded, PairValues } from './pair-values.ts'
 import type { View } from './view.ts'
 
 /**
- * For int8, the default: keeps both vectors encoded, and decodes and corrects them in one pass. The results are those of `DecodedPair`
- * to the bit, with three quarters of its memory and half of its passes over it.
+ * Exchanges a pair's values as int8, the default. It holds both vectors encoded, and decodes and corrects them in one
+ * pass. The results are those of `DecodedPair` to the bit, with three quarters of its memory and half of its passes
+ * over it.
  */
 export class Int8Pair implements PairValues {
-  /** Becomes the half correction. */
+  /** Room for this peer's values, which `difference` overwrites with the half correction. */
   readonly own: Float32Array<SharedArrayBuffer>
   readonly #clock: Clock
   readonly #sent: Uint8Array
   readonly #received: Uint8Array
   /** One slice of this peer's values, decoded. */
   readonly #slice: Float32Array
-  /** Of one slice. In the arena, or a partner could slow this peer down with one unusual scale in each. */
+  /**
+   * The error bounds of one slice. They are in the arena, or a partner could slow this peer down with one unusual scale
+   * in each slice.
+   */
   readonly #bounds: Float32Array
   readonly #ownBounds: Float32Array
 
-  /** @param longest values of the longest view */
+  /** @param longest the number of values in the longest view */
   constructor({ parameters, clock }: Pick<AveragerComponents, 'parameters' | 'clock'>, longest: number) {
     const encoded = () => rawBytes(parameters.allocate(Math.ceil(int8.encodedLength(longest) / 4)))
     this.#clock = clock
@@ -87,12 +91,15 @@ export class Int8Pair implements PairValues {
   }
 }
 
-/** Returns false if a value is not finite, or without SIMD: the trainer would wait too long. */
+/**
+ * Encodes all values in one SIMD loop. It returns false if a value is not finite, or if SIMD is missing, since the
+ * trainer would then wait too long.
+ */
 function encodeAtOnce(values: Float32Array, bytes: Uint8Array): boolean {
   return simdFor(0, values, bytes)?.loops.encodeInt8(values.byteOffset, values.length, bytes.byteOffset) === -1
 }
 
-/** Copies the chunks that pass. */
+/** Passes chunks on, and copies them into `bytes`. */
 function* keptIn(bytes: Uint8Array, chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
   let at = 0
   for (const chunk of chunks) {
@@ -102,7 +109,10 @@ function* keptIn(bytes: Uint8Array, chunks: Iterable<Uint8Array>): Generator<Uin
   }
 }
 
-/** A channel that does not copy them may still hold them when the next pair begins. */
+/**
+ * Cuts bytes into chunks. A channel that does not copy them gets copies, since it may still hold them when the next
+ * exchange begins.
+ */
 function* chunksOf(bytes: Uint8Array, { copiesChunks }: Channel): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += MAX_CHUNK_BYTES) {
     const chunk = bytes.subarray(at, at + MAX_CHUNK_BYTES)

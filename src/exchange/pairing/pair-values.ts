@@ -10,7 +10,7 @@ export interface Difference {
   half: Float32Array<SharedArrayBuffer>
   /** Root mean square of the whole way. */
   distance: number
-  /** This peer's values at the other end of it, as the partner decodes them. */
+  /** This peer's values, as the partner decodes them. */
   own: OwnValues
 }
 
@@ -27,12 +27,15 @@ export interface PairValues {
   begin?(view: View, values: Float32Array): void
   /** What this peer asks for in its next offer. */
   wanted?(view: View): Precision | undefined
-  /** Before each pair. */
+  /** Prepares for a view's precision. It is called before each exchange. */
   use?(view: View): void
   /** Takes this peer's values, to be sent on the channel. @throws MurmurError `VALUES_INVALID`, now or from the chunks */
   encode(view: View, channel: MeteredChannel): Promise<Encoded>
-  /** Receives as many from the partner. */
+  /** Receives the partner's values. */
   receive(channel: Channel, length: number, signal: AbortSignal): Promise<void>
-  /** After both. @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID` */
+  /**
+   * Computes the difference. Call it after all of `encode`'s chunks were sent and `receive` has resolved.
+   * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID`
+   */
   difference(partner: PeerId, length: number): Promise<Difference>
 }

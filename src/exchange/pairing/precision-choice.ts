@@ -18,24 +18,27 @@ export class PrecisionChoice {
   readonly #first: Float32Array
   #latest: Float32Array
 
-  /** @param values those with which this peer begins */
+  /** @param values the values with which this peer begins */
   constructor(values: Float32Array) {
     this.#first = sampleOf(values)
     this.#latest = this.#first
   }
 
-  /** Call it before a codec has rounded the values. */
+  /** Samples this peer's current values. Call it before a codec has rounded them. */
   onRead(values: Float32Array): void {
     this.#latest = sampleOf(values)
   }
 
-  /** Takes the root mean squares of the way to a partner, and of this peer's values. */
+  /** Chooses the next precision from the root mean squares of the way to a partner, and of this peer's values. */
   onDifference(distance: number, size: number): void {
     if (distance < UNRESOLVED * size) this.wanted = precisionFor(this.#first, this.#latest)
   }
 }
 
-/** By absolute values, so that a new head that learns fast does not speak for the whole model. */
+/**
+ * Chooses a precision by how far the values have moved. It sums absolute values, so that a new head that learns fast
+ * does not speak for the whole model.
+ */
 function precisionFor(first: Float32Array, latest: Float32Array): Precision | undefined {
   const moved = latest.reduce((sum, value, i) => sum + Math.abs(value - first[i]!), 0)
   const size = latest.reduce((sum, value) => sum + Math.abs(value), 0)

@@ -9,7 +9,7 @@ export const MOST_REST_MS = 300_000
 
 const weight = z.number().gt(0).max(1)
 
-/** In place of int8. It counts if `ready` repeats it, which earlier releases do not. */
+/** A codec that is asked for in place of int8. It counts if `ready` repeats it, which earlier releases do not. */
 const precision = z.enum(PRECISIONS).optional()
 
 const pairOffer = offer.extend({

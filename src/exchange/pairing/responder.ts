@@ -22,12 +22,12 @@ import type { View } from './view.ts'
 const MOST_REFUSED = 64
 
 export interface ResponderInit extends IncomingExchangesInit {
-  /** The run's: all peers have the same. */
+  /** The run's codec, which is the same at all peers. */
   codec: NamedCodec
   /** What an offer is about, or undefined if there is no such thing here. */
   find(offer: Pick<PairOffer, 'shard' | 'draw'>): View | undefined
   policy: StalenessPolicy
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step(): number
   /** Milliseconds after which this side can afford another exchange with the same partner. */
   rest(): number
@@ -35,7 +35,7 @@ export interface ResponderInit extends IncomingExchangesInit {
 }
 
 interface ResponderComponents extends AveragerComponents {
-  /** Shared with the initiator, which takes turns with this side. */
+  /** The swap, which is shared with the initiator. The two take turns. */
   swap: Swap
 }
 
@@ -48,16 +48,17 @@ interface Prepared {
 }
 
 /**
- * Answers exchanges: swaps values, keeps the correction prepared, and applies it when, and only when, its initiator commits.
- * The moment this side turns prepared into committed is the moment the exchange happened; the initiator follows.
+ * Answers exchanges: swaps values, holds the prepared correction, and applies it when, and only when, its initiator
+ * commits. The moment this side turns prepared into committed is the moment the exchange happened; the initiator
+ * follows.
  */
 export class Responder {
   readonly #components: ResponderComponents
   readonly #init: ResponderInit
   readonly #incoming: IncomingExchanges<Committed>
-  /** Of the last exchange answered, while `swap` holds its correction. */
+  /** The last exchange answered, which can be committed while `swap` holds its correction. */
   #prepared: Prepared | undefined
-  /** Of the latest exchange answered. */
+  /** The partner of the latest exchange answered. */
   #partner: PeerId | undefined
   /** Exchanges refused for their values, by id. A commit may have crossed the refusal, and comes again. */
   readonly #refused = new Map<string, Refusal>()
@@ -128,7 +129,7 @@ export class Responder {
     part.ends()
     report.staleness = this.#staleness(correction)
     const { answer, applied } = this.#commit(peer, next)
-    // An answer that is lost is asked for again, on a new stream.
+    // A failure to send is ignored, because a lost answer is asked for again on a new stream.
     await sendMessage(channel, answer, signal).catch(() => {})
     if (answer.type !== 'committed') throw new ExchangeRefused('too-stale')
     await applied
@@ -152,7 +153,7 @@ export class Responder {
     }
   }
 
-  /** A commit on a stream of its own: the answer to the first one was lost, or the first one was. */
+  /** Answers a commit that comes on a stream of its own, because the first commit or its answer was lost. */
   async #answerCommit(channel: Channel, commit: Commit, signal: AbortSignal): Promise<void> {
     const { peer } = channel
     const before = this.#incoming.decisions.find(peer, commit.id)
@@ -183,7 +184,10 @@ export class Responder {
     return { answer, applied: this.#apply(prepared, answer.weight) }
   }
 
-  /** A joiner's snapshot has the swarm's step, while `step()` is 0 until it has finished one of its own. */
+  /**
+   * The steps since a correction's snapshot, and never below 0. A joiner's snapshot has the swarm's step, while
+   * `step()` is 0 until it has finished one of its own.
+   */
   #staleness({ step }: Correction): number {
     return Math.max(0, this.#init.step() - step)
   }

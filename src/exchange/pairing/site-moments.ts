@@ -29,7 +29,7 @@ export const momentRange = (offset: number, length: number): MomentRange => ({
 /** What one of two sites has said about the moments that it sent. */
 export interface MomentTerms {
   moments: SharedMoments
-  /** The largest moments that this site takes. Its partner gives up no more than that, which keeps their sum. */
+  /** The largest moments that this site takes. Its partner gives up no more than that, which preserves their sum. */
   bounds?: MomentSize | undefined
 }
 
@@ -51,7 +51,7 @@ export class SiteMoments {
   /** The sum of the partners' shares since the last `apply`. */
   #shares: MomentShares = { first: 0, second: 0 }
 
-  /** @param longest values of the longest range */
+  /** @param longest the number of values in the longest range */
   constructor(parameters: ParameterHost, longest: number) {
     this.#parameters = parameters
     this.#longest = longest

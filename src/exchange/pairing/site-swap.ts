@@ -14,7 +14,7 @@ const size = z.number().min(0)
 export const siteHeader = z.object({
   weight: z.number().min(1e-30).max(1e30).optional(),
   moments: z.enum(['both', 'second', 'none']),
-  /** See `MomentTerms`. */
+  /** The largest moments that the site takes: see `MomentTerms`. */
   bounds: z.object({ second: size, first: size, step: size }).optional(),
 })
 
@@ -22,13 +22,16 @@ type Header = z.infer<typeof siteHeader>
 
 const CHUNK_BYTES = 64 * 1024
 
-/** What sites with their own data send each other after their values: their weights in the mean, and their optimizers' moments. */
+/**
+ * Exchanges what sites with their own data send each other after their values: their weights in the mean, and their
+ * optimizers' moments.
+ */
 export class SiteSwap {
   readonly #c: Pick<AveragerComponents, 'clock'>
   readonly #site: Contribution
   readonly #shards: ReadonlyMap<string, MomentRange>
   readonly #moments: SiteMoments
-  /** Of the moments that this site sends in the present exchange. */
+  /** The size of the moments that this site sends in the present exchange. */
   #ownSize: MomentSize | undefined
   #own: Header = { moments: 'none' }
   #partner: Header = { moments: 'none' }
@@ -41,7 +44,7 @@ export class SiteSwap {
     this.#moments = new SiteMoments(parameters, Math.max(0, ...shards.map(shard => shard.length)))
   }
 
-  /** Takes what `send` sends. May wait for the end of a step. */
+  /** Reads this site's weight and moments, for which it may wait until a step ends. Call it before `send`. */
   async prepare(partner: PeerId, { shard, draw }: View): Promise<void> {
     const range = this.#shards.get(shard)!
     this.#own = { weight: this.#site.weight(), moments: 'none' }
@@ -90,7 +93,7 @@ export class SiteSwap {
   }
 }
 
-/** Copies, because a channel may keep or free what it is given. */
+/** Cuts bytes into copied chunks, because a channel may hold on to what it is given, or free it. */
 function* chunksOf(bytes: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.slice(at, at + CHUNK_BYTES)
 }

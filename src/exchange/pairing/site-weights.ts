@@ -1,8 +1,8 @@
 type Weight = number | undefined
 
 /**
- * How much of the way to a partner a site goes. The two shares are in inverse proportion to the weights, which keeps the
- * weighted sum, and no weight that a partner claims takes this one beyond `furthest`.
+ * How much of the way to a partner a site goes. The two shares are in inverse proportion to the weights, which
+ * preserves the weighted sum, and no weight that a partner claims takes this one beyond `furthest`.
  */
 export function shareOf(own: Weight, partner: Weight, furthest: number): number {
   if (own === undefined || partner === undefined) return 1 / 2

@@ -16,19 +16,19 @@ import type { Precision, View } from './view.ts'
 
 /** What both sides of a pair have after they sent each other their values. */
 export interface Correction extends Difference {
-  /** How much of it this peer applies at most; 0 if nothing. */
+  /** The largest share of the correction that this peer applies; 0 if it refuses it. */
   weight: number
   /** Local steps finished before the snapshot. */
   step: number
 }
 
 export interface SwapInit {
-  /** Values of the longest view. */
+  /** The number of values in the longest view. */
   longest: number
   codec: Codec
   /** Bounds what a partner can do. @default each counts in full */
   trust?: PartnerTrust | undefined
-  /** @default both sides weigh the same, and send only values */
+  /** The swap of the sites' weights and moments. @default both sides weigh the same, and send only values */
   site?: SiteSwap | undefined
 }
 
@@ -47,7 +47,7 @@ export class Swap {
     this.#site = site
   }
 
-  /** Before the first run: takes note of the values with which this peer begins. */
+  /** Records the values with which this peer begins. Call it for each view before its first `run`. */
   async begin(view: View): Promise<void> {
     if (!this.#trust && !this.#values.begin) return
     const own = this.#values.own.subarray(0, view.length)
@@ -62,6 +62,7 @@ export class Swap {
   }
 
   /**
+   * Swaps a view's values with the partner, and returns the weighed correction. Nothing is applied yet.
    * @param onRead called when this peer has its own values, for which it may have waited a step
    * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID` when both vectors have passed, so that a refusal can follow
    */
@@ -106,7 +107,7 @@ export class Swap {
     if (this.#site) await this.#site.receive(channel, view, signal)
   }
 
-  /** Returns the local steps finished before the snapshot. */
+  /** Reads and sends this peer's values, and returns the local steps finished before the snapshot. */
   async #send(channel: MeteredChannel, view: View, signal: AbortSignal, onRead?: () => void): Promise<number> {
     try {
       if (this.#site) await this.#site.prepare(channel.peer, view)

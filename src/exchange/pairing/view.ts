@@ -16,11 +16,13 @@ export interface View {
   readonly precision?: Precision | undefined
   /** Fills `into`, as long as the view, with values that were there at one moment. */
   snapshot(into: Float32Array<SharedArrayBuffer>): Promise<Stamp>
-  /** Shows them in place of a copy, as `ParameterHost.peek` does. */
+  /** Shows the values to `read` without a copy, as `ParameterHost.peek` does. */
   peek?(read: (values: Float32Array) => void): Stamp | undefined
   /** Adds `scale * delta`, as `ParameterHost.apply` does. */
   apply(delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope?: boolean): Promise<Applied>
-  /** What that would do to the loss on this peer's own data. Absent where it cannot be computed. */
+  /**
+   * Measures what applying a delta would do to the loss on this peer's own data. Absent where it cannot be computed.
+   */
   tryOut?(delta: Float32Array<SharedArrayBuffer>, scale: number): Promise<Trial | undefined>
 }
 

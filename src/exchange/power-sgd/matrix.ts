@@ -11,7 +11,7 @@ const DEPTH = 32
 /** A row that orthogonalization shortens to this share of its squared norm is only rounding error. */
 const DEPENDENT = 1e-6
 
-/** `target += a * b`, or with the transpose of `a`. @param columns of `target` and `b` */
+/** Computes `target += a * b`, or the same with the transpose of `a`. `columns` is the width of `target` and `b`. */
 export function addProduct(
   target: Float32Array,
   a: Float32Array,
@@ -33,12 +33,12 @@ export function addProduct(
     }
 }
 
-/** `addProduct` is fast for rows of this many values. */
+/** Rounds a rank up to a width for which `addProduct` is fast. */
 export const padded = (rank: number): number => 4 * Math.ceil(rank / 4)
 
 /**
- * `target = a * transpose(b)`, where `a` has few rows.
- * @param scratch `padded` times as many values as `b` has rows and columns
+ * Computes `target = a * transpose(b)`, where `a` has few rows.
+ * @param scratch room for `padded(rows of a)` times the sum of the rows and columns of `b`
  */
 export function multiplyTransposed(
   target: Float32Array,
@@ -55,7 +55,7 @@ export function multiplyTransposed(
   for (let k = 0; k < rank; k++) for (let i = 0; i < rows; i++) target[k * rows + i] = product[i * width + k]!
 }
 
-/** Modified Gram-Schmidt. A row that depends on the earlier ones becomes zero. */
+/** Makes the rows orthonormal by modified Gram-Schmidt. A row that depends on the earlier ones becomes zero. */
 export function orthonormalizeRows(matrix: Float32Array, columns: number): void {
   const basis: Float32Array[] = []
   for (let at = 0; at < matrix.length; at += columns) {
@@ -68,7 +68,10 @@ export function orthonormalizeRows(matrix: Float32Array, columns: number): void 
   }
 }
 
-/** @param factors one for each column, then one for each row */
+/**
+ * Multiplies each value by its column's and its row's factor.
+ * @param factors one for each column, then one for each row
+ */
 export function scaleRowsAndColumns(matrix: Float32Array, columns: number, factors: Float32Array): void {
   const [rows, loops] = [matrix.length / columns, simdFor(0, matrix, factors)?.loops]
   loops?.scaleRowsAndColumns(matrix.byteOffset, rows, columns, factors.byteOffset)

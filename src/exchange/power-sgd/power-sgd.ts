@@ -6,7 +6,7 @@ import { padded } from './matrix.ts'
 import { MOST_RANK, matrixOf, planSums, type RankSetting, type SumPlan, usefulRank } from './ranks.ts'
 import { SummedMatrix } from './summed-matrix.ts'
 
-/** Values after which the event loop gets a turn. */
+/** The number of values after which the event loop gets a turn. */
 const VALUES_PER_TURN = 2 ** 21
 
 /** The ranks stay until the link's bytes for a step have changed by this share. */
@@ -19,14 +19,17 @@ export const valuesOf = (vector: Float32Array, { offset, length }: Tensor): Floa
 
 type Budget = Omit<Parameters<typeof planSums>[1], 'rank'>
 
-/** The mean of the sites' gradients, in at most two sums. The compression is linear, so masks cancel in it. */
+/**
+ * Computes the mean of the sites' gradients with PowerSGD, in at most two sums. The compression is linear, so masks
+ * cancel in it.
+ */
 export class PowerSgd {
   readonly #clock: Pick<Clock, 'turn'>
   readonly #rank: RankSetting
   readonly #tensors: readonly Tensor[]
   readonly #frozen: readonly Tensor[]
   readonly #matrices: readonly SummedMatrix[]
-  /** A step applies their changes unscaled, so they get 32 bits and no residual. */
+  /** The tensors of batch statistics. A step applies their changes unscaled, so they get 32 bits and no residual. */
   readonly #statistics: { tensor: Tensor; scale: Scale }[]
   readonly #scratch: Float32Array
   #planned: { budget: Budget; plan: SumPlan } | undefined
@@ -43,7 +46,7 @@ export class PowerSgd {
     this.#statistics = tensors.filter(({ statistic }) => statistic).map(tensor => ({ tensor, scale: new Scale() }))
     const allowed = typeof rank === 'number' ? rank : { auto: MOST_RANK, dense: 0 }[rank]
     const shapes = this.#tensors.map(matrixOf).map(shape => ({ ...shape, most: Math.min(allowed, usefulRank(shape)) }))
-    // One vector, since the host hands out whole pages.
+    // All matrices share one vector, since the host hands out whole pages.
     const memory = parameters.allocate(shapes.reduce((sum, shape) => sum + SummedMatrix.lengthOf(shape, shape.most), 0))
     let end = 0
     const allocate = (length: number): Float32Array => {
@@ -63,12 +66,12 @@ export class PowerSgd {
     for (const statistic of this.#statistics) statistic.scale = new Scale()
   }
 
-  /** After a failure, since they hold its gradient. */
+  /** Clears the residuals. Call it after a failed sum, since they hold its gradient. */
   dropResiduals(): void {
     for (const matrix of this.#matrices) matrix.dropResidual()
   }
 
-  /** Replaces `gradient`, or leaves it as it is if a sum fails. */
+  /** Replaces `gradient` with the sites' mean, or leaves it as it is if a sum fails. */
   async mean(gradient: Float32Array, budget: Budget, init: MeanInit): Promise<void> {
     const { bits, ranks } = this.#plan(budget)
     const begun = await this.#map((matrix, i) =>

@@ -6,8 +6,8 @@ import { largestInteger } from '../sums/scaled-mean.ts'
 export const LINK_TIME = 0.8
 
 /**
- * However slow the link, each matrix keeps this share of its full rank, or this rank if that is less. A floor for the whole model
- * would starve a new head, whose gradient has a direction for each class, beside many thin LoRA matrices.
+ * However slow the link, each matrix gets this share of its full rank, or this rank if that is less. A floor for the
+ * whole model would starve a new head, whose gradient has a direction for each class, beside many thin LoRA matrices.
  */
 const FLOOR = { share: 1 / 2, rank: 32 }
 
@@ -30,9 +30,9 @@ export interface MatrixShape {
 
 export interface SumPlan {
   bits: number
-  /** Of each matrix; 0 if it travels whole. */
+  /** The rank of each matrix; 0 if it travels whole. */
   ranks: number[]
-  /** Of the vectors that a step sums. */
+  /** The bytes of the vectors that a step sums. */
   bytes: number
 }
 
@@ -43,13 +43,14 @@ export function matrixOf({ shape }: Pick<TensorSpec, 'shape'>): MatrixShape {
   return cuts.reduce((best, cut) => (cut.rows + cut.columns < best.rows + best.columns ? cut : best))
 }
 
-/** The highest at which two factors are smaller than their matrix. */
+/** The highest rank at which two factors are smaller than their matrix. */
 export const usefulRank = ({ rows, columns }: MatrixShape): number =>
   Math.floor((rows * columns - 1) / (rows + columns))
 
 /**
- * What a step sends. Above the floor, values are shared out by the root of a matrix's size, so small ones go whole first.
- * @param bytes that the link can sum in a step's time
+ * Plans the ranks and bits that a step sends. Above the floor, values are shared out by the root of a matrix's size, so
+ * small ones go whole first.
+ * @param bytes the bytes that the link can sum in a step's time
  * @param lightest the least weight of a site
  */
 export function planSums(

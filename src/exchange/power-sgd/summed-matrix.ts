@@ -4,7 +4,7 @@ import { Scale, type Summand } from '../sums/scaled-mean.ts'
 import { addProduct, addSquares, multiplyTransposed, orthonormalizeRows, scaleRowsAndColumns } from './matrix.ts'
 import type { MatrixShape } from './ranks.ts'
 
-/** What a step keeps of the residual, since late gradients do harm, and of the energies. */
+/** The factors by which each step decays the residual, since late gradients do harm, and the energies. */
 const DECAY = { residual: 0.9, energies: 0.98 }
 
 /** Added to a row's or column's energy, as a share of the mean. It bounds how far a quiet one is magnified. */
@@ -19,10 +19,10 @@ export class SummedMatrix {
   readonly #rows: number
   readonly #columns: number
   readonly #residual: Float32Array
-  /** For each column, then for each row. */
+  /** The decaying sum of squares of each column, then of each row. */
   readonly #energies: Float32Array
   readonly #roots: Float32Array
-  /** Factors have a row for each rank. `right` is kept for the next step. */
+  /** The factors, which have a row for each rank. `right` carries over to the next step. */
   readonly #factors: Record<'left' | 'right' | 'ownRight', Float32Array>
   #scales = { left: new Scale(), right: new Scale(), whole: new Scale() }
   #rank = 0
@@ -39,7 +39,7 @@ export class SummedMatrix {
     this.#factors = { left: left!, right: right!, ownRight: ownRight! }
   }
 
-  /** What the constructor allocates. */
+  /** The number of values that the constructor allocates. */
   static lengthOf({ rows, columns }: MatrixShape, mostRank: number): number {
     return rows * columns + 2 * (rows + columns) + mostRank * (rows + 2 * columns)
   }
@@ -55,7 +55,10 @@ export class SummedMatrix {
     this.#residual.fill(0)
   }
 
-  /** @returns its part of the first sum, unless it travels whole */
+  /**
+   * Begins a step with this site's gradient. Call `project` after the first sum, and `finish` after the second.
+   * @returns this matrix's summand of the first sum, unless it travels whole
+   */
   begin(gradient: Float32Array, rank: number, bits: number, scratch: Float32Array): Summand | undefined {
     const columns = this.#columns
     if (!rank !== !this.#rank) for (const scale of Object.values(this.#scales)) scale.isSettled = false
@@ -73,7 +76,7 @@ export class SummedMatrix {
     return { values: left, mean: left, scale: this.#scales.left, bits }
   }
 
-  /** @returns its part of the second sum */
+  /** Returns this matrix's summand of the second sum. Call it after the first sum. */
   project(bits: number): Summand {
     if (this.#rank === 0) return { values: this.#own, mean: this.#gradient, scale: this.#scales.whole, bits }
     const { left, right, ownRight } = this.#inUse
@@ -82,7 +85,7 @@ export class SummedMatrix {
     return { values: ownRight, mean: isZero(left) ? ownRight : right, scale: this.#scales.right, bits, keep: 0 }
   }
 
-  /** Leaves the mean in the gradient, and what this site has not sent in the residual. */
+  /** Leaves the mean in the gradient, and what this site has not sent in the residual. Call it after the second sum. */
   finish(): void {
     const [columns, gradient, { left, right, ownRight }] = [this.#columns, this.#gradient, this.#inUse]
     if (this.#own !== gradient) {

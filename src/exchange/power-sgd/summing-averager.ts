@@ -32,19 +32,27 @@ const WARM_UP = { steps: 10, factor: 3 }
 
 const flag = z.coerce.boolean()
 
-/** What a member says in the clear before a step's sums. Of its gradient, that shows only whether it is zero or has overflowed. */
+/**
+ * What a member says in the clear before a step's sums. About its gradient, that shows only whether it is zero or has
+ * overflowed.
+ */
 const opening = z.object({
-  /** See `sum-names.ts`. */
+  /** The code of what the member brings to the averaging round: see `sum-names.ts`. */
   brings: z.int().min(1),
-  /** False once its values were in a masked sum that failed, or if they are all zero, and so hide nothing. It then adds zeros. */
+  /**
+   * Whether the member has values to add. It adds zeros instead if its values were in a masked sum that failed, or if
+   * they are all zero, and so hide nothing.
+   */
   isFresh: flag,
-  /** How much it should count; 0 if like the others. */
+  /** How much the member should count; 0 if like the others. */
   share: z.number().min(0).max(Number.MAX_SAFE_INTEGER),
-  /** Milliseconds that its steps leave for their sums. */
+  /** Milliseconds that the member's steps leave for their sums. */
   linkMs: z.number().min(0).max(Number.MAX_SAFE_INTEGER),
-  /** Of all means so far; -1 if unknown. */
+  /** A checksum of all means so far; -1 if unknown. */
   checksum: z.int(),
-  /** With a gradient: the digest of its last step's sums, or 0. Otherwise the fingerprint of its parameters. */
+  /**
+   * The digest of the member's last sums, or 0, if it brings a gradient. Otherwise the fingerprint of its parameters.
+   */
   state: z.int(),
   wantsMean: flag,
 })
@@ -54,7 +62,7 @@ type Opening = z.output<typeof opening>
 export interface SummingInit {
   /** Steps between two means of the parameters. */
   every: number
-  /** Seconds for a round. */
+  /** The timeout of an averaging round, in seconds. */
   timeout: number
   rank: RankSetting
   secure: boolean
@@ -68,15 +76,15 @@ export class SummingAverager implements Averager {
   readonly hosts: readonly string[]
   readonly isSecure: boolean
   readonly counters = zeroCounters()
-  /** Parameters that all members had after a step. Its generation is that round's number. */
+  /** The parameters that all members had after a step. Their generation is the number of that averaging round. */
   readonly lastMean = new CommonMean()
-  /** Whether they differed before that, so that it took a sum. */
+  /** Whether the members' parameters differed before the last mean, so that it took a sum. */
   hasDrifted = false
   weight: number | undefined
-  /** Steps in a row that got no sum. */
+  /** The number of steps in a row that got no sum. */
   failures = 0
   readonly barriers: Barriers = {
-    // Only a step's round shows whether a mean follows it.
+    // Only a step's averaging round shows whether a mean follows it.
     after: step => step + 1,
     drain: signal => this.#rounds.drain(signal),
     synchronize: async (_, signal) => {
@@ -131,7 +139,7 @@ export class SummingAverager implements Averager {
   }
 
   async start(): Promise<void> {
-    // Where no checksum keeps sites in lockstep, a joiner's parameters are some steps old.
+    // Where no checksum holds sites in lockstep, a joiner's parameters are some steps old.
     if (this.#c.checksum?.() === undefined) this.requestMean()
     await this.#rounds.start()
   }
@@ -149,7 +157,7 @@ export class SummingAverager implements Averager {
     return this.#turns.run(() => this.#averageParameters(new AbortController().signal))
   }
 
-  /** The members of a round that began now. */
+  /** The number of members that an averaging round would have if it began now. */
   countMembers(): number {
     return this.#rounds.countMembers()
   }
@@ -174,7 +182,7 @@ export class SummingAverager implements Averager {
       onOutcome?.(result)
     })
 
-  /** @returns undefined if the round failed */
+  /** Sums a step's gradient with the other members'. @returns undefined if the averaging round failed */
   async #reduce(
     gradient: Float32Array,
     name: SumName | undefined,
@@ -226,7 +234,10 @@ export class SummingAverager implements Averager {
     this.#state = round.digest()
   }
 
-  /** Different devices round the same step differently. Sites with equal parameters send only their fingerprints. */
+  /**
+   * Averages the members' parameters, because different devices round the same step differently. Sites with equal
+   * parameters send only their fingerprints.
+   */
   async #averageParameters(signal: AbortSignal): Promise<ExchangeOutcome> {
     const [{ parameters }, own] = [this.#c, this.#parameters]
     this.#isMeanDue = false

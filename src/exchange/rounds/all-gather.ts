@@ -7,8 +7,8 @@ import type { GroupMean } from './peer-group.ts'
  * The mean of deltas of which few values are sent, or what the group's aggregation rule makes of them. A sum of sparse vectors
  * is not sparse, so there is no ring: each member sends its delta to all others, n - 1 times, and all add them up in the same
  * order. What a member leaves out is in its next delta.
- * @param allocate vectors as long as those that are averaged
- * @param formatOf how the delta of a sender travels in a round
+ * @param allocate allocates a vector as long as those that are averaged
+ * @param formatOf how the delta of a sender travels in an averaging round
  */
 export function allGather(
   allocate: () => Float32Array,

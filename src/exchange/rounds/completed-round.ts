@@ -10,7 +10,7 @@ const LOOK_MS = 250
 interface CompletedRoundComponents {
   clock: Clock
   mailbox: Mailbox
-  /** The other peers that take part in rounds now. */
+  /** The other peers that take part in averaging rounds now. */
   others(): readonly PeerId[]
 }
 
@@ -22,7 +22,10 @@ interface CompletedRoundInit {
   deliveries: ReadonlyMap<PeerId, Promise<void>>
 }
 
-/** What a peer still owes the members of a round that it has completed. Slower members are still in that round, and must get its result too. */
+/**
+ * What a peer still owes the members of an averaging round that it has completed. Slower members are still in that
+ * round, and must get its result too.
+ */
 export class CompletedRound {
   readonly #c: CompletedRoundComponents
   readonly #init: CompletedRoundInit
@@ -32,7 +35,10 @@ export class CompletedRound {
     this.#init = init
   }
 
-  /** The next round sends to a member only after this, because a failed attempt resets its streams with all that they still carry. */
+  /**
+   * Waits until a member has taken this round's last message. The next round sends to it only afterwards, because a
+   * failed attempt resets its streams with all that they still carry.
+   */
   async delivered(to: PeerId, signal: AbortSignal): Promise<void> {
     const delivery = this.#init.deliveries.get(to)
     if (delivery) await abortable(delivery, signal)

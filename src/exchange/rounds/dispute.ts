@@ -1,6 +1,8 @@
 import type { PeerId } from '../../network/transport.ts'
 
-/** One peer says that another one holds it up in a round. Nobody else can tell which of the two is to blame. */
+/**
+ * One peer says that another one holds it up in an averaging round. Nobody else can tell which of the two is to blame.
+ */
 export interface Dispute {
   accuser: PeerId
   accused: PeerId
@@ -10,8 +12,8 @@ export interface Dispute {
 }
 
 /**
- * Those of some disputes that are not explained by another one: who waits for a third peer since an earlier message holds up others
- * through no fault of its own. A liar that says so too is in a dispute with that third peer.
+ * Selects the disputes that no other one explains. A peer that waits for a third one since an earlier message holds up
+ * others through no fault of its own. A liar that says so too is in a dispute with that third peer.
  */
 export function unexplained<D extends Dispute>(disputes: readonly D[]): readonly D[] {
   return disputes.filter(
@@ -24,8 +26,9 @@ function isEarlier(a: Dispute, b: Dispute): boolean {
 }
 
 /**
- * The peers to do without so that no two in a dispute are left: first who is in dispute with the most others, else the accused. The same
- * for all who know the same disputes. A liar can put out one honest peer, but not a second one: then it is in two disputes itself.
+ * Chooses the peers to do without, so that no two in a dispute are left: first whoever is in dispute with the most
+ * others, and otherwise the accused. All who know the same disputes choose alike. A liar can put out one honest peer,
+ * but not a second one, since it is then in two disputes itself.
  */
 export function leftOut(disputes: readonly Dispute[]): ReadonlySet<PeerId> {
   const out = new Set<PeerId>()

@@ -17,7 +17,7 @@ const REST = { first: 300_000, longest: 3_600_000 }
 const REPEAT_MS = 20_000
 const NEWCOMER_MS = 3 * REPEAT_MS
 
-/** Disputes that one peer may begin at a time, and accused peers that are remembered. */
+/** The most disputes that one peer may have open at a time. */
 const MOST_OF_ONE = 8
 const MOST_REMEMBERED = 4096
 
@@ -42,31 +42,33 @@ const DISPUTES_TOPIC = declareTopic({
   inSecureRun: 'allowed',
 })
 
-/** Each protocol with rounds has its own topic: the run, followed by that protocol's id. */
+/**
+ * The topic of complaints. Each protocol with averaging rounds has its own: the run, followed by that protocol's id.
+ */
 export const disputesTopic = (run: string, protocol: string): string =>
   DISPUTES_TOPIC.idIn(run) + protocol.replace('/murmuration', '')
 
 interface Known extends Dispute {
   begun: number
   ms: number
-  /** The accuser has finished a round since. */
+  /** Whether the accuser has finished a round since. */
   isConfirmed?: boolean
 }
 
 type DisputesComponents = Pick<AveragerComponents, 'transport' | 'clock' | 'telemetry' | 'reputation'> & {
-  /** Whose complaints count. */
+  /** The other peers whose complaints count. */
   others(): readonly PeerId[]
 }
 
 export interface DisputesInit {
   topic: string
-  /** Another peer complains: this one may have to, too. */
+  /** Called when another peer complains, since this one may have to as well. */
   onComplaint(): void
 }
 
 /**
- * Who is left out of rounds because it held up others, although it answers. Complaints are published: all hear the same, and so come to the
- * same group without asking each other.
+ * Decides who is left out of averaging rounds because it held up others, although it answers. Complaints are published,
+ * so all hear the same, and come to the same group without asking each other.
  */
 export class Disputes {
   readonly #components: DisputesComponents
@@ -117,17 +119,20 @@ export class Disputes {
     if (this.#open.length === 0 || now - this.#told < REPEAT_MS) return
     this.#told = now
     for (const dispute of this.#open) {
-      // Not at the end: the others are to forget it at the same time.
+      // A dispute is not repeated near its end, so that the others forget it at the same time.
       if (dispute.accuser === transport.id && dispute.begun + dispute.ms - now > REPEAT_MS) this.#publish(dispute)
     }
   }
 
-  /** These peers finished a round: what they complain of holds when they have gone. Who only comes to complain has to stay for it. */
+  /**
+   * Records that these peers have finished a round, so that their complaints hold even when they have gone. The
+   * complaint of a peer that has finished none holds only while it stays.
+   */
   confirm(members: readonly PeerId[]): void {
     for (const dispute of this.#open) dispute.isConfirmed ||= members.includes(dispute.accuser)
   }
 
-  /** Those of the other peers with whom this one can be in a group: none if it is left out itself. */
+  /** Selects the other peers with which this one can be in a group; none if it is left out itself. */
   without(others: readonly PeerId[]): readonly PeerId[] {
     this.#decide()
     if (this.#open.length === 0) return others
@@ -166,7 +171,7 @@ export class Disputes {
     warn(telemetry, 'slowest-peer', `Peer ${accused} stalled a round, and is excluded from rounds for ${ms / 1000} s`)
   }
 
-  /** @returns whether it is new */
+  /** Adds a complaint to the current hearing. @returns whether it is new, and within its accuser's limit */
   #note(dispute: Known): boolean {
     const ofAccuser = [...this.#heard, ...this.#open].filter(({ accuser }) => accuser === dispute.accuser)
     if (ofAccuser.length >= MOST_OF_ONE || ofAccuser.some(({ accused }) => accused === dispute.accused)) return false

@@ -8,7 +8,10 @@ import { ringAllReduce } from './ring-all-reduce.ts'
 import { ROUND_PROTOCOL } from './round-message.ts'
 import { Rounds } from './rounds.ts'
 
-/** Its own, because a synchronous algorithm has rounds too, and one for each group of peers. */
+/**
+ * The protocol of the final mean. It is separate from that of a synchronous algorithm's rounds, and has one id for each
+ * group of peers.
+ */
 const FINAL_MEAN_PROTOCOL = declareProtocol({
   id: '/murmuration/final-mean/{group}/1.0.0',
   schemas: ROUND_PROTOCOL.schemas,
@@ -18,16 +21,19 @@ const FINAL_MEAN_PROTOCOL = declareProtocol({
   inSecureRun: 'summed-gradients',
 })
 
-/** Milliseconds for a round, and for each value over a link of 2 Mb/s. */
+/** The timeout of an averaging round in milliseconds: a fixed time, and a time for each value over a link of 2 Mb/s. */
 const TIMEOUT = { start: 30_000, value: 4 / 250 }
 
-/** One round finds the mean and the next one that all have it. Others are needed only when peers die meanwhile. */
+/**
+ * The most averaging rounds of a final mean. One finds the mean, and the next one that all have it. Others are needed
+ * only when peers die meanwhile.
+ */
 const MOST_ROUNDS = 5
 
 export interface FinalMeanOutcome {
-  /** Anything but 'ok': this peer keeps its own parameters. */
+  /** With any outcome but 'ok', this peer's parameters are unchanged. */
   outcome: ExchangeOutcome
-  /** Whose mean it is, this one included. */
+  /** The number of peers in the mean, this one included. */
   peers: number
   members: readonly string[]
   /** Root mean square of the change; an upper bound if it took several rounds. */
@@ -35,16 +41,16 @@ export interface FinalMeanOutcome {
 }
 
 /**
- * The mean of the parameters with which the peers of a run end, exact and the same to the bit for all. Rounds follow each other
- * until one finds that all members have the same parameters. So no peer leaves before the others have the mean, and if one dies
- * meanwhile, the others go on from what they have.
+ * Computes the mean of the parameters with which the peers of a run end, exact and the same to the bit for all.
+ * Averaging rounds follow each other until one finds that all members have the same parameters. So no peer leaves
+ * before the others have the mean, and if one dies meanwhile, the others go on from what they have.
  */
 export class FinalMean {
   readonly #rounds: Rounds
 
   /**
    * @param others the peers that have finished
-   * @param group names those who take the mean of the same values
+   * @param group a name for the peers that take the mean of the same values
    */
   constructor(
     components: Pick<AveragerComponents, 'transport' | 'clock' | 'run' | 'telemetry' | 'recheck' | 'reputation'> & {
@@ -74,12 +80,15 @@ export class FinalMean {
     await this.#rounds.drain(signal)
   }
 
-  /** Before `take`: sees to it that this peer shares no mean with these. */
+  /** Ensures that this peer shares no mean with these peers. Call it before `take`. */
   async exclude(peers: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#rounds.exclude(peers, signal)
   }
 
-  /** Puts the mean in place of `values`, or leaves them as they are. Never rejects. @param weight given by all members or by none */
+  /**
+   * Puts the mean in place of `values`, or leaves them as they are. Call it after `start`. It never rejects.
+   * @param weight this peer's weight, which all members or none must give
+   */
   async take(values: Float32Array, signal: AbortSignal, weight?: number): Promise<FinalMeanOutcome> {
     const ring = ringAllReduce(() => new Float32Array(values.length), 'float32')
     const mean = values.slice()

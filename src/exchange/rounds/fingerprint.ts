@@ -1,11 +1,12 @@
 import { simdFor } from '../../core/arena.ts'
 
-/** Hashes that take the values in turns, because a step of one waits for its last one. */
+/** The number of hashes that take the values in turns, because each step of one hash waits for its previous step. */
 const LANES = 16
 
 /**
- * Differs if one value does, and almost surely if several do. It tells who missed a round, and is no protection against a peer
- * that looks for values with the same one: it could just as well send another's. SHA-256 took a third of a round.
+ * Hashes a vector quickly, to tell who missed an averaging round; SHA-256 took a third of a round. The result differs
+ * if one value does, and almost surely if several do. It is no protection against a peer that looks for a collision,
+ * which could just as well send another's fingerprint.
  */
 export function fingerprint(values: Float32Array): number {
   const { buffer, byteOffset, length } = values
@@ -22,7 +23,7 @@ export function fingerprint(values: Float32Array): number {
   return (lanes.reduce(mixed, 0) >>> 0) * 2 ** 21 + (lanes.reduceRight(mixed, 0) >>> 11)
 }
 
-/** One to one in each argument. */
+/** Mixes a word into a hash. The function is one to one in each argument. */
 function mixed(hash: number, word: number): number {
   const product = Math.imul(hash ^ word, 0x9e3779b1)
   return product ^ (product >>> 15)

@@ -8,13 +8,13 @@ import { ringAllReduce } from './ring-all-reduce.ts'
 /**
  * The mean of a group's vectors by ring all-reduce, or what a rule makes of them. A ring adds the members up on their way, and a sum does
  * not say who lied: for a rule each member sends its vector to all others, and needs memory for all of theirs.
- * @param allocate vectors as long as those that are averaged
+ * @param allocate allocates a vector as long as those that are averaged
  */
 export function groupMean(allocate: () => Float32Array, codec: CodecId | NamedCodec, rule?: GroupRule): GroupMean {
   if (!rule) return ringAllReduce(allocate, codec)
   const format = wireFormat(codec)
   const combined = allocate()
-  /** As many as the largest group had members. */
+  /** One vector for each member of the largest group so far. */
   const vectors: Float32Array[] = []
   return {
     commit() {},

@@ -6,7 +6,7 @@ import type { PeerGroup } from './peer-group.ts'
  * The exact mean in 2 log2(n) trips, with the bytes of a ring, for any n (Träff 2024, arXiv:2410.14234). The vector has one chunk for
  * each member. A member passes on half of the sums that it still holds, until it has only that of its own chunk. The means then go
  * back the same way.
- * @param scratch as long as `values`
+ * @param scratch a vector as long as `values`
  * @returns whether all members gave the same note
  */
 export async function halvingMean(

@@ -19,13 +19,13 @@ export interface MailboxInit extends OutgoingStreamsInit {
   longest: number
   /** Milliseconds for which a message may wait to be asked for. */
   patience: number
-  /** Measures that patience. @default the ordinary clock */
+  /** The clock that measures `patience`. @default the ordinary clock */
   stall?: Pick<Clock, 'sleep'>
-  /** A peer says that values are arriving there. */
+  /** Called when a peer says that values are arriving there. */
   onProgress?(peer: PeerId): void
 }
 
-/** Another peer has gone on to a later round: its part in this one is not coming any more. */
+/** Thrown when another peer has gone on to a later averaging round, so that its messages for this one will not come. */
 export class LaterRound extends Error {
   override readonly name = 'LaterRound'
   readonly round: number
@@ -43,19 +43,19 @@ interface Request {
   from: PeerId
   subject: MessageSubject
   into: Float32Array
-  /** False once the caller has stopped waiting. */
+  /** Whether the caller still waits for the message. */
   open: boolean
   settled: PromiseWithResolvers<readonly number[]>
 }
 
 /**
- * Sends and receives the messages of rounds. A message that is not asked for yet stays in its stream, where it takes none of
- * this peer's memory; one of an earlier round is discarded, and its sender learns the current round.
+ * Sends and receives the messages of averaging rounds. A message that is not asked for yet stays in its stream, where
+ * it takes none of this peer's memory; one of an earlier round is discarded, and its sender learns the current round.
  */
 export class Mailbox {
   /** Milliseconds in which the values of some message were arriving. */
   transferMs = 0
-  /** Of values that were asked for, counted as they arrive. */
+  /** The bytes of values that were asked for, counted as they arrive. */
   bytesTaken = 0
   /** When a message that was asked for, or a piece of one, last arrived. */
   arrivedAt = -Infinity
@@ -104,7 +104,7 @@ export class Mailbox {
   }
 
   /**
-   * Begins a round: messages of earlier ones are discarded from now on.
+   * Begins an averaging round. Messages of earlier ones are discarded from now on.
    * @param others peers to which streams stay open
    */
   enter(round: number, others: readonly PeerId[]): void {
@@ -115,7 +115,8 @@ export class Mailbox {
   }
 
   /**
-   * Fills `into`, and touches it no more once it has settled. Resolves with the message's notes.
+   * Receives a message's values into `into`, which it touches no more once it has settled. Resolves with the message's
+   * notes.
    * @throws LaterRound if the sender has gone on without sending it; MurmurError `VALUES_INVALID`, `MESSAGE_INVALID`,
    * `CHANNEL_BROKEN`; the signal's reason
    */
@@ -165,12 +166,12 @@ export class Mailbox {
     for (const peer of peers) void this.#announce(peer, round, [])
   }
 
-  /** Tells them that values are arriving here. Earlier releases take it for `announceRound`. */
+  /** Tells peers that values are arriving here. Earlier releases take it for `announceRound`. */
   announceProgress(peers: readonly PeerId[]): void {
     for (const peer of peers) this.#announceOnce(peer, [1])
   }
 
-  /** A peer that has gone on answers this with its own round, after all that it has sent in this one. */
+  /** Asks a peer for its round. One that has gone on answers with that, after all that it has sent in this one. */
   askRound(peer: PeerId): void {
     this.#announceOnce(peer, [])
   }
@@ -191,7 +192,8 @@ export class Mailbox {
 
   /**
    * Takes one message: hands it to the request that waits for it, or discards it.
-   * @param closed fires later than `signal`. A reset on stopping could overtake the last answer, and fail the sender's round
+   * @param closed a signal that fires later than `signal`. A reset on stopping could overtake the last answer, and fail
+   * the sender's round.
    */
   async #take(channel: Channel, signal: AbortSignal, closed: AbortSignal): Promise<void> {
     const { bytesReceived, bytesSent } = channel

@@ -10,28 +10,32 @@ import type { GroupMean, PeerGroup } from './peer-group.ts'
 import { ringAllReduce } from './ring-all-reduce.ts'
 
 /**
- * The mean of parameters of which only what changed since the last round is sent, in a lossy encoding (Basu et al. 2019,
- * arXiv:1906.02367). Changes are counted from a reference, the result of the last round, the same to the bit for all members.
- * A peer with another reference, because it is new or missed a round, is recognised by the reference's fingerprint: then all
- * average their parameters exactly, as float32, and have one reference again.
+ * The mean of parameters of which only what changed since the last averaging round is sent, in a lossy encoding (Basu
+ * et al. 2019, arXiv:1906.02367). Changes are counted from a reference, the result of the last round, the same to the
+ * bit for all members. A peer with another reference, because it is new or missed a round, is recognised by the
+ * reference's fingerprint: then all average their parameters exactly, as float32, and have one reference again.
  */
 export interface MeanOfChanges {
-  /** Where changes are counted from at first. */
+  /** Sets the first reference. Call it before the first `mean`. */
   begin(values: Float32Array): void
   /**
    * Puts the mean in place of `values`. It is the reference from the next `commit` on.
-   * @param common asked where references differ: one that all members have after all, to which the mean change is then added
+   * @param common is called where references differ. It may return a base that all members have after all, to which the
+   * mean change is then added.
    * @returns whether all had the same reference, or none is needed
    */
   mean(group: PeerGroup, values: Float32Array, common?: () => Promise<Float32Array | undefined>): Promise<boolean>
-  /** What all members made of the mean becomes the reference in its place. */
+  /**
+   * Makes `values` the next reference in place of the mean, where all members have derived them from it alike. Call it
+   * between `mean` and `commit`.
+   */
   take(values: Float32Array): void
   commit(): void
 }
 
 /**
- * @param formatOf if few values of a change are sent: how, by sender and round
- * @param rule combines the members' parameters in place of the mean; whole, so without a reference
+ * @param formatOf the format of a change by sender and round, if only a few of its values are sent
+ * @param rule combines the members' whole parameters in place of the mean, and so needs no reference
  * @param weigh turns a plain mean into a weighted one
  */
 export function meanOfChanges(
@@ -48,7 +52,7 @@ export function meanOfChanges(
   }
   const changes = weigh(formatOf ? allGather(allocate, formatOf) : ringAllReduce(allocate, codec))
   let reference = allocate()
-  /** What changed, while that is averaged; then the reference to come. */
+  /** The change while it is being averaged, and then the next reference. */
   let next = allocate()
   let alike = false
   return {

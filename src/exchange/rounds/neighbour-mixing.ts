@@ -13,11 +13,11 @@ interface Scratch {
 }
 
 /**
- * One round of mixing over a topology, x_i <- x_i + sum_j W_ij (Q(x_j) - Q(x_i)), in place: for an exact encoding Q that is
- * x_i <- sum_j W_ij x_j. W is doubly stochastic, so that the sum over the peers is preserved whatever Q loses; and peers that
- * agree stay as they are to the bit. Waits only for the peers whose values this peer takes, and sends one vector to each peer
- * that takes its own.
- * @param counts how much of its weight a neighbour keeps, in [0, 1]. @default all
+ * Runs one averaging round of mixing over a topology, x_i <- x_i + sum_j W_ij (Q(x_j) - Q(x_i)), in place: for an exact
+ * encoding Q that is x_i <- sum_j W_ij x_j. W is doubly stochastic, so that the sum over the peers is preserved
+ * whatever Q loses; and peers that agree stay as they are to the bit. Waits only for the peers whose values this peer
+ * takes, and sends one vector to each peer that takes its own.
+ * @param counts returns the factor on a neighbour's weight, in [0, 1]. @default 1
  * @throws MurmurError `TOPOLOGY_IMPOSSIBLE` for this number of members
  */
 export async function mixWithNeighbours(
@@ -34,7 +34,7 @@ export async function mixWithNeighbours(
   decodeAsReceived(format, values, own)
   await group.all([...targets.map(({ peer }) => group.send(peer, 'values', own, format)), receiveAll()])
 
-  /** One after the other: the other messages wait in their streams. */
+  /** Receives from one neighbour after the other. The other messages wait in their streams. */
   async function receiveAll(): Promise<void> {
     for (const { peer, weight } of sources) {
       await group.receive(peer, 'values', received, format)
@@ -44,8 +44,9 @@ export async function mixWithNeighbours(
 }
 
 /**
- * The same with a rule in place of the mean: a peer moves by as much as its neighbours weigh together, towards what the rule makes of
- * their values and its own. Neighbours may come to different results, so the sum over the peers is not preserved.
+ * Mixes like `mixWithNeighbours`, but with a rule in place of the mean. A peer moves by as much as its neighbours weigh
+ * together, towards what the rule makes of their values and its own. Neighbours may come to different results, so the
+ * sum over the peers is not preserved.
  */
 export function combineNeighbours(
   allocate: () => Float32Array,
@@ -54,7 +55,7 @@ export function combineNeighbours(
   rule: GroupRule,
 ): (group: PeerGroup, values: Float32Array) => Promise<void> {
   const combined = allocate()
-  /** This peer's values first. */
+  /** The values of this peer, and then those of its neighbours. */
   const vectors = [allocate()]
   return async (group, values) => {
     const { members, self, round } = group

@@ -21,11 +21,14 @@ export interface OutgoingStreamsInit {
   protocol: string
   /** Called with the bytes of each message, framing included, when it was sent or taken. */
   onBytes(peer: PeerId, bytes: { sent: number; received: number }): void
-  /** The peer discarded a message: it is in a later round than the message. */
+  /** Called when a peer has discarded a message, because it is in a later averaging round. */
   onOvertaken(peer: PeerId, round: number): void
 }
 
-/** Messages as large as the largest so far that a stream is expected to carry, at least: it stays open from round to round. */
+/**
+ * A stream is expected to carry at least this many messages as large as the largest so far, since it stays open from
+ * round to round.
+ */
 const MESSAGES = 16
 
 /** Milliseconds between two attempts to reach a peer. */
@@ -35,7 +38,7 @@ const LAST_ANSWERS_MS = 30_000
 
 interface OutgoingStream {
   channel: Promise<Channel>
-  /** The last message on it: the next one waits for it. */
+  /** The sending of the stream's last message, for which the next one waits. */
   last: Promise<void>
   /** Messages without an answer yet, in their order. */
   unanswered: PromiseWithResolvers<void>[]
@@ -50,7 +53,10 @@ export interface SentMessage {
   taken: Promise<void>
 }
 
-/** One stream to each of the others, on which messages leave in the order in which they were sent. */
+/**
+ * Holds one stream to each other member of the averaging rounds, on which messages leave in the order in which they
+ * were sent.
+ */
 export class OutgoingStreams {
   readonly #components: OutgoingStreamsComponents
   readonly #init: OutgoingStreamsInit
@@ -65,8 +71,9 @@ export class OutgoingStreams {
   }
 
   /**
-   * Resolves once the values have left: they may be overwritten then. Keeps trying a peer that cannot be reached or does not
-   * take messages yet: it may be starting again, and what the others sent in this round stays valid.
+   * Sends a message, and resolves once its values have left and may be overwritten. It retries a peer that cannot be
+   * reached or does not take messages yet, since that may be starting again, and what the others sent in this round
+   * stays valid.
    * @throws MurmurError `CHANNEL_BROKEN`, `VALUES_INVALID`; the signal's reason
    */
   async send(
@@ -86,7 +93,10 @@ export class OutgoingStreams {
     }
   }
 
-  /** The same, but fails at once if the peer cannot be reached. @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH` too */
+  /**
+   * Sends like `send`, but fails at once if the peer cannot be reached.
+   * @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`, and what `send` throws
+   */
   async sendAtOnce(
     to: PeerId,
     { format, ...subject }: MessageSubject,
@@ -109,6 +119,7 @@ export class OutgoingStreams {
       await sendValues(channel, format.encoding, values, this.#components.clock, signal)
       this.#init.onBytes(to, { sent: channel.bytesSent - before, received: 0 })
     })
+    // The next message only waits for this one to end. The error reaches this one's sender below.
     stream.last = sent.catch(() => {})
     try {
       await abortable(sent, signal)
@@ -127,12 +138,15 @@ export class OutgoingStreams {
     }
   }
 
-  /** Closes the streams to all others. */
+  /** Closes the streams to all but these peers. */
   retain(peers: readonly PeerId[]): void {
     for (const peer of [...this.#streams.keys()]) if (!peers.includes(peer)) this.recall([peer])
   }
 
-  /** Messages that have left still arrive: a slower member may need them to finish the round that this one has finished. */
+  /**
+   * Closes all streams once the messages that have left are answered, or after a deadline. A slower member may need
+   * them to finish the round that this one has finished.
+   */
   stop(): void {
     const end = (): void => {
       this.#stopping.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
@@ -181,6 +195,7 @@ export class OutgoingStreams {
     if (this.#streams.get(to) === stream) this.#streams.delete(to)
     const broken = channelBroken(to, why)
     for (const { reject } of stream.unanswered.splice(0)) reject(broken)
+    // A stream that never opened needs no reset, and its sender has got that error.
     stream.channel.then(
       channel => channel.abort(broken),
       () => {},

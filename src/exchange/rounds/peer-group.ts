@@ -5,7 +5,10 @@ import type { WireFormat } from '../compression/wire-format.ts'
 import type { Mailbox } from './mailbox.ts'
 import type { SentMessage } from './outgoing-streams.ts'
 
-/** The peers of a round as one of them sees it, messages between them, and how their values are combined. */
+/**
+ * The members of an averaging round as one of them sees it, with the messages between them and the rule that combines
+ * their values.
+ */
 export interface PeerGroup {
   readonly round: number
   readonly self: PeerId
@@ -13,7 +16,8 @@ export interface PeerGroup {
   readonly members: readonly PeerId[]
   readonly aggregate: AggregationRule
   /**
-   * @param part distinguishes the messages from one member to another; the same on both sides
+   * Sends values to a member.
+   * @param part a name that distinguishes the messages from one member to another; the same on both sides
    * @param notes at most 4 integers that the receiver gets along with the values
    * @param until gives the message up when it fires. The round can do without such a message; one without it must arrive
    */
@@ -25,7 +29,7 @@ export interface PeerGroup {
     notes?: readonly number[],
     until?: AbortSignal,
   ): Promise<void>
-  /** Resolves with the notes. @param until ends the wait when it fires */
+  /** Receives a member's values into `into`, and resolves with the notes. @param until ends the wait when it fires */
   receive(
     from: PeerId,
     part: string,
@@ -33,7 +37,9 @@ export interface PeerGroup {
     format: WireFormat,
     until?: AbortSignal,
   ): Promise<readonly number[]>
-  /** Waits for all; when one fails, ends the others before it fails too, so that no buffer is written any more. */
+  /**
+   * Waits for all tasks. When one fails, it ends the others before it fails too, so that no buffer is written any more.
+   */
   all(tasks: readonly Promise<unknown>[]): Promise<void>
 }
 
@@ -45,7 +51,7 @@ export interface GroupMean {
    * @returns whether all sent the same note
    */
   mean(group: PeerGroup, values: Float32Array, note?: number): Promise<boolean>
-  /** All members took the last mean: what its encoding left out is due in the next. */
+  /** Call it when all members have taken the last mean. What its encoding left out is then due in the next. */
   commit(): void
 }
 

@@ -8,12 +8,12 @@ import { halvingMean } from './halving-mean.ts'
 import type { GroupMean } from './peer-group.ts'
 
 /**
- * The mean by ring all-reduce (Patarasuk and Yuan 2009): each of n chunks goes around once to be summed and once more to be
- * distributed. Every member ends with the same bits: the owner of a chunk decodes what it sends. A member sends 2 (n-1)/n of
- * the vector's bytes. It rounds each value once a round, as a part of a sum or of the mean, and adds what that leaves out in
- * the next round: else every round would undo steps smaller than half a level of the codec. Chunks are whole blocks of the
- * codec, so encoding a decoded chunk again adds no error.
- * @param allocate vectors as long as those that are averaged
+ * The mean by ring all-reduce (Patarasuk and Yuan 2009): each of n chunks goes around once to be summed and once more
+ * to be distributed. Every member ends with the same bits: the owner of a chunk decodes what it sends. A member sends 2
+ * (n-1)/n of the vector's bytes. It rounds each value once a round, within a sum or the mean, and adds what that leaves
+ * out in the next round: else every round would undo steps smaller than half a level of the codec. Chunks are whole
+ * blocks of the codec, so encoding a decoded chunk again adds no error.
+ * @param allocate allocates a vector as long as those that are averaged
  */
 export function ringAllReduce(allocate: () => Float32Array, codec: CodecId | NamedCodec): GroupMean {
   const format = wireFormat(codec)

@@ -3,10 +3,13 @@ import { discard } from '../../core/debug-log.ts'
 import { Probes, type ProbesComponents } from '../../network/probes.ts'
 import type { PeerId } from '../../network/transport.ts'
 
-/** Milliseconds until a peer that did not answer is asked again: doubled each time. */
+/** Milliseconds until a peer that did not answer is asked again. The time doubles with each failure. */
 const ABSENT = { first: 10_000, longest: 3_600_000 }
 
-/** On a slow link that rounds keep full, a probe queues behind their values and lost packets. */
+/**
+ * The time that a needed peer gets to answer. On a slow link that averaging rounds fill, a probe queues behind their
+ * values and lost packets.
+ */
 const CONGESTED_MS = 30_000
 
 interface Absence {
@@ -15,8 +18,8 @@ interface Absence {
 }
 
 /**
- * Who takes part in rounds. A peer that is slow answers nevertheless, and is waited for; one that only says that it trains does not, and all
- * others find that out for themselves.
+ * Finds out by probes who takes part in averaging rounds. A slow peer answers nevertheless, and is waited for. One that
+ * only says that it trains does not answer, and every other peer finds that out for itself.
  */
 export class RollCall {
   readonly #clock: Clock
@@ -25,7 +28,10 @@ export class RollCall {
   readonly #absent = new Map<PeerId, Absence>()
   readonly #asked = new Set<PeerId>()
 
-  /** @param protocol of the rounds @param isNeeded whether a peer is worth waiting for through congestion */
+  /**
+   * @param protocol the protocol of the rounds
+   * @param isNeeded whether a peer is worth waiting for through congestion
+   */
   constructor(components: ProbesComponents, protocol: string, isNeeded: (peer: PeerId) => boolean) {
     this.#isNeeded = isNeeded
     this.#clock = components.clock
@@ -37,7 +43,7 @@ export class RollCall {
     await this.#probes.start(until)
   }
 
-  /** Those of some peers that are not known to be absent. */
+  /** Selects the peers that are not known to be absent. */
   present(peers: readonly PeerId[]): readonly PeerId[] {
     // One that has left and comes back gets a new chance.
     for (const peer of this.#absent.keys()) if (!peers.includes(peer)) this.#absent.delete(peer)
@@ -53,7 +59,7 @@ export class RollCall {
     )
   }
 
-  /** Asks peers that keep the others waiting. The answers count in `present`. */
+  /** Probes peers that hold up the others. The answers count in `present`. */
   ask(peers: readonly PeerId[], signal: AbortSignal): void {
     for (const peer of peers) {
       if (this.#asked.has(peer)) continue

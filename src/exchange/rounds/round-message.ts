@@ -8,16 +8,19 @@ const VERSION = 1
 const messageHeader = z.object({
   version: z.literal(VERSION),
   run: z.string().max(128),
-  /** Messages of an earlier round are discarded. */
+  /** The number of the averaging round. Messages of an earlier one are discarded. */
   round: z.int().min(0),
   /** A hash of the members, so that peers with different membership views do not mix. */
   group: z.string().max(64),
-  /** Distinguishes the messages of one round. Empty: the message only announces that its sender is in this round, and with a note that it makes progress. */
+  /**
+   * A name that distinguishes the messages of one round. If it is empty, the message only announces that its sender is
+   * in this round, and with a note also that it makes progress.
+   */
   part: z.string().max(64),
   /** Number of values, and of the bytes that encode them. */
   length: z.int().min(0),
   bytes: z.int().min(0),
-  /** Name of their encoding, its settings included. */
+  /** The name of the values' encoding, its settings included. */
   format: z.string().max(64),
   /** What the algorithm sends along with the values. */
   notes: z.array(z.int()).max(4),
@@ -32,9 +35,9 @@ const answer = z.object({
 })
 
 /**
- * Messages between the members of a peer group. One stream from each peer to each other, in one direction: for every message
- * a header as JSON, then its values, encoded. The stream stays open for the messages that follow. The receiver answers each
- * message, in the same order.
+ * The protocol of averaging rounds. Each member opens one stream to each other, and sends on it for every message a
+ * header as JSON, and then the encoded values. The stream stays open for the messages that follow. The receiver answers
+ * each message, in the same order.
  */
 export const ROUND_PROTOCOL = declareProtocol({
   id: '/murmuration/round/1.0.0',

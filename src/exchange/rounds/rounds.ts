@@ -19,16 +19,19 @@ import { Stragglers } from './stragglers.ts'
 import { Waits } from './waits.ts'
 
 export interface RoundsInit {
-  /** Names the streams. @default that of the averaging algorithms */
+  /** The protocol id of the streams. @default that of the averaging algorithms */
   protocol?: string
-  /** Milliseconds of a round without progress. */
+  /** The milliseconds without progress after which an averaging round fails. */
   timeout: number
   /** Largest number of values of a message. */
   longest: number
   counters: AveragingCounters
-  /** Members without whom a round is useless. It then does not pay to leave out a slow one early, or at all. */
+  /**
+   * The fewest members with which a round is of use. If this is set, a slow member is left out late, and never from a
+   * group this small.
+   */
   fewest?: number
-  /** Members below which a round ends at once, as 'no-partner'. @default 2 */
+  /** With fewer members than this, a round ends at once as 'no-partner'. @default 2 */
   smallest?: number
 }
 
@@ -50,17 +53,18 @@ type RoundsComponents = Pick<
 }
 
 /**
- * Rounds that a peer skips at once because another one is ahead, at most. Whatever a malicious peer claims, the numbers do not
- * run out; peers that need one that was led too far ahead learn its round from it, and follow.
+ * The most rounds that a peer skips at once because another one is ahead. Whatever a malicious peer claims, the numbers
+ * thus do not run out. Peers that need one that was led too far ahead learn its round from it, and follow.
  */
 const MAX_ROUNDS_SKIPPED = 2 ** 20
 
-/** Milliseconds between two looks at the membership view, and after a stream broke. */
+/** Milliseconds between two checks of the membership view, and the pause after a stream broke. */
 const MEMBERSHIP_POLL_MS = 250
 
 /**
- * Milliseconds after which the members of a round are asked whether they are still there; doubled each time. A peer that has completed a
- * message within as many does not ask yet: all would ask all, and make a long round longer.
+ * Milliseconds after which the members of a round are asked whether they are still there. The time doubles after each
+ * question. A peer that has completed a message within this time does not ask yet, since all would ask all, and make a
+ * long round longer.
  */
 const LATE_MS = 2000
 
@@ -75,12 +79,13 @@ const rollCallMs = (others: number): number =>
   others <= SMALL_SWARM ? LATE_MS : others <= ALL_ASKED ? 15_000 : Infinity
 
 /**
- * How long one peer may hold up a round: so many milliseconds, or as many times as long as the latest rounds took with the training before
- * them, whichever is more; but at most this share of the timeout, so that the others can get through without it.
+ * How long one peer may hold up a round: `least` milliseconds, or `usual` times as long as the latest rounds took with
+ * the training before them, whichever is more. It is at most the share `most` of the timeout, so that the others can
+ * get through without that peer.
  */
 const PATIENCE = { least: 24_000, usual: 8, most: 3 / 4 }
 
-/** Values a millisecond: 1 Mb/s, which the first round may take. */
+/** The rate that is assumed for the first round, in values a millisecond: 1 Mb/s in float32. */
 const FIRST_RATE = 32
 
 /** One attempt at a round. */
@@ -92,11 +97,12 @@ interface Attempt {
 }
 
 /**
- * Rounds in which all peers that train take part, each when it gets there; the first waits for the last. The members are those
- * of each peer's own membership view: where two views differ, their messages do not match, and both look again until they
- * agree. The number of a round is a logical clock (Lamport 1978): a peer that needs another one and learns that it is in a later
- * round goes there, so a peer that came late or missed a round is soon in step. Only peers that are needed count. A round that
- * fails is tried again under a later number, where the others follow.
+ * Runs averaging rounds, in which all peers that train take part, each when it gets there; the first waits for the
+ * last. The members are those of each peer's own membership view: where two views differ, their messages do not match,
+ * and both look again until they agree. The number of a round is a logical clock (Lamport 1978): a peer that needs
+ * another one and learns that it is in a later round goes there, so a peer that came late or missed a round is soon in
+ * step. Only peers that are needed count. A round that fails is tried again under a later number, where the others
+ * follow.
  *
  * Members complete a round at different times, and a second attempt would give the slower ones another result. So a member calls `drain`
  * before it leaves the others' views, and no change of the view ends an attempt whose values are still arriving.
@@ -123,7 +129,7 @@ export class Rounds {
   #next = 1
   /** When the last round was over. */
   #ended = 0
-  /** Milliseconds from one round to the next: the most of late. */
+  /** The usual milliseconds from one round to the next, which follow the longest recent ones. */
   #usual: number
 
   constructor(components: RoundsComponents, init: RoundsInit) {
@@ -164,7 +170,10 @@ export class Rounds {
     this.#mailbox.stop()
   }
 
-  /** Waits until no member is still in the round that this peer has completed. Never rejects. */
+  /**
+   * Waits until no member is still in the round that this peer has completed. Call it before this peer leaves the
+   * others' membership views. It never rejects.
+   */
   async drain(signal: AbortSignal): Promise<void> {
     const completed = this.#completed
     if (!completed) return
@@ -179,21 +188,25 @@ export class Rounds {
     return this.#init.timeout + (this.#components.stragglers?.patienceMs ?? 0)
   }
 
-  /** Of a round that began now. Those that were absent are asked again, since no round may come to do that. */
+  /**
+   * The number of members that a round would have if it began now. Absent peers are probed again, since no round may
+   * come to do that.
+   */
   countMembers(): number {
     this.#rollCall.recall(this.#stopping.signal)
     return this.#others().length + 1
   }
 
-  /** See `Disputes.refuse`. */
+  /** Tells all members that this peer will not be in a group with these peers: see `Disputes.refuse`. */
   async exclude(peers: readonly string[], signal: AbortSignal): Promise<void> {
     await this.#disputes.refuse(peers, signal)
   }
 
   /**
-   * Takes part in the next round. Never rejects. 'no-partner' if this peer trains alone.
-   * @param task returns the root mean square of the change that it is going to make. Runs again from the start when the
-   *   membership changed meanwhile, and so must have no effect.
+   * Takes part in the next averaging round. Call it after `start`, and only for one round at a time. It never rejects,
+   * and resolves with 'no-partner' if this peer trains alone.
+   * @param task does the round's work, and returns the root mean square of the change that it is going to make. It runs
+   * again from the start if the membership changed meanwhile, and so must have no effect.
    */
   async runRound(task: (group: PeerGroup) => Promise<number>, signal: AbortSignal): Promise<ExchangeOutcome> {
     const { clock } = this.#components
@@ -248,7 +261,10 @@ export class Rounds {
     }
   }
 
-  /** @returns why to try again, in another round, if the task did not get through */
+  /**
+   * Runs the task once, with the current members. @returns why to try again in another round, if the task did not get
+   * through
+   */
   async #attempt(
     task: (group: PeerGroup) => Promise<void>,
     others: readonly string[],
@@ -296,7 +312,7 @@ export class Rounds {
     }
   }
 
-  /** The group, with a note of who is needed and who takes how long. */
+  /** Wraps an attempt's group so that it records which peers are needed, and how long each takes. */
   #noting({ group, waits, over }: Attempt): PeerGroup {
     const send: PeerGroup['send'] = async (to, ...message) => {
       await this.#completed?.delivered(to, over.signal)
@@ -323,7 +339,10 @@ export class Rounds {
     if (!this.#stopping.signal.aborted) this.#mailbox.announceRound(receivers, this.#next)
   }
 
-  /** A message may not have arrived: its attempt fails or, if that is over, its receiver learns that it need not wait. */
+  /**
+   * Handles a message that may not have arrived. Its attempt fails or, if that is over, its receiver learns that it
+   * need not wait.
+   */
   #lost(to: string, error: unknown, attempt: AbortController): void {
     if (attempt === this.#current?.over) attempt.abort(error)
     else if (!this.#announced.has(attempt) && !this.#stopping.signal.aborted) {
@@ -331,7 +350,10 @@ export class Rounds {
     }
   }
 
-  /** Ends the attempt when the membership view has changed; sees to it that it does when members have fallen silent. */
+  /**
+   * Watches an attempt, and ends it when the membership view has changed. It probes members that have fallen silent, so
+   * that the view does change.
+   */
   async #endWhenSuperseded({ group, over, waits }: Attempt): Promise<void> {
     const { clock, transport, recheck } = this.#components
     const begun = clock.now()
@@ -341,6 +363,7 @@ export class Rounds {
     let isAnnounced = false
     while (!over.signal.aborted) {
       const slept = clock.now()
+      // The sleep rejects only when the attempt is over, which ends this loop.
       await clock.sleep(MEMBERSHIP_POLL_MS, over.signal).catch(() => {})
       if (waits.done > progress.done) progress = { done: waits.done, at: slept }
       if (clock.now() - begun >= patience && clock.now() - progress.at >= LATE_MS) {
@@ -378,19 +401,25 @@ export class Rounds {
     }
   }
 
-  /** An attempt that is moving may be complete at other members, so it ends only if this peer waits for one that has gone. */
+  /**
+   * Whether a change of the view ends an attempt. One whose values are moving may be complete at other members, so it
+   * ends only if this peer waits for a member that has gone.
+   */
   #isSuperseded(others: readonly string[], waits: Waits, isMoving: boolean): boolean {
     const present = new Set(this.#others())
     const gone = others.filter(peer => !present.has(peer))
     return isMoving ? gone.some(peer => waits.isPending(peer)) : gone.length > 0 || present.size > others.length
   }
 
-  /** A site that has taken part before. A late answer to one probe must not cost its place in the round. */
+  /**
+   * Whether a peer is a site that has taken part before. A late answer to one probe must not cost such a site its place
+   * in the round.
+   */
   #isNeeded(peer: string): boolean {
     return this.#stragglers !== undefined && this.#mailbox.hasReached(peer, 1)
   }
 
-  /** Those that take part, as far as this peer knows. */
+  /** The other peers that take part, as far as this one knows. */
   #others(): readonly string[] {
     return this.#disputes.without(this.#rollCall.present(this.#components.others()))
   }
@@ -410,7 +439,7 @@ export class Rounds {
     return Math.min(PATIENCE.most * timeout, Math.max(PATIENCE.least, PATIENCE.usual * this.#usual))
   }
 
-  /** Once for each message: the next round fails in the same way. */
+  /** Warns once of each impossible topology, since the next round fails in the same way. */
   #warn(message: string): void {
     if (message === this.#warned) return
     this.#warned = message
@@ -425,7 +454,10 @@ export class Rounds {
     counters.bytesReceived += received
   }
 
-  /** In a round neither of two peers is first. They are reported as initiator in turns, so that their exchange counts once. */
+  /**
+   * Whether this peer is reported as the initiator towards a partner. In a round neither is first, so they take turns,
+   * and their exchange counts once.
+   */
   #initiates(round: number, partner: string): boolean {
     return this.#components.transport.id < partner === (round % 2 === 0)
   }
@@ -448,7 +480,7 @@ export class Rounds {
   }
 }
 
-/** The membership view changed: the next attempt takes the peers that train now. */
+/** Ends an attempt because the membership view has changed. The next attempt takes the peers that train now. */
 class Superseded extends Error {
   override readonly name = 'Superseded'
 }

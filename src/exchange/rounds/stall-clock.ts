@@ -3,15 +3,16 @@ import { SLOWEST_LINK } from '../../core/slowest-link.ts'
 
 const LONGEST_PERIOD_MS = 8000
 
-/** Periods for which a sign of progress counts. */
+/** The number of periods for which a sign of progress counts. */
 const VALID_PERIODS = 2
 
-/** What a member receives for each value in a dense round. */
+/** The bytes that a member receives for each value in a dense averaging round. */
 const BYTES_A_VALUE = 8
 
 /**
- * The time in which a round makes no progress. It stands still while values arrive here or at another member: in a ring, most members
- * see nothing while one slow link works. A round gains at most what the slowest link would need, whatever members claim.
+ * A clock for the time in which an averaging round makes no progress. It stands still while values arrive here or at
+ * another member: in a ring, most members see nothing while one slow link works. A round gains at most what the slowest
+ * link would need, whatever members claim.
  */
 export class StallClock {
   readonly #clock: Clock
@@ -28,13 +29,13 @@ export class StallClock {
     this.#allowance = (BYTES_A_VALUE * longest) / SLOWEST_LINK
   }
 
-  /** @param bytes received in all rounds */
+  /** Renews the allowance for a new round. @param bytes the bytes received in all rounds so far */
   beginRound(bytes: number): void {
     this.#left = this.#allowance
     this.#sample = { at: this.#clock.now(), bytes }
   }
 
-  /** True once a period, if enough has arrived in it. */
+  /** Whether enough bytes have arrived in the period that has just ended. It is true at most once a period. */
   hasMoved(bytes: number): boolean {
     const [last, at] = [this.#sample, this.#clock.now()]
     if (at - last.at < this.#period) return false
@@ -53,7 +54,7 @@ export class StallClock {
     return this.#clock.now() < this.#movingUntil && this.#left > 0
   }
 
-  /** @returns how many of these milliseconds were without progress */
+  /** Accounts for time that has passed. @returns how many of these milliseconds were without progress */
   pass(ms: number): number {
     const moving = this.isMoving ? Math.min(ms, this.#left) : 0
     this.#left -= moving
@@ -61,7 +62,7 @@ export class StallClock {
     return ms - moving
   }
 
-  /** Time that counts against no deadline. */
+  /** Accounts for time that counts against no deadline. */
   hold(ms: number): void {
     this.#stoodStill += ms
   }

@@ -1,13 +1,22 @@
 import type { PeerId } from '../../network/transport.ts'
 import type { StragglerPolicy } from '../averager.ts'
 
-/** Over all rounds, a member is awaited for at most this many times the patience, plus this many times this peer's own computing. */
+/**
+ * Over all averaging rounds, a member is awaited for at most this many times the patience, plus this many times this
+ * peer's own computing.
+ */
 const IN_ALL = { patiences: 3, computing: 100 }
 
-/** Members that wait announce their round after two seconds. Until that has arrived, a ring cannot tell whom it waits for. */
+/**
+ * The wait after which the awaited members are named. Members that wait announce their round after two seconds, and
+ * until that has arrived, a ring cannot tell whom it waits for.
+ */
 const KNOWN_AFTER_MS = 4000
 
-/** Decides how long a round waits for live members that have not reached it, because they still compute, evaluate or load data. */
+/**
+ * Decides how long an averaging round waits for live members that have not reached it, because they still compute,
+ * evaluate or load data.
+ */
 export class Stragglers {
   readonly #policy: StragglerPolicy
   #heldMs = new Map<PeerId, number>()
@@ -19,7 +28,11 @@ export class Stragglers {
     this.#policy = policy
   }
 
-  /** @param computingMs this peer's time since the last round @param others all that train */
+  /**
+   * Begins the wait of a new round.
+   * @param computingMs this peer's time since the last round
+   * @param others all other peers that train
+   */
   beginRound(computingMs: number, others: readonly PeerId[]): void {
     this.#computingMs += computingMs
     this.#waitedMs = 0

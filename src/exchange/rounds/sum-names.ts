@@ -2,14 +2,18 @@ import type { SumName } from '../../core/parameters.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from './peer-group.ts'
 
-// What a member brings to a round, as one integer. Earlier releases know only the first two, or send 0 for both.
+// What a member brings to an averaging round is coded as one integer. Earlier releases know only the first two codes,
+// or send 0 for both.
 const WHOLE_GRADIENT = 1
 export const PARAMETERS = 2
 
-/** Attempts at one sum. Members that bring something earlier give way after one round, so more would only serve one that lies. */
+/**
+ * The most attempts at one sum. Members that bring something earlier give way after one round, so more would only serve
+ * one that lies.
+ */
 export const SUM_ATTEMPTS = 4
 
-/** The bits above those of the two kinds. */
+/** The place values of the fields of a `SumName`, above the bits of the two kinds. */
 const [OVERFLOW, TENSORS, PLACE] = [4, 8, 2 ** 35]
 
 export const codeOf = ({ place, tensors, overflows }: SumName = { place: 0, tensors: 0 }): number =>
@@ -24,7 +28,10 @@ export function actionFor(own: number, all: readonly number[]): 'sum' | 'retry' 
   return own % TENSORS < OVERFLOW && all.every(code => code === own || code === 0) ? 'sum' : 'skip'
 }
 
-/** The same in a trip of its own, for a user's rule, whose messages have no room for names. */
+/**
+ * Exchanges the names of sums in a trip of its own, and then decides as `actionFor` does. This is for a user's rule,
+ * whose messages have no room for names.
+ */
 export async function agreeOnSum(group: PeerGroup, name: SumName): Promise<ReturnType<typeof actionFor>> {
   const [own, nothing, format] = [codeOf(name), new Float32Array(0), wireFormat('float32')]
   const others = group.members.filter(peer => peer !== group.self)

@@ -7,19 +7,23 @@ interface Wait {
 }
 
 /**
- * For which peers this one waits in an attempt at a round, and for how long it has in all: a peer may also be slow message by message. Time
- * passes only by `pass`, so that a process that was frozen or had no processor does not blame others for it.
+ * Tracks the peers that this one waits for in an attempt at an averaging round, and how long it has waited for each in
+ * all, since a peer may also be slow message by message. Time passes only by `pass`, so that a process that was frozen
+ * or had no processor does not blame others for it.
  */
 export class Waits {
   readonly #waits = new Map<PeerId, Wait>()
   #done = 0
 
-  /** @param before of the last attempt at the same round: a peer that makes all others begin again is no faster for it */
+  /**
+   * @param before the waits of the previous attempt, which carry over: a peer that makes all others begin again is no
+   * faster for it
+   */
   constructor(before?: Waits) {
     if (before) for (const [peer, { ms }] of before.#waits) this.#waits.set(peer, { pending: 0, ms })
   }
 
-  /** Messages that were sent and received. */
+  /** The number of messages that were sent and received. */
   get done(): number {
     return this.#done
   }
@@ -45,7 +49,7 @@ export class Waits {
     return (this.#waits.get(peer)?.pending ?? 0) > 0
   }
 
-  /** The one that has taken the longest of those for which this peer waits now. */
+  /** The peer that has taken the longest, among those for which this one waits now. */
   longest(): { peer: PeerId; ms: number } | undefined {
     const waits = [...this.#waits].flatMap(([peer, { pending, ms }]) => (pending > 0 ? { peer, ms } : []))
     return waits.sort((a, b) => b.ms - a.ms)[0]

@@ -5,24 +5,27 @@ import { copyLong } from '../../core/long-vector.ts'
 import type { Stamp } from '../../core/parameters.ts'
 import { fingerprint } from '../rounds/fingerprint.ts'
 
-/** Milliseconds for which a site waits for a mean that another has already, and between two looks. */
+/** The longest wait for a mean that another site has already, and the time between two checks, in milliseconds. */
 const MS = { most: 15_000, look: 100 }
 
 /** The last mean of a secure run, or its starting model: the only parameters that a site shows to anybody. */
 export class CommonMean {
-  /** Replaced as a whole, never changed. Undefined at a site that resumed from parameters of its own, until its first round. */
+  /**
+   * The mean's parameters, which are replaced as a whole and never changed. Undefined at a site that resumed from
+   * parameters of its own, until its first averaging round.
+   */
   values: Float32Array | undefined
   fingerprint = 0
-  /** Secure sums that led to it, as far as this site knows. */
+  /** The number of secure sums that led to the mean, as far as this site knows. */
   generation = 0
-  /** This site's step when it got them. */
+  /** This site's step when it got the mean. */
   step = 0
 
   get isEmpty(): boolean {
     return this.values === undefined
   }
 
-  /** Keeps `values` without a copy. */
+  /** Takes `values` as the new mean, without a copy. The caller must not change them afterwards. */
   set(values: Float32Array, { generation, step }: { generation: number; step: number }): void {
     this.values = values
     this.fingerprint = fingerprint(values)
@@ -30,7 +33,10 @@ export class CommonMean {
     this.step = step
   }
 
-  /** Copies the mean of this generation or a later one, whose round may still be under way. @returns undefined without a mean */
+  /**
+   * Copies the mean of this generation or a later one, whose averaging round may still be under way. @returns undefined
+   * without a mean
+   */
   async copy(
     into: LongVector,
     { generation = 0 },
@@ -45,7 +51,9 @@ export class CommonMean {
     return copied
   }
 
-  /** As `ParameterHost.snapshot`. @throws MurmurError `STATE_UNAVAILABLE` */
+  /**
+   * Copies a range of the mean, as `ParameterHost.snapshot` copies parameters. @throws MurmurError `STATE_UNAVAILABLE`
+   */
   async snapshot(offset: number, into: Float32Array): Promise<Stamp> {
     if (!this.values) throw new MurmurError({ code: 'STATE_UNAVAILABLE', message: 'This site holds no common mean' })
     into.set(this.values.subarray(offset, offset + into.length))

@@ -6,9 +6,10 @@ import type { PeerId } from '../../network/transport.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
 
-// A secure round opens with every member's position, which holds none of its parameters. All derive the same plan from these.
+// A secure averaging round opens with every member's position, which holds none of its parameters. All derive the same
+// plan from these.
 
-/** In a smaller group, whoever knows the sum knows too much about the others. */
+/** The smallest group of a secure sum. In a smaller one, whoever knows the sum knows too much about the others. */
 export const LEAST_MEMBERS = 4
 
 /** The default of `every`, which a short run of sites with their own data shortens. */
@@ -26,27 +27,27 @@ export const secure = () =>
 const count = z.int().min(0)
 const flag = z.number().transform(Boolean)
 
-/** In the order on the wire. */
+/** Where a member stands in the run. The fields are in their order on the wire. */
 const position = z.object({
-  /** Of its common mean; the generation is -1 without one. */
+  /** The fingerprint of the member's common mean. Without a mean, `generation` is -1. */
   fingerprint: count,
   generation: z
     .int()
     .min(-1)
     .max(2 ** 40),
-  /** Its steps that are in no sum yet. */
+  /** The member's steps that are in no sum yet. */
   fresh: count,
-  /** Its steps still to make; -1 if unknown. */
+  /** The steps that the member has still to make; -1 if unknown. */
   remaining: z.int().min(-1),
-  /** Most steps that it makes between two rounds. */
+  /** The most steps that the member makes between two averaging rounds. */
   period: z.number().min(1),
-  /** How much it should count in the model; 0 if like the others. */
+  /** How much the member should count in the model; 0 if like the others. */
   share: z.number().min(0),
   isFinished: flag,
-  /** Whether it expects a site that is not in the round. */
+  /** Whether the member expects a site that is not in the averaging round. */
   awaitsSite: flag,
   hasMoments: flag,
-  /** Whether its change from the common mean is too large for the fine fixed point. */
+  /** Whether the member's change from the common mean is too large for the fine fixed point. */
   needsRange: flag,
 })
 
@@ -54,13 +55,17 @@ export type Position = z.output<typeof position> & { peer: PeerId }
 
 const FIELDS = position.keyof().options
 
-/** The first fields travel as notes, which keep large integers exact. */
+/** The number of first fields that travel as notes, which preserve large integers exactly. */
 const NOTES = 4
 
 /** A weight stays within this factor of the median, or the mean would be one site's parameters. */
 const WEIGHT_RANGE = 10
 
-/** @returns those of all members, in their order @throws MurmurError `MESSAGE_INVALID` */
+/**
+ * Sends this site's position to all members, and receives theirs.
+ * @returns the positions of all members, in their order
+ * @throws MurmurError `MESSAGE_INVALID`
+ */
 export async function swapPositions(group: PeerGroup, own: Position): Promise<Position[]> {
   const numbers = FIELDS.map(field => Number(own[field]))
   const [notes, values] = [numbers.slice(0, NOTES), Float32Array.from(numbers.slice(NOTES))]
@@ -77,13 +82,19 @@ export async function swapPositions(group: PeerGroup, own: Position): Promise<Po
   return await Promise.all(heard)
 }
 
-/** Whose changes are added up. A site without new steps would hide nobody, since all know that it adds zeros. */
+/**
+ * Selects the members whose changes are added up; none if they are too few. A site without new steps would hide nobody,
+ * since all know that it adds zeros.
+ */
 export function contributors(all: readonly Position[]): Position[] {
   const fresh = all.filter(each => each.fresh > 0)
   return fresh.length >= LEAST_MEMBERS ? fresh : []
 }
 
-/** In (0, 1]: its share over its steps, so that more steps buy no influence (Wang et al. 2020, arXiv:2007.07481). */
+/**
+ * A site's weight in the sum, in (0, 1]. It is its share divided by its steps, so that more steps buy no influence
+ * (Wang et al. 2020, arXiv:2007.07481).
+ */
 export function weightOf(peer: PeerId, group: readonly Position[]): number {
   const weights = boundedWeights(group)
   return weights[group.findIndex(each => each.peer === peer)]! / Math.max(...weights)
@@ -91,7 +102,7 @@ export function weightOf(peer: PeerId, group: readonly Position[]): number {
 
 type Weighed = Pick<Position, 'share' | 'fresh'>
 
-/** The weights of an unmasked sum, relative to the median. @param largest bounds the shares */
+/** The weights of an unmasked sum, relative to the median. @param largest returns the bound on the shares */
 export function plainWeights(group: readonly Weighed[], largest = (_: number[]): number => Infinity): number[] {
   const usualShare = median(group.flatMap(({ share }) => share || [])) || 1
   const shares = group.map(({ share }) => share || usualShare)
@@ -105,21 +116,25 @@ export function plainWeights(group: readonly Weighed[], largest = (_: number[]):
 export const boundedWeights = (group: readonly Weighed[]): number[] => plainWeights(group, largestHidden)
 
 /**
- * Each of the two largest sites can subtract itself from a sum, so the remaining ones must hide the other. Independent gradients add
- * up by their squares: at this share, the remaining sites make a third of what is left.
+ * The largest share that a sum still hides. Each of the two largest sites can subtract itself from a sum, so the
+ * remaining ones must hide the other. Independent gradients add up by their squares: at this share, the remaining sites
+ * make a third of what is left.
  */
 function largestHidden(shares: readonly number[]): number {
   const remaining = shares.toSorted((a, b) => b - a).slice(2)
   return Math.sqrt(2 * remaining.reduce((sum, share) => sum + share * share, 0)) || Infinity
 }
 
-/** A site's part of what a round adds to the model. */
+/** A site's share of what an averaging round adds to the model. */
 export function influenceOf(peer: PeerId, group: readonly Position[]): number {
   const parts = boundedWeights(group).map((weight, i) => weight * group[i]!.fresh)
   return parts[group.findIndex(each => each.peer === peer)]! / parts.reduce((sum, part) => sum + part)
 }
 
-/** Steps until the next round. All take the same fraction of what they have left, so their last steps fall into one sum. */
+/**
+ * A site's steps until the next averaging round. All take the same fraction of what they have left, so their last steps
+ * fall into one sum.
+ */
 export function stepsOfTurn({ remaining, period }: Position, all: readonly Position[]): number {
   if (remaining <= 0) return period
   const left = all.flatMap(each => (each.isFinished ? [] : each.remaining > 0 ? each.remaining : Infinity))
@@ -131,7 +146,10 @@ export function stepsOfTurn({ remaining, period }: Position, all: readonly Posit
   return fraction >= 1 ? remaining : Math.min(remaining - 1, Math.round(fraction * remaining))
 }
 
-/** Groups that are too small for a secure sum become one, or join another. */
+/**
+ * Regroups members so that each group is large enough for a secure sum. Groups that are too small become one, or join
+ * another.
+ */
 export function largeEnough<T>(groups: readonly (readonly number[])[], members: readonly T[]): T[][] {
   const large = groups.filter(group => group.length >= LEAST_MEMBERS)
   const rest = [...members.keys()].filter(rank => !large.some(group => group.includes(rank)))

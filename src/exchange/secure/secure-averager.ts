@@ -37,13 +37,13 @@ import {
   Summands,
 } from './summands.ts'
 
-/** The positions have said it all. */
+/** The opening of a sum has no fields of its own, because the positions have said it all. */
 const opening = z.object({})
 
 interface SecureInit {
-  /** Most local steps between two rounds. */
+  /** The most local steps between two averaging rounds. */
   every: number
-  /** Seconds for a round. */
+  /** The timeout of an averaging round, in seconds. */
   timeout: number
   /** Divides the sites in all rounds but the last. @default they are one group */
   groupsOf?(sites: number, round: number): Grouping
@@ -54,17 +54,20 @@ export type RemainingWork = Pick<Position, 'remaining' | 'share' | 'isFinished' 
 
 export interface Meeting {
   outcome: ExchangeOutcome
-  /** Of the members; none if the round failed. */
+  /** The positions of the members; none if the averaging round failed. */
   positions: readonly Position[]
   /** Whether all had one mean already, and nothing to add to it. */
   isSettled: boolean
-  /** Steps that this site makes before the next round. */
+  /** Steps that this site makes before the next averaging round. */
   steps: number
 }
 
 const OPEN_ENDED: RemainingWork = { remaining: -1, share: 0, isFinished: false, awaitsSite: false }
 
-/** Rounds of secure sums of changes to the whole model. A site sends its position, masked values and the common mean, and nothing else. */
+/**
+ * Averages the whole model in rounds of secure sums of the sites' changes. A site sends its position, masked values and
+ * the common mean, and nothing else.
+ */
 export class SecureAverager implements Averager {
   readonly hosts: readonly string[]
   weight: number | undefined
@@ -87,7 +90,10 @@ export class SecureAverager implements Averager {
   readonly #turns = new Semaphore(1)
   #step = 0
   #turn = { from: 0, to: 0 }
-  /** Steps since a sum may have become known. Values never enter a second sum, whose difference to the first would expose a site. */
+  /**
+   * The steps since a sum of this site's values may have become known. Values never enter a second sum, whose
+   * difference to the first would expose a site.
+   */
   #fresh = { parameters: 0, moments: 0 }
   #overflow: unknown
 
@@ -103,7 +109,7 @@ export class SecureAverager implements Averager {
     const allocate = (): Float32Array<SharedArrayBuffer> => parameters.allocate(this.#summands.length)
     this.#buffers = { own: parameters.allocate(length), values: allocate(), received: allocate() }
     this.#rounds = new Rounds(
-      // Also sites that have finished, which need the last mean.
+      // Sites that have finished take part too, since they need the last mean.
       { ...components, others: () => partners(this.hosts[0]!) },
       {
         protocol: SECURE_PROTOCOL.id,
@@ -138,7 +144,10 @@ export class SecureAverager implements Averager {
     return meeting?.outcome ?? 'not-finite'
   }
 
-  /** Takes part in one round. The trainer must be idle. @throws MurmurError `VALUES_INVALID` if its parameters cannot be masked */
+  /**
+   * Takes part in one averaging round. Call it only while the trainer is idle.
+   * @throws MurmurError `VALUES_INVALID` if this site's parameters cannot be masked
+   */
   meet(remainingWork: () => RemainingWork, signal: AbortSignal): Promise<Meeting> {
     return this.#turns.run(async () => {
       let positions: Position[] = []
@@ -165,7 +174,7 @@ export class SecureAverager implements Averager {
     const { own, values } = this.#buffers
     const origin = this.#mean.values
     await parameters.snapshot(0, own)
-    // With room for the rounding of a move to a newer mean.
+    // The doubled scale leaves room for the rounding of a move to a newer mean.
     const fitsFine = origin && this.#summands.encode(own, 1, { origin, scale: 2 * FINE_SCALE, members }, values)
     const sharesMoments = contribution !== undefined && contribution.moments !== 'none' && this.#fresh.moments > 0
     return {
@@ -190,7 +199,8 @@ export class SecureAverager implements Averager {
   async #mix(group: PeerGroup, all: readonly Position[]): Promise<void> {
     const newest = all.reduce((a, b) => (b.generation > a.generation ? b : a))
     const differing = all.filter(each => each.fingerprint !== newest.fingerprint)
-    // They first move their changes to the newest mean, or their old parameters would undo the others' work.
+    // Sites that are behind first move their changes to the newest mean, or their old parameters would undo the others'
+    // work.
     const behind = contributors(all).filter(each => differing.includes(each) && each.generation < newest.generation)
     await this.#passMean(group, 'newest', newest, behind)
     const fresh = contributors(all).map(each =>
@@ -219,7 +229,10 @@ export class SecureAverager implements Averager {
     await this.#adopt(mean, source.generation)
   }
 
-  /** Sites that come from different groups hold different means. They measure from a rough copy of one, so the sum averages those too. */
+  /**
+   * Agrees on the origin and scale of a sum. Sites that come from different groups hold different means, so they
+   * measure from a rough copy of one, and the sum averages those too.
+   */
   async #fixedPoint(group: PeerGroup, mates: readonly Position[]): Promise<FixedPoint> {
     const [first, members, mean] = [mates[0]!, mates.length, this.#mean.values]
     if (mean && mates.every(each => each.fingerprint === first.fingerprint))

@@ -8,16 +8,16 @@ import { wordsOf } from '../sums/words.ts'
 
 export const RESOLUTION = 2 ** -20
 
-/** Values must be below this, so that their sum has 32 bits. */
+/** The limit below which each member's values must stay, so that their sum fits 32 bits. */
 const largestSummand = (members: number): number => ((2 ** 31 - members) * RESOLUTION) / members
 
 /** A running variance may be in the millions, so a statistic travels as its quotient and remainder by this. */
 const RADIX = 8
 
-/** Factor of a second moment's root, which brings the resolution to Adam's epsilon. */
+/** The factor on a second moment's root, which brings the resolution to Adam's epsilon. */
 const ROOT_SCALE = 64
 
-/** Factor of small changes, so that a step at a rate of 1e-7 is not rounded away. */
+/** The factor on small changes, so that a step at a rate of 1e-7 is not rounded away. */
 export const FINE_SCALE = 256
 
 /** What the members of a sum have agreed on. */
@@ -42,7 +42,7 @@ export class Summands {
     this.length = parameters + this.#statistics.length + 1
   }
 
-  /** @returns false if the sum could overflow */
+  /** Writes this site's summands into `into`. @returns false if the sum could overflow */
   encode(own: Float32Array, weight: number, { origin, scale, members }: FixedPoint, into: Float32Array): boolean {
     const exact = Math.round(weight / RESOLUTION) * RESOLUTION
     for (let i = 0; i < own.length; i++) into[i] = exact * scale * (own[i]! - origin[i]!)
@@ -66,12 +66,19 @@ export class Summands {
     return values
   }
 
-  /** Added to a site's own variance, the change of another one could make it negative. */
+  /**
+   * Sets the statistics in a change to zero. Added to a site's own variance, the change of another one could make it
+   * negative.
+   */
   omitStatistics(change: Float32Array): void {
     for (const at of this.#statistics) change[at] = 0
   }
 
-  /** Statistics have no say, since they may rightly grow a thousandfold in one round. @throws MurmurError `MESSAGE_INVALID`, `VALUES_INVALID` */
+  /**
+   * Refuses a mean that is not finite, or too far from this site's parameters. Statistics are not compared, since they
+   * may rightly grow a thousandfold in one averaging round.
+   * @throws MurmurError `MESSAGE_INVALID`, `VALUES_INVALID`
+   */
   requirePlausible(mean: Float32Array, own: Float32Array, scratch: Float32Array): void {
     requireFinite(mean)
     scratch.set(mean)
@@ -93,14 +100,20 @@ export function overflowError(members: number): MurmurError {
   return new MurmurError({ code: 'VALUES_INVALID', message })
 }
 
-/** Rounds up, since a second moment of zero would make the next step huge. */
+/**
+ * Writes the scaled roots of second moments into `into`. It rounds up, since a second moment of zero would make the
+ * next step huge.
+ */
 export function encodeRoots(second: Float32Array, members: number, into: Float32Array): void {
   const most = largestSummand(members) / 2
   for (let i = 0; i < second.length; i++)
     into[i] = Math.min(most, Math.ceil((ROOT_SCALE * Math.sqrt(second[i]!)) / RESOLUTION) * RESOLUTION)
 }
 
-/** Replaces `second`. No true mean is below this site's part of it, whether roots were cut off or a member lied. */
+/**
+ * Replaces `second` with the squares of the mean roots. No true mean is below this site's share of it, so that is the
+ * floor, whether roots were cut off or a member lied.
+ */
 export function decodeRoots(mean: Float32Array, members: number, second: Float32Array): void {
   const most = largestSummand(members)
   for (let i = 0; i < second.length; i++)

@@ -36,11 +36,11 @@ interface Member {
   tally: CallTally
   since: number
   channel: Channel
-  /** What it answered last. */
+  /** The member's latest answer. */
   answer: Float32Array<SharedArrayBuffer>
-  /** Why it ended the micro-batch. */
+  /** Why the member ended the micro-batch. */
   failure?: Error
-  /** One of its answers was too large to be an accident. */
+  /** Whether one of the member's answers was too large to be an accident. */
   isImplausible?: boolean
 }
 
@@ -56,7 +56,7 @@ export class SliceGroup implements SliceLink {
   /** The number of calls to each peer, and their shortest round trip. */
   readonly #distances = new Map<PeerId, { calls: number; ms: number }>()
   readonly #sizes = new UsualSize()
-  /** Memory for answers, which is used again: it could not be freed. */
+  /** Vectors for answers that are free for reuse. Their memory cannot be released. */
   readonly #free: Float32Array<SharedArrayBuffer>[] = []
 
   constructor(components: SliceGroupComponents) {
@@ -109,7 +109,10 @@ export class SliceGroup implements SliceLink {
     }
   }
 
-  /** Asks the slices one after the other, in the order that all peers keep: else two micro-batches could wait for each other. */
+  /**
+   * Begins a micro-batch at each of the other slices. All peers ask them in the same order, or two micro-batches could
+   * wait for each other.
+   */
   async #begin(id: string, trains: boolean, signal: AbortSignal): Promise<void> {
     if (trains) await this.#awaited.complete(signal)
     const members: Member[] = []
@@ -128,7 +131,7 @@ export class SliceGroup implements SliceLink {
     const since = choice.begin(peer)
     let opened: Channel | undefined
     try {
-      // It may be busy with the micro-batches of others.
+      // The host may be busy with the micro-batches of others.
       const converse = async (present: AbortSignal) => {
         opened = await transport.open(peer, SLICE_PROTOCOL.id, present, this.#bytes(trains))
         const sent = clock.now()
@@ -163,7 +166,7 @@ export class SliceGroup implements SliceLink {
     warn(telemetry, 'form', message)
   }
 
-  /** What travels in one stream, both ways. */
+  /** The bytes that travel in one stream, both ways. */
   #bytes(trains: boolean): number {
     const { activations, layers } = this.#c.slice
     return 2 * (trains ? 2 : 1) * layers * VALUES.encodedLength(activations)
@@ -225,7 +228,10 @@ export class SliceGroup implements SliceLink {
   }
 }
 
-/** Calls of which the shortest round trip counts, and from how many milliseconds on it is a problem. A busy peer answers late, too. */
+/**
+ * A peer's distance is the shortest round trip of this many calls, since a busy peer answers late too. From `FAR_MS`
+ * on, it is a problem.
+ */
 const MEASURED = 16
 const FAR_MS = 5
 
@@ -233,7 +239,7 @@ function rethrow(results: readonly PromiseSettledResult<unknown>[]): void {
   for (const result of results) if (result.status === 'rejected') throw result.reason
 }
 
-/** No other peer could do better. */
+/** The error for this peer's own non-finite values, with which no other host could do better. */
 function diverged(): MurmurError {
   const message = 'The values of a micro-batch are not finite: lower the learning rate'
   return new MurmurError({ code: 'VALUES_INVALID', message })

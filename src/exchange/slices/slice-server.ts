@@ -52,7 +52,7 @@ export class SliceServer {
     return await this.#places.run(channel.peer, signal, inner => this.#compute(channel, trains, buffers, inner))
   }
 
-  /** All passes of a micro-batch. */
+  /** Computes all passes of a micro-batch. */
   async #compute(channel: Channel, trains: boolean, buffers: CallBuffers, signal: AbortSignal): Promise<true> {
     const { clock, slice } = this.#c
     const id = randomId()

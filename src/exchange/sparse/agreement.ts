@@ -18,7 +18,7 @@ import type { SparseComponents } from './shared-sum.ts'
 /** Milliseconds between two questions to the sites that are not ready. */
 const ASKING_MS = { first: 100, most: 2000 }
 
-/** Fills or repairs in a row that may bring nothing, before a site goes on without them. */
+/** The number of fills or repairs in a row that may bring nothing, before a site goes on without them. */
 const ATTEMPTS = 6
 
 const DIGEST_BYTES = 16
@@ -34,11 +34,15 @@ interface AgreementComponents extends SparseComponents, SparseState {
 }
 
 /**
- * The end of a run. Sites stop taking new updates, fetch those that any of them holds, and compare digests. These differ only after a fork,
- * or where a sum has left the range of the grid. The minority then fetches the pieces that differ.
+ * Brings all sites to one model at the end of a run. Sites stop taking new updates, fetch those that any of them holds,
+ * and compare digests. These differ only after a fork, or where a sum has left the range of the grid. The minority then
+ * fetches the pieces that differ.
  */
 export class Agreement {
-  /** Once the model is complete. It stays the same after a repair, so that all sites count the same votes. */
+  /**
+   * This site's holdings and digest, set once its model is complete. The vote stays the same after a repair, so that
+   * all sites count the same votes.
+   */
   vote: Holdings | undefined
   /** The sites that voted for the model with which this one ends. */
   holders: readonly PeerId[] = []
@@ -58,7 +62,7 @@ export class Agreement {
     )
   }
 
-  /** See `SharedModel.agree`. */
+  /** Arrives at one model with these sites, and returns those that took part: see `SharedModel.agree`. */
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): Promise<PeerId[]> {
     const { sum, parts, clock, transport } = this.#c
     // Votes are awaited for longer than another site can take to cast its own, whoever holds it up.
@@ -107,7 +111,9 @@ export class Agreement {
     })
   }
 
-  /** @returns the holdings of the sites that were ready in time */
+  /**
+   * Polls sites until all are ready, silent or out of time. @returns the holdings of the sites that were ready in time
+   */
   async #awaitAll(
     sites: () => readonly PeerId[],
     isReady: (holdings: Holdings) => boolean,
@@ -156,7 +162,10 @@ export class Agreement {
     }
   }
 
-  /** After a fork all pieces differ, so they wait in `staged` until they are checked. */
+  /**
+   * Fetches the pieces in which a leader's model differs, and adopts them. After a fork all pieces differ, so they wait
+   * in `staged` until they are checked.
+   */
   async #repair(leader: PeerId, wanted: Holdings, isMajority: boolean, signal: AbortSignal): Promise<void> {
     const { sum, run, clock, parameters } = this.#c
     const staged = scratchOf(parameters, sum.values.length)
@@ -182,7 +191,10 @@ export class Agreement {
     }
   }
 
-  /** @returns which pieces differ, and the squared distance from this site's */
+  /**
+   * Receives the differing pieces into `into`. @returns which pieces differ, and their squared distance from this
+   * site's
+   */
   async #fetchPieces(
     channel: Channel,
     into: LongVector,
@@ -202,7 +214,7 @@ export class Agreement {
     return fetched
   }
 
-  /** The result and the last checkpoint name the model by the same hash. */
+  /** Stores the model's hash, so that the result and the last checkpoint name the model by the same one. */
   #remember(sha256: string): void {
     const { hashes, version, values, pending } = this.#c.sum
     if (pending.flat().length === 0) hashes.set(version, [{ offset: 0, length: values.length, sha256 }])

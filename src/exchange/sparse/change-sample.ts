@@ -7,7 +7,10 @@ export const SKETCH_BYTES = 32
 const BITS = 8 * SKETCH_BYTES
 const SAMPLED = 4 * BITS
 
-/** In [0, 1), by the finalizer of MurmurHash3. All sites must sample alike, so this belongs to the protocol. */
+/**
+ * Maps an index to [0, 1), by the finalizer of MurmurHash3. All sites must sample alike, so this belongs to the
+ * protocol.
+ */
 function scramble(index: number): number {
   let hash = Math.imul(index ^ (index >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
@@ -20,7 +23,7 @@ export const sketchesLength = ({ matrices }: Part): number => SKETCH_BYTES * mat
 
 /** Follows a thousand values of a tensor, to tell how alike the sites' changes are, and how much of this one's was delivered. */
 export class ChangeSample {
-  /** Ascending, within the part. */
+  /** The sampled indices within the part, in ascending order. */
   readonly #places: Uint32Array
   readonly #latest = new Float32Array(SAMPLED)
   readonly #changed = new Float32Array(SAMPLED)
@@ -57,23 +60,30 @@ export class ChangeSample {
     return sketch
   }
 
-  /** Norms of the latest change and of the tensor, at the sampled places. @param values of the whole part */
+  /**
+   * The norms of the latest change and of the tensor, at the sampled places. @param values the values of the whole part
+   */
   norms(values: Float32Array): { change: number; tensor: number } {
     const squares = this.#places.reduce((sum, place) => sum + values[place]! ** 2, Number.MIN_VALUE)
     return { change: Math.sqrt(sumOfSquares(this.#latest)), tensor: Math.sqrt(squares) }
   }
 
-  /** @param change of the values from `start` on */
+  /**
+   * Samples the change that `sketch` compares with other sites'. @param change the change of the values from `start` on
+   */
   onCompared(start: number, change: Float32Array): void {
     this.#gather(start, change, this.#latest, 0)
   }
 
-  /** @param change of the values from `start` on, as it is added to what is unsent */
+  /** Samples a change as it is added to what is unsent. @param change the change of the values from `start` on */
   onChange(start: number, change: Float32Array): void {
     this.#gather(start, change, this.#changed, 1)
   }
 
-  /** @param credit share of what has left the part's unsent change since the last call that counts as delivered */
+  /**
+   * Samples the part's unsent change.
+   * @param credit the share of what has left it since the last call that counts as delivered
+   */
   onUnsent(unsent: Float32Array | Uint16Array, credit: number): void {
     for (let i = 0; i < SAMPLED; i++) {
       const stored = unsent[this.#places[i]!]!
@@ -91,7 +101,10 @@ export class ChangeSample {
   }
 }
 
-/** The mean cosine between two of these changes. Undefined unless two of them are more than zeros. */
+/**
+ * Estimates the mean cosine between two of the changes with these sketches. Undefined unless at least two of them are
+ * not zero.
+ */
 export function meanCosine(sketches: readonly Uint8Array[]): number | undefined {
   const moving = sketches.filter(sketch => sketch.some(Boolean))
   const { length } = moving
@@ -103,7 +116,7 @@ export function meanCosine(sketches: readonly Uint8Array[]): number | undefined 
     differing += ones * (length - ones)
     set += ones / (BITS * length)
   }
-  // Less than half where most values rest, as in an embedding.
+  // Fewer than half of the bits differ by chance where most values rest, as in an embedding.
   const byChance = BITS * length * (length - 1) * set * (1 - set)
   return differing === 0 ? 1 : Math.cos((Math.PI / 2) * (differing / byChance))
 }

@@ -6,7 +6,7 @@ import { type Block, edgesOf, type Part } from './parts.ts'
 // rate above 1 overshoots. All sites must damp the same vectors, or their pulls no longer cancel at the common optimum. So they run one
 // power iteration together: docs/internals/decisions/sparse-updates.md.
 
-/** Power iterations on a site's own change, until it has heard from others. */
+/** The number of power iterations on a site's own change, until it has heard from others. */
 const FIRST_ITERATIONS = 2
 
 const LARGEST_CODE = 127
@@ -44,8 +44,9 @@ export class Directions {
   /**
    * Takes the leading directions out of a block's values, on both sides: frameworks differ in which has the inputs.
    * @param heard each site's latest `Update.directions` of the part, this one's included
-   * @param proposed receives this site's next ones
-   * @returns a function that adds a multiple of them to `keep` times the rest, valid until the next call; undefined for a vector
+   * @param proposed receives this site's next directions
+   * @returns a function that sets the values to a multiple of what was taken out plus `keep` times the rest, valid
+   * until the next call; undefined for a vector
    */
   takeOut(
     block: Block,
@@ -96,7 +97,7 @@ export class Directions {
   }
 }
 
-/** @returns false for zeros, which stay */
+/** Scales a vector to length 1. @returns false if that is impossible, and then the vector is zero */
 function normalize(vector: Float32Array): boolean {
   const scale = 1 / Math.sqrt(sumOfSquares(vector))
   const isUsable = scale > 0 && Number.isFinite(Math.fround(scale))
@@ -105,7 +106,10 @@ function normalize(vector: Float32Array): boolean {
   return isUsable
 }
 
-/** Each site has one vote, and a singular vector has no sign. */
+/**
+ * Adds a site's singular vector to a sum. It is normalised, since each site has one vote, and flipped if need be, since
+ * its sign means nothing.
+ */
 function addAligned(sum: Float32Array, vector: Float32Array): void {
   if (normalize(vector)) addScaled(sum, vector, dotProduct(sum, vector) < 0 ? -1 : 1)
 }
@@ -117,7 +121,7 @@ function encode(vector: Float32Array, codes: Int8Array): void {
   for (let i = 0; i < vector.length; i++) codes[i] = Math.round(scale * vector[i]!)
 }
 
-/** For a pair (v, u): products = (Mᵀu, Mv), in one pass over M. */
+/** Computes products = (Mᵀu, Mv) for a pair (v, u), in one pass over M. */
 export function multiplyBothSides(
   matrix: Float32Array,
   columns: number,
@@ -142,7 +146,7 @@ export function multiplyBothSides(
   }
 }
 
-/** For pairs (v, u) and (y, x): M = keep M + uyᵀ + xvᵀ. */
+/** Computes M = keep M + uyᵀ + xvᵀ for the pairs (v, u) and (y, x). */
 function addOuterProducts(matrix: Float32Array, columns: number, a: Float32Array, b: Float32Array, keep: number): void {
   const simd = simdFor(0, matrix, a, b)
   if (simd)

@@ -11,26 +11,35 @@ import { bitsOf, HALF } from './unsent.ts'
 /** Changes are multiples of this, so float32 adds them exactly, in any order, while a parameter stays below 8. */
 export const GRID = 2 ** -21
 
-/** With literals, because V8 would load the constant and divide for each value. */
+/**
+ * Rounds a value to a multiple of `GRID`. It uses literals, because V8 would load the constant and divide for each
+ * value.
+ */
 export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.5) * 2 ** -21
 
 /** Byte offsets in the scratch memory. */
 const AT = { code: 0, table: 4 * CHUNK, places: 5 * CHUNK, changes: 10 * CHUNK, values: 15 * CHUNK }
 
-/** Fewer entries are not worth a copy of their chunk, and have more lower bits than the SIMD loops take. */
+/**
+ * The fewest entries for which the SIMD loops are used. Fewer are not worth a copy of their chunk, and have more lower
+ * bits than those loops take.
+ */
 const FEWEST = CHUNK / 128
 
 export interface CodedChunk extends Range {
   count: number
   low: number
   high: number
-  /** Elias-Fano coded. */
+  /** The indices of the entries, in Elias-Fano code. */
   places: Uint8Array
-  /** A byte for four values. The lower bits say which are negative, and the upper ones which have the high magnitude. */
+  /**
+   * The entries' values, in a byte for every four. The lower bits say which are negative, and the upper ones which have
+   * the high magnitude.
+   */
   codes: Uint8Array
 }
 
-/** @param places ascending, within a chunk of this length */
+/** Encodes the indices of a chunk's entries. @param places ascending indices within a chunk of this length */
 export function codePlaces(places: Uint32Array, length: number): Uint8Array {
   const [simd, count] = [simdFor(0, places), places.length]
   if (!simd || count < FEWEST) return encodePlaces(places, length)
@@ -39,7 +48,10 @@ export function codePlaces(places: Uint32Array, length: number): Uint8Array {
   return unsharedCopy(simd.scratch.subarray(0, bytes))
 }
 
-/** Leaves the places in the scratch memory, if it uses that. @throws MurmurError `MESSAGE_INVALID` */
+/**
+ * Checks the indices of a chunk. With SIMD, it leaves them decoded in the scratch memory.
+ * @throws MurmurError `MESSAGE_INVALID`
+ */
 export function checkPlaces(chunk: CodedChunk, simd?: Simd): void {
   const { places, count, start, end } = chunk
   if (!simd || count < FEWEST) return void placesOf(chunk)
@@ -68,8 +80,8 @@ export function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number)
 }
 
 /**
- * Where another site has moved a value the way that this one still means to, that much is done. Sites that agree would otherwise overshoot
- * one after the other: docs/internals/decisions/sparse-updates.md.
+ * Takes another site's update off this one's unsent change, where both move a value the same way. Sites that agree
+ * would otherwise overshoot one after the other: docs/internals/decisions/sparse-updates.md.
  */
 export function discount(unsent: Uint16Array, chunk: CodedChunk, scale = 1, simd?: Simd): void {
   if (scatter('discountEntries', unsent, chunk, scale, simd)) return

@@ -12,7 +12,7 @@ import type { SignedUpdate } from './update-store.ts'
 /** Milliseconds until a failed stream is opened again. */
 const RETRY_MS = { first: 250, most: 8000 }
 
-/** Updates that a receiver may lag, beyond which they say nothing about its link. */
+/** The most updates that a receiver may lag. Beyond that they say nothing about its link. */
 const MOST_MEASURED = 1024
 
 /** Updates that may be unconfirmed before anything is known about a path. Each confirmation allows one more, as in TCP's slow start. */
@@ -23,10 +23,10 @@ const AT_ONCE = 4
 
 interface Feed {
   over: AbortController
-  /** Updates that the site has confirmed. */
+  /** The number of updates that the site has confirmed. */
   confirmed: number
   confirmedAt: number
-  /** In a row. */
+  /** The number of streams in a row that have failed. */
   failures: number
   hasRefused: boolean
   meter?: LinkMeter | undefined
@@ -51,7 +51,10 @@ export class Feeds {
     return this.#feeds.values().every(feed => this.#backlogOf(feed) <= 0)
   }
 
-  /** The most updates that such a site lacks, leaving out those that have stopped confirming: they must not cost the others anything. */
+  /**
+   * The most updates that a reachable site lacks. Sites that have stopped confirming are left out, since they must not
+   * cost the others anything.
+   */
   get usualBacklog(): number {
     const feeds = [...this.#feeds.values()]
     const since = this.#c.clock.now() - SILENCE_MS / 4
@@ -71,7 +74,7 @@ export class Feeds {
     return confirmed >= 0 && this.#published - confirmed > FIRST_WINDOW ? confirmed / this.#published : 1
   }
 
-  /** Of the usual path. */
+  /** The median round trip of the paths to the other sites. */
   get roundTripMs(): number {
     return lowerMedian([...this.#feeds.values()].flatMap(({ meter }) => meter?.roundTripMs ?? []))
   }
@@ -84,18 +87,18 @@ export class Feeds {
     return slowPath(paths, this.#latest.spreadMs)?.site ?? this.#c.transport.id
   }
 
-  /** The sites that find its next update too large. */
+  /** The sites that have refused this site's next update as too large. */
   get refusing(): PeerId[] {
     return [...this.#feeds].flatMap(([site, { hasRefused }]) => (hasRefused ? site : []))
   }
 
-  /** `LinkMeter.budget` of the slowest path: every site needs every update. Undefined if none is measured. */
+  /** The `LinkMeter.budget` of the slowest path, since every site needs every update. Undefined if none is measured. */
   budget(intervalMs: number, updates: number): number | undefined {
     const budgets = [...this.#feeds.values()].flatMap(({ meter }) => meter?.budget(intervalMs, updates) ?? [])
     return budgets.length > 0 ? Math.min(...budgets) : undefined
   }
 
-  /** From 0, if updates fill some path, to 1, if none is known to be more than half full. */
+  /** The spare capacity of the paths: 0 if updates fill some path, and 1 if none is known to be more than half full. */
   headroom(intervalMs: number, updates: number): number {
     const growths = [...this.#feeds.values()].flatMap(({ meter }) => meter?.growth(intervalMs, updates) ?? [])
     return Math.max(0, Math.min(2, ...growths) - 1)
@@ -116,7 +119,7 @@ export class Feeds {
     return 2 * [...this.#feeds.values()].filter(isQueued).length > this.#feeds.size
   }
 
-  /** From now on sends to these sites. */
+  /** Sets the sites to which updates are sent from now on. */
   follow(sites: readonly PeerId[]): void {
     for (const [site, { over }] of this.#feeds) {
       if (sites.includes(site)) continue
@@ -130,14 +133,17 @@ export class Feeds {
     }
   }
 
-  /** @param spreadMs over which it may leave for the sites */
+  /** Records a new update of this site. @param spreadMs the time over which it may leave for the other sites */
   onPublished({ number, body }: SignedUpdate, spreadMs: number): void {
     this.#latest = { at: this.#c.clock.now(), spreadMs: this.#feeds.size > AT_ONCE ? spreadMs : 0 }
     for (const { meter, confirmed } of this.#feeds.values())
       if (number - confirmed < MOST_MEASURED) meter?.sent(number, body.length, this.#c.clock.now())
   }
 
-  /** Milliseconds after publishing. Each site begins with the one after it, so that no receiver gets a burst either. */
+  /**
+   * The milliseconds after publishing at which an update leaves for a site. Each author begins with the site after it,
+   * so that no receiver gets a burst either.
+   */
   #turnOf(site: PeerId): number {
     const { id } = this.#c.transport
     const ring = [id, ...this.#feeds.keys()].sort()
@@ -158,7 +164,7 @@ export class Feeds {
     }
   }
 
-  /** One stream. @returns false if it failed */
+  /** Opens one stream to a site, and sends updates until it ends. @returns false if it failed */
   async #feed(site: PeerId, feed: Feed): Promise<boolean> {
     const { clock, run } = this.#c
     const { signal } = feed.over
@@ -176,7 +182,7 @@ export class Feeds {
           const { from } = await whileMoving(this.#c, channel, signal, inner =>
             receiveMessage(channel, positionSchema, inner),
           )
-          // Some may have reached it through other sites.
+          // Some updates may have reached the receiver through other sites.
           for (let number = feed.confirmed; number < Math.min(from, this.#published); number++)
             feed.meter?.confirmed(number, clock.now())
           feed.confirmed = Math.min(from, this.#published)
@@ -200,7 +206,10 @@ export class Feeds {
     }
   }
 
-  /** Sends without waiting for confirmations. Ends when it is idle for long, or when a better path has opened. */
+  /**
+   * Sends updates on a stream, a window ahead of their confirmations. It ends when it is idle for long, or when a
+   * better path has opened.
+   */
   async #stream(channel: Channel, feed: Feed, tally: StreamTally): Promise<void> {
     const { clock, transport } = this.#c
     const { own, store, changed } = this.#sum
@@ -230,7 +239,7 @@ export class Feeds {
         }
         const update = store.get(own.id, next++)
         if (!update) throw new ExchangeRefused('too-stale')
-        // It may be older than the meter.
+        // The update may be older than the meter.
         if (!feed.meter?.isMeasured) feed.meter?.sent(update.number, update.body.length, clock.now())
         const early = Math.floor(this.#latest.at + this.#turnOf(channel.peer) - clock.now())
         if (early > 0 && next === this.#published) await clock.sleep(early, signal)

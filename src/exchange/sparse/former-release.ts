@@ -18,8 +18,9 @@ const NO_HASH = '0'.repeat(16)
 const OUT_OF_REACH = { base: NO_HASH, counts: { [NO_HASH]: 2 ** 48 }, kept: {}, step: 0, isClosed: false }
 
 /**
- * A site that resumes with sparse/1.0.0 would take this one for unreachable, and train apart in silence. Told that updates cannot
- * bring it here, it asks for the model instead, and the version of that protocol makes it tell its user to upgrade.
+ * Answers sites of the release with sparse/1.0.0, which would otherwise take this one for unreachable, and train apart
+ * in silence. Told that updates cannot bring it here, such a site asks for the model instead, and the version of that
+ * protocol makes it tell its user to upgrade.
  */
 export async function answerFormerRelease(
   components: Pick<AveragerComponents, 'transport' | 'clock' | 'shards' | 'partners' | 'training'>,

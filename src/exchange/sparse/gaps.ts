@@ -27,7 +27,7 @@ export class Gaps {
     this.#c = components
   }
 
-  /** Leaves out the sites that do not answer. */
+  /** Asks sites for their holdings, and leaves out those that do not answer. */
   async survey(sites: readonly PeerId[], signal: AbortSignal): Promise<Survey> {
     const { clock, run } = this.#c
     const survey: Survey = new Map()

@@ -14,7 +14,7 @@ import { type Log, logOf, type SignedUpdate } from './update-store.ts'
 /** Milliseconds for which an update that seems too large waits: the sizes that its author went by may still be under way. */
 const DOUBT_MS = 5000
 
-/** Updates of one part that may wait to be folded, for each site. */
+/** The most updates of one part that may wait to be folded, for each site. */
 const MOST_PENDING = 8
 
 export interface SparseState {

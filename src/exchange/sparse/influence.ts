@@ -5,20 +5,26 @@ import type { SharedSum, SparseComponents } from './shared-sum.ts'
 /** Another site's weight counts within this factor of the median. */
 const WEIGHT_RANGE = 16
 
-/** Chosen on the tuning recipes: docs/internals/decisions/sparse-updates.md. */
+/**
+ * The constants of the automatic outer learning rate, which were chosen on the tuning recipes:
+ * docs/internals/decisions/sparse-updates.md.
+ */
 const RULE = {
   /** What each further site adds to the outer learning rate, and its limit. */
   perSite: 1.5,
   most: 16,
-  /** It is divided by (1 + cosine × other sites, up to `agreeing`) to the power of `caution`. */
+  /** The rate is divided by (1 + cosine × other sites, up to `agreeing`) to the power of `caution`. */
   agreeing: 2,
   caution: 2.5,
-  /** It exceeds `safe` only as far as the usual period then changes a matrix by this share of its norm. */
+  /**
+   * The rate exceeds `safe` only as far as the usual period then changes a matrix by the share `trusted` of its norm.
+   */
   safe: 1.75,
   trusted: 0.7,
   /**
-   * Where less is delivered, sites that agree get up to this rate in all directions: the few entries must stand in for the rest.
-   * Leading directions overshoot first, so they have a lower `trusted`. Not in a short run, which gains more than that costs.
+   * Where less than `delivered` arrives, sites that agree get up to `rate` in all directions, since the few entries
+   * must stand in for the rest. Leading directions overshoot first, so they have a lower `trusted`. That limit does not
+   * apply in a short run, which gains more than overshooting costs.
    */
   starved: { delivered: 0.75, rate: 2, trusted: 0.04 },
   /** Cosines at which sites begin to agree, and agree fully. */
@@ -26,25 +32,30 @@ const RULE = {
 }
 
 interface Measured {
-  /** Between two sites' changes, on average. */
+  /** The mean cosine between two sites' changes. */
   cosine: number
   /** A usual period's change over the matrix's norm. */
   relative: number
-  /** Share of this site's change; 1 unless a starved link holds it back. */
+  /** The share of this site's change that was delivered; 1 unless a starved link holds it back. */
   delivered: number
 }
 
 export interface OuterRate {
   rate: number
-  /** The same along the leading directions. */
+  /** The outer learning rate along the leading directions. */
   leading: number
-  /** Multiple of the others' updates that is taken off the unsent change: see `discount`. */
+  /** The multiple of the others' updates that is taken off the unsent change: see `discount`. */
   discount: number
-  /** Share of the unsent change that stays in the trainer: what the sites have in common, at the length that it had there. */
+  /**
+   * The share of the unsent change that stays in the trainer: what the sites have in common, at the length that it had
+   * there.
+   */
   kept: number
 }
 
-/** How much a site's change counts in the shared model. */
+/**
+ * Computes how much this site's change counts in the shared model, from the sites' weights and the outer learning rate.
+ */
 export class Influence {
   readonly #c: SparseComponents & { sum: SharedSum }
   readonly #rate: number | 'auto'
@@ -67,13 +78,16 @@ export class Influence {
     return this.#shares()[0]! * (this.explicitRate ?? 1)
   }
 
-  /** Of an honest site's `factor`. */
+  /** The largest `factor` that an honest site can have. */
   get largestFactor(): number {
     const share = this.#c.contribution?.hasEqualSteps === false ? 1 : 1 / 2
     return this.#rate === 'auto' ? 1 : Math.max(1, share * this.#rate)
   }
 
-  /** The automatic outer learning rate of a matrix: unrelated changes add up, and equal ones are averaged. */
+  /**
+   * Returns the function that gives a matrix its automatic outer learning rate: unrelated changes add up, and equal
+   * ones are averaged.
+   */
   rates(): (matrix: Measured) => OuterRate {
     if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1, kept: 1 })
     const isShort = (this.#c.contribution?.period() ?? Infinity) < USUAL_PERIOD
@@ -93,7 +107,7 @@ export class Influence {
     }
   }
 
-  /** This site's first. */
+  /** Each site's share of all weights, with this site's first. */
   #shares(): number[] {
     const { contribution, sites, sum } = this.#c
     const own = contribution?.weight()

@@ -3,7 +3,7 @@ import { lowerMedian } from '../../core/median.ts'
 /** Share of the time between two updates in which one should arrive. The rest is for heartbeats and reports. */
 const USED = 0.9
 
-/** Shorter delays say more about busy processors than about the link. */
+/** The least delay that is aimed for. Shorter ones say more about busy processors than about the link. */
 const LEAST_DELAY_MS = 100
 
 /** Weight of the earlier measurements at each new one. */
@@ -22,8 +22,8 @@ const SLOWER = 5
 
 /**
  * The path whose far end has a much slower link than the rest, if there is one.
- * @param paths with their delays beyond a round trip
- * @param spreadMs over which an update leaves for all sites
+ * @param paths the paths, with their delays beyond a round trip
+ * @param spreadMs the time over which an update leaves for all sites
  */
 export function slowPath<Path extends { ms: number }>(paths: readonly Path[], spreadMs: number): Path | undefined {
   const [slowest] = paths.toSorted((a, b) => b.ms - a.ms)
@@ -36,9 +36,12 @@ export function slowPath<Path extends { ms: number }>(paths: readonly Path[], sp
  */
 export class LinkMeter {
   #roundTripMs: number
-  /** The updates under way. `bytes` includes those that were ahead of it. */
+  /** The updates under way, by number. An update's `bytes` include those that were ahead of it. */
   readonly #flying = new Map<number, { at: number; own: number; bytes: number }>()
-  /** Weighted by bytes: a part with little to send, such as an embedding, says little about the link. */
+  /**
+   * The mean size and time of updates. It is weighted by bytes, because a part with little to send, such as an
+   * embedding, says little about the link.
+   */
   #mean = { bytes: 0, ms: 0, weight: 0 }
 
   constructor(roundTripMs: number) {
@@ -64,7 +67,7 @@ export class LinkMeter {
     this.#flying.set(number, { at: now, own, bytes })
   }
 
-  /** @returns the milliseconds that it took */
+  /** Records that an update was confirmed. @returns the milliseconds that it took, if it was being measured */
   confirmed(number: number, now: number): number | undefined {
     const update = this.#flying.get(number)
     if (!update) return undefined
@@ -78,7 +81,7 @@ export class LinkMeter {
     return latest.ms
   }
 
-  /** Bytes for each of so many updates in `intervalMs`; undefined before the first measurement. */
+  /** The bytes that each of `updates` updates in `intervalMs` may have; undefined before the first measurement. */
   budget(intervalMs: number, updates = 1): number | undefined {
     if (!this.isMeasured) return undefined
     const { bytes, ms } = this.#mean
@@ -86,7 +89,10 @@ export class LinkMeter {
     return perInterval * this.growth(intervalMs, updates)
   }
 
-  /** By which updates could grow. At most 2: a shaper lets a short burst through at any speed, so the link may be slower than it seems. */
+  /**
+   * The factor by which updates could grow. It is at most 2, because a shaper lets a short burst through at any speed,
+   * so the link may be slower than it seems.
+   */
   growth(intervalMs: number, updates: number): number {
     return Math.min(2, this.#goalMs(intervalMs) / this.#mean.ms / updates)
   }

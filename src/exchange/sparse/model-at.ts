@@ -5,10 +5,13 @@ import { inTurns } from './parts.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import { decodeUpdate, type Update } from './update.ts'
 
-/** Milliseconds for updates that another site has, and that are still on their way here. */
+/** The longest wait for updates that another site has, and that are still on their way here. */
 const ARRIVAL_MS = 60_000
 
-/** See `SharedModel.copyAt`. Updates add exactly, so the later ones can be taken out again. */
+/**
+ * Copies the shared model as it was at a version: see `SharedModel.copyAt`. Updates add exactly, so the later ones can
+ * be taken out again.
+ */
 export async function copyModelAt(
   { sum, parts, clock }: SparseComponents & { sum: SharedSum },
   into: LongVector,

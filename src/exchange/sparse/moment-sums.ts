@@ -16,7 +16,7 @@ export const MOMENT_SHARE = 7 / 8
 /** A site's own detail is scaled up by at most this: where its gradients are faint, it says little. */
 const MOST_SCALED = 4
 
-/** Keeps a ratio finite in float32, where infinity times zero would give NaN. */
+/** The largest ratio, which is finite in float32. Infinity times zero would give NaN. */
 const LARGEST_RATIO = 1e38
 
 export const sumsLength = ({ blocks }: Part): number => blocks.reduce((sum, block) => sum + edgesOf(block), 0)
@@ -24,7 +24,7 @@ export const sumsLength = ({ blocks }: Part): number => blocks.reduce((sum, bloc
 /** For each block of a part, the means of its columns and then of its rows. */
 export interface OwnSums {
   means: Float32Array
-  /** As they travel. */
+  /** The means as they travel, in a byte each. */
   codes: Uint8Array
 }
 
@@ -42,7 +42,7 @@ export class MomentSums {
     this.#means = allocate(longest)
   }
 
-  /** @param second the part's second moments */
+  /** Computes and codes the row and column means of a part's second moments. */
   async measure(part: Part, second: Float32Array): Promise<OwnSums> {
     const means = new Float32Array(sumsLength(part))
     const codes = new Uint8ClampedArray(means.length)
@@ -114,7 +114,11 @@ export class MomentSums {
   }
 }
 
-/** @param exact this site's means of a block @param sites each one's codes, this site's first */
+/**
+ * Averages the sites' means of one block.
+ * @param exact this site's means
+ * @param sites each site's codes, with this site's first
+ */
 function swarmMeans(exact: Float32Array, sites: readonly Uint8Array[]): Float64Array {
   const totals = sites.map(totalOf)
   // Huge moments would stop all training, and any slack in this bound would compound.

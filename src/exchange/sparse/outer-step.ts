@@ -12,9 +12,12 @@ const MEMORY = { cosine: 0.5, peak: 0.9 }
 interface TensorState extends OuterRate {
   span: Range
   sample: ChangeSample
-  /** A moving average. */
+  /** The moving average of the cosine between the sites' changes. */
   cosine: { sum: number; weight: number }
-  /** The largest change of a usual period. Not relative: a matrix that starts at zero, as in LoRA, would be held back for long. */
+  /**
+   * The largest recent change of a usual period. It is absolute, because a matrix that starts at zero, as in LoRA,
+   * would otherwise be held back for long.
+   */
   peak: number
 }
 
@@ -45,7 +48,11 @@ export class OuterStep {
     return Uint8Array.from(this.#matrices.flatMap(({ sample }) => [...sample.sketch]))
   }
 
-  /** Before each update. @param notes of all sites, this one included @param steps that this site's change took */
+  /**
+   * Sets each matrix's outer learning rate. Call it before each update.
+   * @param notes the notes of all sites, this one included
+   * @param steps the steps that this site's change took
+   */
   prepare(own: Float32Array, notes: readonly Notes[], steps: number, isStarved: boolean): void {
     const memory = MEMORY.cosine ** (steps / USUAL_PERIOD)
     const rateAt = this.#c.influence.rates()
@@ -73,7 +80,10 @@ export class OuterStep {
     return this.tensors.find(({ span }) => start < span.end)!.discount
   }
 
-  /** @param proposed receives this site's next `Update.directions` */
+  /**
+   * Multiplies a block's change by its outer learning rates, in place. Call it after `prepare`.
+   * @param proposed receives this site's next `Update.directions`
+   */
   lengthen(block: Block, change: Float32Array, proposed?: Int8Array): void {
     const { directions, influence } = this.#c
     const { sample, rate, leading } = this.tensors[block.tensor]!
@@ -96,13 +106,13 @@ export class OuterStep {
     this.#c.directions.takeOut(block, unsent, this.#heard)?.(leading / rate)
   }
 
-  /** See `ChangeSample.onUnsent`. */
+  /** Samples the unsent change of every tensor: see `ChangeSample.onUnsent`. */
   onUnsent(unsent: Float32Array | Uint16Array, credit: number): void {
     for (const { sample } of this.tensors) sample.onUnsent(unsent, credit)
   }
 }
 
-/** Weighted by the tensors' lengths; undefined if none has changed. */
+/** The mean of a measure over the tensors that have changed, weighted by their lengths; undefined if none has. */
 export function meanOver(
   tensors: readonly TensorState[],
   measure: (tensor: TensorState) => number,

@@ -29,21 +29,21 @@ const REMAINDER = 0.05
 /** A site's change is like the others' up to this multiple. */
 const USUAL_CHANGE = 2
 
-/** Of a block's change. Products of a larger one could overflow float32. */
+/** The largest sum of squares of a block's change. Products of a larger one could overflow float32. */
 const MOST_SQUARES = 1e30
 
-/** Passes over the model with updates that are too small or too large, before the user is told. */
+/** The number of passes over the model with updates that are too small or too large, before the user is told. */
 const ODD_PASSES = 5
 
 type Vector = Float32Array<SharedArrayBuffer>
 
 interface Account {
-  /** Error feedback. Only the trained values mean anything. */
+  /** The change that is not published yet, for error feedback. Only the trained values mean anything. */
   unsent: Uint16Array
-  /** The share of it that the last rebase left in the trainer, by tensor. */
+  /** The share of the unsent change that the last rebase left in the trainer, by tensor. */
   kept: (Range & { share: number })[]
   outer: OuterStep
-  /** Of the latest update during training. */
+  /** The steps that the latest update during training covered. The next two fields are from that update too. */
   steps: number
   change: number
   statistics: Float32Array
@@ -59,7 +59,7 @@ export class OwnChange {
   readonly #change: Vector
   readonly #baseChunk: Vector
   readonly #directions: Directions
-  /** A site that trains alone needs none. */
+  /** The state of each part, which is created at its first update. A site that trains alone needs none. */
   readonly #accounts = new Map<Part, Account>()
   /** The unsent change of one part at a time, in float32. */
   #widened: Vector | undefined
@@ -81,7 +81,7 @@ export class OwnChange {
     this.#baseChunk = allocate(CHUNK)
   }
 
-  /** See `Delivery.delivered`. */
+  /** The share of this site's change that has been published: see `Delivery.delivered`. */
   get delivered(): number | undefined {
     return meanOver(this.#tensors, ({ sample }) => sample.delivered!)
   }
@@ -100,7 +100,7 @@ export class OwnChange {
   /**
    * Adds the site's change of a part to what is unsent, and takes the largest entries out of that.
    * @param own the trainer's values
-   * @param init `steps`: since the part's last update; `proposes`: whether the update carries directions
+   * @param init `steps` counts from the part's last update, and `proposes` says whether this update carries directions
    */
   extract(part: Part, own: Vector, init: { density: number; steps: number; proposes: boolean }): Promise<Extracted> {
     const { influence, sum, transport, sites } = this.#c
@@ -142,7 +142,7 @@ export class OwnChange {
     )
   }
 
-  /** More of the unsent change, after the last step. */
+  /** Takes more entries out of the unsent change. Call it after the last step, and only while `hasRest` is true. */
   extractRest(part: Part, density: number): Promise<Extracted> {
     const { influence, clock } = this.#c
     return this.#withUnsent(part, async (unsent, account) => {
@@ -155,7 +155,7 @@ export class OwnChange {
       }
       const selected = await this.#selector.select(part, unsent, density)
       const { factor } = influence
-      // It holds many periods, so it may well be clipped. What that leaves stays unsent.
+      // The unsent change holds many periods, so it may well be clipped. What that leaves stays unsent.
       const update = this.#update(part, selected, factor * this.#allowed(selected, true), factor)
       account.phase = (await this.#subtract(update, unsent, factor)) ? 'flushing' : 'flushed'
       account.outer.onUnsent(unsent, 1)
@@ -178,7 +178,7 @@ export class OwnChange {
 
   /**
    * Moves the trainer to its base with all that has arrived, plus its change since it had these values.
-   * @param values are overwritten
+   * @param values the trainer's values at the part's snapshot, which are overwritten
    * @returns the step at which that happened
    */
   async rebase(part: Part, values: Vector): Promise<number> {
@@ -194,7 +194,7 @@ export class OwnChange {
           if (scale > 0) discount(account.unsent, chunk, scale, sum.simd)
         },
       )
-    // Where the unsent change waits for long, a site that kept it would train a model of its own.
+    // Where the unsent change waits for long, a site that left it in its trainer would train a model of its own.
     const { ease } = schedule
     if (account) account.kept = account.outer.tensors.map(({ span, kept }) => ({ ...span, share: ease * kept }))
     await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range => {
@@ -205,7 +205,7 @@ export class OwnChange {
     return step
   }
 
-  /** Adds what has arrived to the trainer, which keeps all of its own change. */
+  /** Adds what has arrived to the trainer, which retains all of its own change. */
   async follow(part: Part, buffer: Vector): Promise<void> {
     await inTurns(this.#c.clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
       copyVector(buffer.subarray(range.start), this.#base(part, range)),
@@ -214,8 +214,9 @@ export class OwnChange {
   }
 
   /**
-   * At most a chunk of what the trainer goes on from; valid until the next call. It is the shared model with a share of the unsent change:
-   * without that, the trainer learns the same again while it waits, and all of it arrives in the end.
+   * Computes at most a chunk of what the trainer goes on from, valid until the next call. This is the shared model with
+   * a share of the unsent change. Without that share, the trainer would learn the same again while it waits, and all of
+   * it would arrive in the end.
    */
   #base(part: Part, range: Range): Float32Array {
     const { sum, parameters } = this.#c
@@ -237,7 +238,10 @@ export class OwnChange {
     return base
   }
 
-  /** The task widens each chunk into `unsent` when it first needs it, and `#subtract` narrows it again: both while it is in the cache. */
+  /**
+   * Runs a task with the buffer for a part's unsent change in float32. The task widens each chunk into `unsent` when it
+   * first needs it, and `#subtract` narrows it again, both while it is in the cache.
+   */
   #withUnsent(part: Part, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
     const { sum, parts } = this.#c
     return this.#widening.run(async () => {
@@ -257,7 +261,7 @@ export class OwnChange {
     return into
   }
 
-  /** @returns the norm of the change as the trainer made it */
+  /** Adds the trainer's change of a part to what is unsent. @returns the norm of the change as the trainer made it */
   async #accumulate(part: Part, own: Vector, proposed: Int8Array | undefined): Promise<number> {
     const { clock, traffic } = this.#c
     const { outer, steps } = this.#accounts.get(part)!
@@ -286,7 +290,10 @@ export class OwnChange {
     return Math.sqrt(squares)
   }
 
-  /** At most 1. On a slower link than the others', a change waits for longer, and must not lose more by that. */
+  /**
+   * This site's entries per update over the others', and at most 1. On a slower link than theirs, a change waits for
+   * longer, and must not decay more for that.
+   */
   #relativeDensity(part: Part): number {
     const { sum, sites, transport } = this.#c
     const entries = (of: readonly PeerId[]): number => lowerMedian(sum.notesOf(part, of).map(notes => notes.entries))
@@ -302,7 +309,11 @@ export class OwnChange {
     return new OuterStep({ directions: this.#directions, influence: this.#c.influence }, part)
   }
 
-  /** @param gain on the selected values @param factor the same without clipping */
+  /**
+   * Builds an update from the selected entries.
+   * @param gain the factor on the selected values
+   * @param factor the same factor without clipping
+   */
   #update(part: Part, selected: { chunks: CodedChunk[]; norm: number }, gain: number, factor: number): Extracted {
     const { schedule, contribution } = this.#c
     const { steps, change, statistics, outer } = this.#accounts.get(part)!

@@ -1,15 +1,15 @@
 import type { TensorSlot } from '../../core/layout.ts'
 
-/** Values that share the two magnitudes of an update. */
+/** The most values in a chunk. The entries of one chunk share two magnitudes. */
 export const CHUNK = 16_384
 
 /** About the most values of a block. */
 const BLOCK = 2 ** 19
 
-/** Values between two turns of the event loop: a few milliseconds. */
+/** The number of values between two turns of the event loop, which take a few milliseconds. */
 export const TURN = 2 ** 21
 
-/** A model has this many parts, unless they would be shorter or longer than this. */
+/** A model has `usual` parts, unless they would have fewer values than `shortest` or more than `longest`. */
 const PARTS = { usual: 10, shortest: 2 ** 17, longest: 2 ** 24 }
 
 export interface Range {
@@ -17,14 +17,17 @@ export interface Range {
   end: number
 }
 
-/** Rows of one tensor. The last may be incomplete. */
+/** Consecutive rows of one tensor. The last row may be incomplete. */
 export interface Block extends Range {
   columns: number
-  /** Its place in `Part.tensors`. */
+  /** The index of the block's tensor in `Part.tensors`. */
   tensor: number
 }
 
-/** The stretch of the parameter vector that one update changes. Its ranges count from `offset`, and never span two tensors. */
+/**
+ * The section of the model that one update changes, as a stretch of the parameter vector. Its ranges count from
+ * `offset`, and never span two tensors.
+ */
 export interface Part {
   index: number
   offset: number
@@ -35,7 +38,7 @@ export interface Part {
   chunks: Range[]
   /** The same values, by tensor. */
   tensors: Range[]
-  /** Places in `tensors` of all but short vectors, such as biases. */
+  /** The indices in `tensors` of the matrices, which are all but short vectors such as biases. */
   matrices: number[]
   statistics: Range[]
 }
@@ -45,7 +48,10 @@ type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'pa
 export const partLength = (total: number): number =>
   total / Math.max(Math.min(PARTS.usual, Math.floor(total / PARTS.shortest)), Math.ceil(total / PARTS.longest))
 
-/** Parts of about equal length, without gaps. All sites must cut alike, so this belongs to the protocol. */
+/**
+ * Cuts a model into parts of about equal length, without gaps. All sites must cut alike, so this belongs to the
+ * protocol.
+ */
 export function cutParts(tensors: readonly Tensor[]): Part[] {
   const total = tensors.reduce((sum, { length, padding = 0 }) => sum + length + padding, 0)
   const size = partLength(total)
@@ -105,7 +111,7 @@ export const lengthOf = (ranges: readonly Range[]): number =>
 
 export const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
 
-/** Its columns and rows together. */
+/** The number of a block's columns and rows together. */
 export const edgesOf = (block: Block): number => block.columns + rowsOf(block)
 
 /** Visits ranges in order, and lets the thread serve the network in between. */

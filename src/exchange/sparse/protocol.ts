@@ -33,12 +33,12 @@ export const positionSchema = z.object({ from: count })
 export const rangeSchema = z.object({ author: z.string().max(128), session, count })
 
 export const holdingsSchema = logCounts.extend({
-  /** How many of each log's last updates it can send. */
+  /** How many of each log's last updates the site can send. */
   kept: countsByLog,
   step: count,
-  /** At the end of a run: it takes no new updates from their authors. */
+  /** Whether the site has reached the end of the run, and takes no new updates from their authors. */
   isClosed: z.boolean(),
-  /** Then: the digest of its model, once it has all that the others hold. */
+  /** The digest of the site's final model, once it has all updates that the others hold. */
   digest: shortHash.optional(),
 })
 
@@ -100,7 +100,7 @@ export function whileMoving<T>(
 const PREFIX_BYTES = 5
 const WRITE_BYTES = 64 * 1024
 
-/** The lengths of body and signature, then the signature and the body. */
+/** Sends an update: the lengths of body and signature, then the signature and the body. */
 export function sendUpdate(channel: Channel, { body, signature }: SignedUpdate, signal: AbortSignal): Promise<void> {
   const frame = new Uint8Array(PREFIX_BYTES + signature.length + body.length)
   new DataView(frame.buffer).setUint32(0, body.length, true)
@@ -127,7 +127,7 @@ export async function receiveUpdate(
 }
 
 export function sendBytes(channel: Channel, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-  // A channel may keep or free what it is given.
+  // The chunks are copies, because a channel may hold on to what it is given, or free it.
   function* copies(): Generator<Uint8Array> {
     for (let at = 0; at < bytes.length; at += WRITE_BYTES) yield bytes.slice(at, at + WRITE_BYTES)
   }

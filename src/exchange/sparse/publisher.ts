@@ -9,16 +9,22 @@ import { OwnChange } from './own-change.ts'
 import type { Part } from './parts.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
-/** Each part under way needs a buffer: at least so many, and more while they hold few values. */
+/**
+ * The limit on parts under way, each of which needs a buffer: `least`, or more if they hold at most `values` values
+ * together.
+ */
 const BUFFERS = { least: 3, values: 2 ** 23 }
 
-/** Steps for which a rebase waits for the other sites' updates of the same part. */
+/** The most steps for which a rebase waits for the other sites' updates of the same part. */
 const DELAY = 2
 
-/** Moment sums and directions take this share of the bytes, or at first this multiple. A long part has them seldom, as they double its cost. */
+/**
+ * When updates carry moment sums and directions. These take `share` of the bytes, or at first the multiple `first`, and
+ * come at least `steps` apart. In a part of over `long` values they double the cost, so they come `longSteps` apart.
+ */
 const NOTES = { share: 1 / 4, first: 4, steps: 4, long: 2 ** 19, longSteps: 40 }
 
-/** Pending updates of a part, for each site, beyond which they are not left until its turn. */
+/** The pending updates of a part, for each site, beyond which they are applied before the part's turn. */
 const BACKLOG = 2
 
 type Vector = Float32Array<SharedArrayBuffer>
@@ -30,23 +36,26 @@ interface Buffers {
 
 /** Takes the parts in turn while training goes on: publishes each, and rebases it a step or two later. */
 export class Publisher {
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step = 0
   readonly #c: SparseComponents & SparseState & { feeds: Feeds }
   readonly #change: OwnChange
   readonly #moments: MomentSums
-  /** With the step at which each became due. */
+  /** The parts that are due, with the step at which each became so. */
   readonly #due = new Map<Part, number>()
   readonly #busy = new Map<Part, Promise<void>>()
   /** The sites that a part's last rebase did not wait for. */
   readonly #late = new Map<Part, PeerId[]>()
   readonly #free: Buffers[] = []
   readonly #longest: number
-  /** `saved`: bytes of updates since the last with notes. */
+  /**
+   * For each part: the step of its last update, that of its last update with notes, and the bytes of updates since
+   * then.
+   */
   readonly #history: { step: number; notesAt: number; saved: number }[]
   /** Fires when no rebase should wait. */
   #hurry = new AbortController()
-  /** During the final flush: the part whose turn it is. */
+  /** The index of the part whose turn it is in the final flush; undefined before that. */
   #flushed: number | undefined
   #isExtracting = false
   #hasWarned = false
@@ -59,7 +68,7 @@ export class Publisher {
     this.#history = components.parts.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
   }
 
-  /** Steps for which the next part has waited for the link, or for a buffer. */
+  /** The steps for which the next part has waited for the link, or for a buffer. */
   get lag(): number {
     return this.step - Math.min(this.step, ...this.#due.values())
   }
@@ -88,7 +97,10 @@ export class Publisher {
     this.advance()
   }
 
-  /** After `flush`: sends more of what is unsent, if the links have room. @returns false once too little is left */
+  /**
+   * Sends more of what is unsent, if the links have room. Call it repeatedly after `flush`.
+   * @returns false once too little is left
+   */
   flushRest(): boolean {
     const { parts, feeds, schedule, isHeld } = this.#c
     this.#flushed ??= 0
@@ -141,7 +153,7 @@ export class Publisher {
     while (this.#busy.size > 0) await Promise.all(this.#busy.values())
   }
 
-  /** The trainer has other parameters now. */
+  /** Forgets the unsent change and the parts' history. Call it when the trainer has been given other parameters. */
   forget(): void {
     this.#flushed = undefined
     for (const history of this.#history) history.step = 0
@@ -209,7 +221,10 @@ export class Publisher {
     traffic.latest.staleness = rebased - step
   }
 
-  /** A site that is ahead goes on without the others' updates, and adds them once they are all there. */
+  /**
+   * Waits a step or two for the other sites' updates of a part. A site that is ahead goes on without them, and adds
+   * them once they are all there.
+   */
   async #awaitOthers(part: Part, step: number): Promise<void> {
     const { sum, clock, schedule, training, shards } = this.#c
     const { signal } = this.#hurry
@@ -225,7 +240,10 @@ export class Publisher {
     return sites.filter(site => !this.#c.sum.pending[part.index]!.some(({ author }) => author === site))
   }
 
-  /** Moments and directions change fastest in the first steps. */
+  /**
+   * Whether a part's next update carries moments and directions. They are sent more often in the first steps, where
+   * they change fastest.
+   */
   #areNotesDue(part: Part, bytes: number): boolean {
     const history = this.#history[part.index]!
     history.saved += bytes

@@ -6,40 +6,57 @@ import type { Part } from './parts.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import { bytesFor, DENSITY, densityFor } from './update.ts'
 
-/** The longest automatic period: local steps in which a site publishes every part once. */
+/** The longest automatic period. A period is the number of local steps in which a site publishes every part once. */
 export const USUAL_PERIOD = 10
 
-/** What even a busy processor does: entries of an update, and in a short run, values and messages of a step. */
+/**
+ * The work that a site does even if its processor is busy: this many entries in an update and, in a short run, this
+ * many values and messages in a step.
+ */
 const BASIC = { entries: 2 ** 19, values: 2 ** 22, messages: 8 }
 
-/** More than that may take these shares of `ProcessorTime.process` and of one thread, and so many messages a second. */
+/**
+ * The limits on work beyond `BASIC`: a share of the process's processor time, a share of one thread, and a number of
+ * messages a second.
+ */
 const EXTRA = { process: 0.2, thread: 0.5, messages: 50 }
 
-/** Share of `EXTRA` below which the effort rises. A shorter period can double the load. */
+/**
+ * The effort rises while less than this share of `EXTRA` is used. The margin is there because a shorter period can
+ * double the load.
+ */
 const RISES_BELOW = 0.6
 
-/** Bytes of an update: until a link is measured, for each value and at least; later at least; and enough to outweigh its packets' headers. */
+/**
+ * The sizes of an update in bytes. Until a link is measured, it has `first` for each value, and at least `firstLeast`.
+ * Later it has at least `least`. From `worthwhile` on, it outweighs its packets' headers.
+ */
 const BYTES = { first: 0.02, firstLeast: 4000, least: 256, worthwhile: 2000 }
 
 /** While a site fetches the model, updates shrink by this factor, so that they are still stored when it needs them. */
 const WHILE_JOINING = 4
 
-/** Of a site's updates while all others are gone: slowly, since they may come back and fetch them. */
+/**
+ * The factor by which each update grows while all other sites are gone. It is small, since they may come back and fetch
+ * the updates.
+ */
 const GROWTH_ALONE = 1.005
 
-/** The period is reviewed after this long, and is the median of so many reviews. */
+/**
+ * The period is reviewed once both `steps` and `ms` have passed, and is the median of the last `remembered` reviews.
+ */
 const REVIEW = { steps: 3, ms: 1000, remembered: 5 }
 
 /** How long a missing site is expected back. */
 const ABSENCE_MS = 600_000
 
-/** Steps over which their duration is measured. */
+/** The number of recent steps over which a step's duration is measured. */
 const RECENT = 16
 
-/** Milliseconds of the link for each update after the last step. */
+/** The milliseconds of the link that each update of the final flush may take. */
 const FLUSH_INTERVAL_MS = 1000
 
-/** Share of the time between two updates in which a slow link begins to send one to all sites. */
+/** The share of the time between two updates over which a slow link staggers its sends to the other sites. */
 const SPREAD = 3 / 4
 
 interface ScheduleComponents extends SparseComponents {
@@ -47,7 +64,10 @@ interface ScheduleComponents extends SparseComponents {
   feeds: Pick<Feeds, 'budget' | 'headroom' | 'hasRoom' | 'roundTripMs' | 'bottleneck'>
 }
 
-/** How often a site publishes, and how much: first denser and then more often, until its link or its processor is the limit. */
+/**
+ * Decides how often a site publishes its changes under `sparse`, and how many bytes each update may have. As long as
+ * its link and its processor have room, it first makes updates denser, and then more frequent.
+ */
 export class Schedule {
   /** The shortest period that this site can afford. */
   affordable = USUAL_PERIOD
@@ -60,11 +80,11 @@ export class Schedule {
   readonly #stepsAt: number[] = []
   /** What the latest reviews found affordable. */
   readonly #periods: number[] = []
-  /** The part whose turn it is. */
+  /** The index of the part whose turn it is. */
   #next: number | undefined
   #turns = 0
   #bytes: number
-  /** A multiple of the `BASIC` work. */
+  /** The work that the site currently affords, as a multiple of `BASIC`. */
   #effort = 1
   #reviewed: { at: number; step: number; used: ProcessorTime | undefined } | undefined
   #largestSwarm = { sites: 0, at: 0 }
@@ -84,7 +104,10 @@ export class Schedule {
     return { density, period: this.period, limit, ...(limit === 'link' && { limitedBy: this.#c.feeds.bottleneck }) }
   }
 
-  /** From one step with updates to the next. Not the actual rate: a congested link would then ask for ever larger and rarer ones. */
+  /**
+   * The planned milliseconds from one step with updates to the next. The actual rate is not used, since a congested
+   * link would then ask for ever larger and rarer updates.
+   */
   get intervalMs(): number {
     return this.#stepMs * Math.max(1, this.period / this.#c.parts.length)
   }
@@ -94,17 +117,20 @@ export class Schedule {
     return this.#bytes < bytesFor(this.#longest, Math.min(DENSITY.most / 2, BASIC.entries / this.#longest.length))
   }
 
-  /** From 0 to 1: how far link and processor are from holding updates back. */
+  /** How far link and processor are from holding updates back, from 0 to 1. */
   get ease(): number {
     return (this.#headroom * this.density(this.#longest, Infinity)) / DENSITY.most
   }
 
-  /** Over which an update may leave for the other sites. */
+  /** The time over which an update may leave for the other sites; 0 unless the link is slow. */
   get spreadMs(): number {
     return this.#isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.parts.length) : 0
   }
 
-  /** @returns the parts that are due. Sites with equal steps take the same part at the same step. */
+  /**
+   * Advances the schedule by one step, and returns the parts that are due. Sites with equal steps take the same part at
+   * the same step.
+   */
   onStep(step: number): Part[] {
     const { parts, clock, sites, sum, progress } = this.#c
     if (this.#stepsAt.push(clock.now()) > RECENT) this.#stepsAt.shift()
@@ -129,7 +155,7 @@ export class Schedule {
     return taken
   }
 
-  /** Of the next update. */
+  /** Sets and returns the size of the next update, in bytes. Call it once for each update. */
   nextBytes(): number {
     const { sites, joining } = this.#c
     const wanted = this.#budget ?? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE)
@@ -145,7 +171,7 @@ export class Schedule {
     return densityFor(part, bytes, Math.min(DENSITY.most, (this.#effort * BASIC.entries) / part.length))
   }
 
-  /** After the last step, when the processor has nothing else to do. */
+  /** The density of an update in the final flush, when the processor has nothing else to do. */
   flushDensity(part: Part): number {
     return densityFor(part, Math.max(this.#bytes, this.#c.feeds.budget(FLUSH_INTERVAL_MS, 1) ?? 0), DENSITY.flush)
   }
@@ -162,12 +188,12 @@ export class Schedule {
     return this.#c.feeds.headroom(this.intervalMs, this.#updates)
   }
 
-  /** In `intervalMs`. */
+  /** The number of updates in `intervalMs`. */
   get #updates(): number {
     return Math.max(1, this.#c.parts.length / this.period)
   }
 
-  /** The longest gap may have been a pause. */
+  /** The mean duration of the recent steps, without the longest, which may have been a pause. */
   get #stepMs(): number {
     const gaps = this.#stepsAt.slice(1).map((at, i) => at - this.#stepsAt[i]!)
     const usual = gaps.sort((a, b) => b - a).slice(gaps.length > 2 ? 1 : 0)
@@ -211,7 +237,10 @@ export class Schedule {
     return Math.max(messages, (after.thread - before.thread) / Math.max(1, allowed))
   }
 
-  /** A slow link gets an update at each step, unless that would be tiny: a larger one would arrive late. */
+  /**
+   * The shortest period that the link allows. A slow link gets an update at each step, since a larger one would arrive
+   * late, unless that update would be tiny.
+   */
   #linkPeriod(): number {
     const { parts, feeds } = this.#c
     const budget = this.#budget

@@ -10,13 +10,16 @@ import { countHigh } from './update.ts'
 /** The threshold comes from a sample that has about `hits` values above it. */
 const SAMPLE = { hits: 256, most: 2 ** 17 }
 
-/** A sample errs, and many values may be equal: so much more than was asked for is taken at most. */
+/**
+ * At most this multiple of a tensor's quota is taken. Some excess is allowed because a sample errs, and many values may
+ * be equal.
+ */
 const OVERRUN = 1.15
 
 /** A tensor's share of the entries grows with this power of its length, so that heads and biases are denser. */
 const QUOTA_POWER = 3 / 4
 
-/** Its multiples spread evenly over [0, 1), and cost less than random numbers. */
+/** The inverse of the golden ratio. Its multiples spread evenly over [0, 1), and cost less than random numbers. */
 const GOLDEN = (Math.sqrt(5) - 1) / 2
 
 interface SelectorComponents {
@@ -31,11 +34,11 @@ interface SelectorComponents {
  */
 export class Selector {
   readonly #c: SelectorComponents
-  /** Never in use across a turn of the event loop. */
+  /** Scratch memory, which is never in use across a turn of the event loop. */
   readonly #values: Float32Array
   readonly #places: Uint32Array
 
-  /** @param longest values of the longest part */
+  /** @param longest the number of values in the longest part */
   constructor(components: SelectorComponents, longest: number) {
     this.#c = components
     const length = Math.min(longest + 4, Math.max(CHUNK, SAMPLE.most))
@@ -44,7 +47,11 @@ export class Selector {
     this.#places = new Uint32Array(buffer, byteOffset, length)
   }
 
-  /** @param density share of the values to pick @returns `norm`: of the picked values */
+  /**
+   * Picks and codes the largest values of a part.
+   * @param density the share of the values to pick
+   * @returns the coded chunks, and the norm of the picked values
+   */
   async select(part: Part, values: Float32Array, density: number): Promise<{ chunks: CodedChunk[]; norm: number }> {
     const tensors = new Map(part.tensors.map(({ start, end }) => [start, end - start]))
     const claims = tensors.values().reduce((sum, length) => sum + length ** QUOTA_POWER, 0)
@@ -80,7 +87,9 @@ export class Selector {
   }
 }
 
-/** The magnitudes are the means of those below and above the mean. */
+/**
+ * Codes values as a sign and one of two magnitudes, which are the means of those below and above the mean magnitude.
+ */
 function quantize(picked: Float32Array, count: number): Pick<CodedChunk, 'low' | 'high' | 'codes'> {
   const codes = new Uint8Array(picked.length / 4)
   if (count === 0) return { low: 0, high: 0, codes }

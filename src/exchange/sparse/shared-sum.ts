@@ -24,7 +24,10 @@ import { cutRange, inTurns, type Part, TURN } from './parts.ts'
 import type { Update } from './update.ts'
 import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
 
-/** Bytes of stored updates. A site that lacks many more gets the model sooner by fetching it. */
+/**
+ * The bytes of updates that a site stores for a model of this length. A site that lacks many more gets the model sooner
+ * by fetching it.
+ */
 export const storedBytes = (length: number): number => Math.max(2 ** 25, Math.min(2 ** 28, 2 * length), length / 2)
 
 const MOST_SITES = 256
@@ -44,21 +47,24 @@ type Claims = Pick<Update, 'weight' | 'affordable'>
 /** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
 export class SharedSum {
   readonly memory: SparseMemory
-  /** Without the updates in `pending`. */
+  /** The shared model's parameters, without the updates in `pending`. */
   readonly values: Float32Array<SharedArrayBuffer>
   /** The loops of `memory`, if it is an arena. */
   readonly simd: Simd | undefined
   readonly pending: (Update & { author: PeerId })[][]
-  /** Announced at each update, and whenever something else happens that a task of `sparse` may wait for. */
+  /**
+   * A condition that is notified at each update, and whenever something else happens that a task of `sparse` may wait
+   * for.
+   */
   readonly changed: Condition
-  /** With the updates in `pending`. The base is empty before `reset`. */
+  /** The shared model's version, which includes the updates in `pending`. Its base is empty before `reset`. */
   version: LogCounts = { base: '', counts: {} }
   /** The values' hashes under `version` until they change, and a copy's under the version that came with it. */
   readonly hashes = new WeakMap<LogCounts, readonly RangeHash[] | undefined>()
   store = new UpdateStore(0)
   /** The log that this site writes. */
   own!: Log
-  /** Euclidean, of the values at `reset`. */
+  /** The Euclidean norm of the values at `reset`. */
   norm = 0
   readonly #c: SparseComponents
   readonly #notes: Map<PeerId, Notes>[]
@@ -87,7 +93,7 @@ export class SharedSum {
     return this.values.subarray(offset, offset + length)
   }
 
-  /** See `SharedModel.reset`. */
+  /** Starts again from given values, or from the trainer's, with a new log: see `SharedModel.reset`. */
   reset(version?: LogCounts, values?: LongSource): Promise<void> {
     const { parts, parameters, clock, transport, random } = this.#c
     return this.#turns.run(async () => {
@@ -114,7 +120,7 @@ export class SharedSum {
     })
   }
 
-  /** By shard, as a joiner needs them. */
+  /** Hashes the values shard by shard, as a joiner needs them. */
   async #hashShards(): Promise<RangeHash[]> {
     const hashes: RangeHash[] = []
     for (const { offset, length } of this.#c.shards) {
@@ -124,7 +130,7 @@ export class SharedSum {
     return hashes
   }
 
-  /** @param signed must be the next of its log */
+  /** Adds an update to the model, where it is pending until its part is folded. It must be the next of its log. */
   add(signed: SignedUpdate, update: Update): void {
     const { id, author } = signed.log
     this.hashes.delete(this.version)
@@ -147,12 +153,12 @@ export class SharedSum {
     return this.#claims.get(site)
   }
 
-  /** Of those of these sites that have sent some, in an order that is the same everywhere. */
+  /** The notes on a part from each of these sites that has sent some, in an order that is the same everywhere. */
   notesOf(part: Part, sites: readonly PeerId[]): Notes[] {
     return sites.toSorted().flatMap(site => this.#notes[part.index]!.get(site) ?? [])
   }
 
-  /** Moves a part's pending updates into `values`. @returns them */
+  /** Moves a part's pending updates into `values`, and returns them. */
   fold(part: Part): Promise<SharedSum['pending'][number]> {
     return this.#turns.run(async () => {
       this.hashes.delete(this.version)

@@ -23,28 +23,31 @@ import { Traffic } from './traffic.ts'
 import { UpdateBound } from './update-bound.ts'
 
 const MS = {
-  /** Between two looks at a random partner's holdings. */
+  /** Half of the time between two questions about a random partner's holdings. */
   gossip: 2000,
-  /** For a joiner's heartbeat, after it has asked for the model. */
+  /** The wait for a joiner's heartbeat, after it has asked for the model. */
   joiner: 10_000,
-  /** For the last updates to arrive when a site leaves. */
+  /** The wait for the last updates to arrive when a site leaves. */
   leave: 600,
-  /** Until a site looks for a fork again; doubled each time that its updates were refused. */
+  /** The pause until a site looks for a fork again. It doubles each time that the site's updates were refused. */
   fork: 5000,
-  /** Between two looks at who is still there, during a wait. */
+  /** The time between two checks of who is still there, during a wait. */
   look: 250,
 }
 
 /** The final flush may take this share of the time of training, within these milliseconds. */
 const FLUSH = { share: 0.1, leastMs: 20_000, mostMs: 120_000 }
 
-/** In fewer steps than this, little is delivered on any link. */
+/** Delivery is not reported before this many steps, in which little is delivered on any link. */
 const DELIVERY_STEPS = 30
 
-/** Periods by which publishing may fall behind before a paced site waits for it. */
+/** The number of periods by which publishing may fall behind before a paced site waits for it. */
 const MOST_LAG = 2
 
-/** Memory for a model of this length: the shared model, the unsent change, stored updates and seven buffers of a part. */
+/**
+ * The bytes that `sparse` needs for a model of this length: the shared model, the unsent change, stored updates and
+ * seven buffers of a part.
+ */
 export const sparseBytes = (length: number): number =>
   6 * length + storedBytes(length) + 7 * 4 * Math.ceil(partLength(length))
 
@@ -70,18 +73,18 @@ export class SparseAverager implements Averager, SharedModel {
   readonly #inbox: Inbox
   readonly #gaps: Gaps
   readonly #agreement: Agreement
-  /** A site has one stream of each kind: a new one ends the former. */
+  /** The open streams, by kind and site. A site has one of each kind, so a new one ends the former. */
   readonly #streams = new Map<string, AbortController>()
   #running: AbortController | undefined
   #isServing = false
   #isClosed = false
   #state: SharingState = 'outdated'
   #resetting: Promise<void> | undefined
-  /** Whether most sites refuse one of its updates, which blocks all later ones of its log. */
+  /** Whether most sites refuse one of this site's updates, which blocks all later ones of its log. */
   #isRefused = false
   #steps = 0
   #firstStepAt: number | undefined
-  /** At the last step: the final flush says nothing about training. */
+  /** The schedule's state at the last step, since the final flush says nothing about training. */
   #lastSchedule: Schedule['state'] | undefined
   #lentAt = -Infinity
   #forks = { refusals: 0, nextAt: 0 }
@@ -135,7 +138,10 @@ export class SparseAverager implements Averager, SharedModel {
     await answerFormerRelease(this.#c)
   }
 
-  /** It still answers questions about the model, which other sites need until they have ended too. */
+  /**
+   * Stops publishing and taking updates. The site still answers questions about the model, which other sites need until
+   * they have ended too.
+   */
   async stop(signal: AbortSignal): Promise<void> {
     this.#running?.abort('stopped')
     this.#running = undefined
@@ -161,7 +167,7 @@ export class SparseAverager implements Averager, SharedModel {
     }
   }
 
-  /** All parts, whatever the shard. */
+  /** Publishes all parts, whichever shard is asked for. */
   async exchange(): Promise<ExchangeOutcome> {
     if (!this.#running) return 'cancelled'
     await this.#publishAll(this.#running.signal)
@@ -265,7 +271,7 @@ export class SparseAverager implements Averager, SharedModel {
     return agreed
   }
 
-  /** The shared model starts from wherever a lone site has got to. */
+  /** Waits for a reset under way, or starts an outdated shared model again from wherever this site has got to alone. */
   async #renew(): Promise<void> {
     await (this.#resetting ?? (this.#isOutdated && this.reset()))
   }
@@ -312,7 +318,7 @@ export class SparseAverager implements Averager, SharedModel {
       const holdings = (await this.#gaps.survey([partner], signal)).get(partner)
       if (!holdings) continue
       this.#lookForFork(partner, holdings)
-      // Most of what it has in addition is still on its way from the authors.
+      // Most of what the partner has in addition is still on its way from the authors.
       const before = { ...sum.version.counts }
       await clock.sleep(MS.gossip, signal, { ref: false })
       await this.#gaps.fill(
@@ -333,7 +339,7 @@ export class SparseAverager implements Averager, SharedModel {
       this.#forks.nextAt = clock.now() + MS.fork * 2 ** (this.#isRefused ? Math.min(8, this.#forks.refusals++) : 0)
   }
 
-  /** Keeps publishing while no steps are made. Never rejects. */
+  /** Waits up to `ms` for a condition, and goes on publishing while no steps are made. It never rejects. */
   async #await(isDone: () => boolean, ms: number, signal: AbortSignal): Promise<void> {
     const { clock, sum, sites } = this.#c
     for (const end = clock.now() + ms; !signal.aborted && clock.now() < end; await sum.changed.wait(MS.look, signal)) {

@@ -5,21 +5,21 @@ import { exchangeEvent } from '../exchange-event.ts'
 import type { SparseComponents } from './shared-sum.ts'
 import type { SignedUpdate } from './update-store.ts'
 
-/** Of an exchange, where a pass has fewer. */
+/** The fewest updates that are reported as one exchange, where a pass over the model has fewer. */
 const LEAST_UPDATES = 10
 
 /** Counts the updates on one stream. */
 export interface StreamTally {
-  /** An update has arrived, after so many milliseconds. */
+  /** Counts an update that has arrived after `ms`. */
   count(update: Pick<SignedUpdate, 'log' | 'number'>, ms?: number): void
-  /** Reports what is left. */
+  /** Reports the updates that no event has covered yet, or a failure. */
   end(outcome: ExchangeOutcome): void
 }
 
 /** Reports one pass over the model, from one site to another, as an exchange: an event for each update would flood logs and heartbeats. */
 export class Traffic {
   readonly counters: AveragingCounters = zeroCounters()
-  /** Of the latest rebase. */
+  /** The figures of the latest update and rebase, which go into the next event. */
   latest: Pick<ExchangeEvent, 'staleness' | 'distance' | 'outerRate'> = { staleness: 0, distance: 0 }
   readonly #c: SparseComponents
 
@@ -27,7 +27,7 @@ export class Traffic {
     this.#c = components
   }
 
-  /** @param role the initiator sends the updates */
+  /** Begins to count the updates on a stream. The side that sends them has the role `initiator`. */
   open(role: ExchangeEvent['role'], channel: Channel): StreamTally {
     const receiver = role === 'initiator' ? channel.peer : this.#c.transport.id
     let counted = { sent: 0, received: 0 }

@@ -15,14 +15,14 @@ export function newUnsent(length: number, allocate: (length: number) => Float32A
   return new Uint16Array(buffer, byteOffset, length)
 }
 
-/** Where the loops can read these values: in place, or in a copy. */
+/** The address at which the SIMD loops can read these values: in place, or in a copy. */
 function addressOf(values: ArrayBufferView, simd: Simd, room: ArrayBufferView = simd.scratch): number {
   if (simdFor(0, values) === simd) return values.byteOffset
   copyBytes(rawBytes(room), 0, rawBytes(values))
   return room.byteOffset
 }
 
-/** At most a chunk. */
+/** Converts at most a chunk of the unsent change from bfloat16 to float32. */
 export function widen(unsent: Uint16Array, into: Float32Array): void {
   const [simd, bits] = [simdFor(0, into), bitsOf(into)]
   const whole = simd ? into.length & ~3 : 0
@@ -38,7 +38,7 @@ export function widened(half: number): number {
   return one[0]!
 }
 
-/** target = values + share * unsent, for at most a chunk. */
+/** Computes target = values + share * unsent, for at most a chunk. */
 export function addUnsent(target: Float32Array, values: Float32Array, unsent: Uint16Array, share: number): void {
   const simd = simdFor(0, target)
   const whole = simd ? target.length & ~3 : 0
@@ -47,7 +47,10 @@ export function addUnsent(target: Float32Array, values: Float32Array, unsent: Ui
     target[i] = values[i]! + Math.fround(Math.fround(share) * widened(unsent[i]!))
 }
 
-/** At most a chunk. @param dither in [0, 1); a random one keeps changes that are below the resolution, on average */
+/**
+ * Converts at most a chunk of the unsent change from float32 to bfloat16.
+ * @param dither the rounding offset, in [0, 1). A random one preserves changes below the resolution, on average.
+ */
 export function narrow(values: Float32Array, unsent: Uint16Array, dither = 1 / 2): void {
   const [simd, bits] = [simdFor(0, values), bitsOf(values)]
   const added = (2 * HALF * dither) | 0

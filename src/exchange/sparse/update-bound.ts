@@ -3,7 +3,10 @@ import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { normOf, type Update } from './update.ts'
 
-/** An author clips its update to this many times the others' size. Of two sites, either may be the odd one. */
+/**
+ * An author clips its update to this many times the others' size. The factor is larger for two sites, since either may
+ * be the odd one.
+ */
 const ALLOWED = { amongMany: 2, ofTwo: 8 }
 
 /**
@@ -12,29 +15,32 @@ const ALLOWED = { amongMany: 2, ofTwo: 8 }
  */
 const TOLERATED = { direct: 2, relayed: 8 }
 
-/** Passes over the model before one site's sizes alone can refuse another's: its learning rate may still be warming up. */
+/**
+ * The number of passes over the model before one site's sizes alone can refuse another's update: its learning rate may
+ * still be warming up.
+ */
 const WARM_UP_PASSES = 10
 
-/** Until then, an update may be this many times as large as the model. */
+/** During that warm-up, an update may be this many times as large as the model. */
 const UNCHECKED = 10
 
-/** Starts of one site in quick succession. Without a limit, it could get the others' live logs retired. */
+/** The most starts of one site in quick succession. Without a limit, it could get the others' live logs retired. */
 const MOST_SESSIONS = 128
 
 const MOST_SITES = 256
 
-/** Steps for which momentum keeps a change nearly straight. Beyond, it grows like a random walk. */
+/** The number of steps for which momentum holds a change nearly straight. Beyond that, it grows like a random walk. */
 const STRAIGHT = 10
 
 /** About how a change's norm depends on its steps. An update's `scale` is this times its factor. */
 export const growthOver = (steps: number): number => Math.sqrt(steps) * Math.min(1, steps / STRAIGHT) ** (1 / 4)
 
 interface Account {
-  /** As claimed in its latest update of each part. */
+  /** The size that the site claimed in its latest update of each part. */
   sizes: Map<number, number>
   peak: number
   updates: number
-  /** Sum of their real sizes. */
+  /** The sum of the real sizes of the site's updates. */
   spent: number
   sessions: number
 }
@@ -54,7 +60,7 @@ export class UpdateBound {
     this.#parts = parts
   }
 
-  /** Called with the sites that are present, this one included. */
+  /** Records the sites that are present, this one included. Call it before `limitFor` and `admits`. */
   meet(sites: readonly PeerId[]): void {
     this.#present = sites.length
     for (const site of sites) remember(this.#accounts, site, this.#accounts.get(site) ?? newAccount(), MOST_SITES)
@@ -62,7 +68,7 @@ export class UpdateBound {
 
   /**
    * The largest size that a site may publish; undefined until another has published.
-   * @param byPeaks instead of by recent sizes, which are small at sites that have converged
+   * @param byPeaks whether to go by the largest sizes so far. Recent ones are small at sites that have converged.
    */
   limitFor(author: PeerId, byPeaks = false): number | undefined {
     const usual = this.#others(author)
@@ -71,11 +77,12 @@ export class UpdateBound {
     return usual.length > 0 ? this.#allowed * median(usual) : undefined
   }
 
-  /** It may be old, so the largest sizes so far count. */
+  /** Whether an update is small enough to be taken. It may be old, so the largest sizes so far count. */
   admits(author: PeerId, update: Update, init: { isRelayed: boolean; isFirst: boolean; modelNorm: number }): boolean {
     const [account, others] = [this.#accountOf(author), this.#others(author)]
     if (init.isFirst && account.sessions >= MOST_SESSIONS) return false
-    // Also if it is refused: a site that has just begun must learn that the others' updates are all this large.
+    // The peak rises even if the update is refused: a site that has just begun must learn that the others' updates are
+    // all this large.
     account.peak = Math.max(account.peak, update.size)
     if (others.length < 2 && (others[0]?.updates ?? 0) < WARM_UP_PASSES * this.#parts)
       return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
@@ -88,7 +95,7 @@ export class UpdateBound {
     return sizeOf(update) <= limit && account.spent <= turns * limit
   }
 
-  /** Called with each update that enters the model. */
+  /** Accounts for an update. Call it with each one that enters the model. */
   note(author: PeerId, update: Update, isFirst: boolean): void {
     const account = this.#accountOf(author)
     if (update.size > 0) account.sizes.set(update.part.index, update.size)

@@ -16,7 +16,7 @@ export const logOf = ({ author, session }: Omit<Log, 'id'>): Log => ({
 
 export interface SignedUpdate {
   log: Log
-  /** From 0. */
+  /** The update's index in its log, counted from 0. */
   number: number
   body: Uint8Array
   signature: Uint8Array
@@ -25,7 +25,10 @@ export interface SignedUpdate {
 /** Memory of an update beside its body. */
 const OVERHEAD_BYTES = 512
 
-/** Share of the store that updates may fill during a download, and how far they shrink for that. */
+/**
+ * The share of the store that updates may fill during a joiner's download, and the least factor to which they shrink
+ * for that.
+ */
 const SPARING = { share: 0.6, least: 1 / 64 }
 
 /** The latest updates of all sites, for those that have missed some. The oldest go first. */

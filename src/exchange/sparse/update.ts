@@ -15,7 +15,7 @@ import { inTurns, lengthOf, type Part } from './parts.ts'
 /** Share of a part's values that an update changes. Denser ones learn no more during training, and overshoot sooner. */
 export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
 
-/** Of any number in an update but statistics. No run is long enough to add these up to infinity. */
+/** The limit on every number in an update but statistics. No run is long enough to add such numbers up to infinity. */
 const LARGEST = 1e18
 
 const HEADER_BYTES = 21
@@ -25,22 +25,28 @@ export interface Update {
   part: Part
   /** The author's `Contribution.weight`; 0 if unknown. */
   weight: number
-  /** The author's `Schedule.affordable`, and the steps that this change took, which only earlier releases read; up to 255. */
+  /**
+   * The author's `Schedule.affordable`. `steps` are those that this change took, which only earlier releases read. Both
+   * go up to 255.
+   */
   affordable: number
   steps: number
-  /** See `UpdateBound`. */
+  /**
+   * The size that the update would have had without clipping. `scale` relates its norm to its real size: see
+   * `UpdateBound`.
+   */
   size: number
   scale: number
-  /** Like `size`, but of the author's whole change in these steps, which does not depend on its link. */
+  /** A size like `size`, but of the author's whole change in these steps, which does not depend on its link. */
   change: number
   chunks: readonly CodedChunk[]
-  /** The author's own values, and no change. */
+  /** The author's batch statistics, as values and not as a change. */
   statistics: Float32Array
   /** `ChangeSample.sketch` of each matrix. */
   sketches: Uint8Array
-  /** See directions.ts. Empty in most updates. */
+  /** The author's next leading directions: see directions.ts. Empty in most updates. */
   directions: Int8Array
-  /** See moment-sums.ts. Empty in most updates. */
+  /** The coded means of the author's second moments: see moment-sums.ts. Empty in most updates. */
   sums: Uint8Array
 }
 
@@ -58,7 +64,7 @@ export function densityFor(part: Part, bytes: number, most: number = DENSITY.mos
   return density
 }
 
-/** No honest update of the part is longer. */
+/** The most bytes that an honest update of a part can have. */
 export const mostBytes = (part: Part): number =>
   HEADER_BYTES +
   sketchesLength(part) +
@@ -86,7 +92,10 @@ export function encodeUpdate(update: Update): Uint8Array {
   return body
 }
 
-/** Checks all of it, so that adding it cannot fail halfway. @throws MurmurError `MESSAGE_INVALID` */
+/**
+ * Decodes an update and checks all of it, so that adding it cannot fail halfway.
+ * @throws MurmurError `MESSAGE_INVALID`
+ */
 export async function decodeUpdate(
   body: Uint8Array,
   parts: readonly Part[],
@@ -125,7 +134,7 @@ export async function decodeUpdate(
   return { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
 
-/** Euclidean. */
+/** The Euclidean norm of an update's entries. */
 export function normOf({ chunks }: Update): number {
   let squares = 0
   for (const { count, low, high, codes } of chunks) {
@@ -135,6 +144,7 @@ export function normOf({ chunks }: Update): number {
   return Math.sqrt(squares)
 }
 
+/** Counts the entries that have their chunk's high magnitude. */
 export function countHigh(codes: Uint8Array, count: number): number {
   let highs = 0
   const words = new DataView(codes.buffer, codes.byteOffset, codes.length)

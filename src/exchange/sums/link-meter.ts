@@ -7,7 +7,10 @@ import { rawWords } from './words.ts'
 /** A measurement should take this long on the weakest link, within these bytes. */
 const MEASUREMENT = { ms: 500, leastBytes: 128 * 1024, mostBytes: 8 * 2 ** 20 }
 
-/** The median of so many measurements counts. Further ones follow at this interval, or take this share of the time if that is less. */
+/**
+ * The median of the last `count` measurements is used. Further ones follow every `everyMs`, or more seldom if they
+ * would take more than `share` of the time.
+ */
 const RECENT = { count: 3, everyMs: 60_000, share: 0.02 }
 
 const NOTHING = new Float32Array(0)
@@ -19,13 +22,16 @@ export class LinkMeter {
   #recent: { bytes: number; idleMs: number; usualMs: number; lastMs: number }[] = []
   #measuredAt = 0
 
-  /** @param vectorBytes of the largest sum */
+  /** @param vectorBytes the bytes of the largest sum */
   constructor(clock: Pick<Clock, 'now'>, vectorBytes: number) {
     this.#clock = clock
     this.#mostBytes = Math.min(MEASUREMENT.mostBytes, 2 * vectorBytes)
   }
 
-  /** A weak link slows all pairs of its own site, and only one pair of every other. */
+  /**
+   * This site's own rate, from its typical pair, and the group's weakest, from its slowest pair. A weak link slows all
+   * pairs of its own site, and only one pair of every other.
+   */
   get rates(): LinkRates {
     const idleMs = Math.min(...this.#recent.map(each => each.idleMs))
     const rateBy = (time: 'usualMs' | 'lastMs'): number =>
@@ -38,7 +44,7 @@ export class LinkMeter {
     return this.#recent.length < RECENT.count || this.#clock.now() - this.#measuredAt > everyMs
   }
 
-  /** All members call this together. @param rate of the group so far */
+  /** Measures the link. All members must call this together. @param rate the group's rate so far */
   async measure(group: PeerGroup, rate: number): Promise<void> {
     const others = group.members.length - 1
     const bytes = Math.min(this.#mostBytes, Math.max(MEASUREMENT.leastBytes, rate * MEASUREMENT.ms))

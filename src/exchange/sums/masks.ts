@@ -26,8 +26,8 @@ export class Masks {
 
   /**
    * Adds or subtracts the mask that this site shares with the owner of a key.
-   * @param context must never repeat
-   * @throws MurmurError `MESSAGE_INVALID` for what is no key
+   * @param context bytes that distinguish this sum, and must never repeat
+   * @throws MurmurError `MESSAGE_INVALID` if `theirKey` is no key
    */
   async add(words: Int32Array, theirKey: Uint8Array, context: Uint8Array, sign: 1 | -1): Promise<void> {
     const key = hkdfSync('sha256', this.#secretWith(theirKey), context, 'murmuration secure sum', 32)

@@ -5,7 +5,7 @@ import { simdFor } from '../../core/arena.ts'
 
 const { fround } = Math
 
-/** Adding and subtracting it rounds a float32 to the nearest integer, ties to even. */
+/** Adding and subtracting this number rounds a float32 to the nearest integer, ties to even. */
 const ROUNDER = 1.5 * 2 ** 23
 
 export const packedLength = (count: number, bits: number): number => Math.ceil(count / Math.floor(32 / bits))
@@ -43,7 +43,7 @@ export function pack(values: Float32Array, words: Int32Array, { bits, unit, limi
   return most
 }
 
-/** Overwrites `words`. */
+/** Converts packed integers back to values in `into`. It overwrites `words`. */
 export function unpack(words: Int32Array, into: Float32Array, { bits, unit }: Pick<Rounding, 'bits' | 'unit'>): void {
   const step = fround(unit)
   for (let at = 0; at < into.length; at += words.length) {

@@ -1,7 +1,10 @@
 import { pack, packedLength, unpack } from './packed-integers.ts'
 import type { OpenSums } from './sliced-sums.ts'
 
-/** Range of the integers, in scales. What narrow ones cut off stays with the site, which is not so for wide ones. */
+/**
+ * The range of the integers, in multiples of the scale. Narrow ones can have little headroom, since what they cut off
+ * stays with the site for a later sum.
+ */
 const HEADROOM = { narrow: 1.25, wide: 16 }
 
 /** A squared maximum travels in these units of the squared scale, and is clipped so that the sum fits a word. */
@@ -32,20 +35,23 @@ export class Scale {
 
 export interface Summand {
   values: Float32Array
-  /** Gets the weighted mean, and is untouched if the sum fails. May be `values`. */
+  /** The vector that gets the weighted mean, and is untouched if the sum fails. It may be `values`. */
   mean: Float32Array
   scale: Scale
-  /** Of the sum: at most 16, or 32, which leaves `values` as they are. */
+  /** The bits of each integer in the sum: at most 16, or 32, which leaves `values` as they are. */
   bits: number
-  /** See `Rounding`. @default 1, which leaves the rounding error */
+  /** What remains in `values`: see `Rounding`. @default 1, which leaves the rounding error */
   keep?: 0 | 1
 }
 
 export interface MeanInit {
   sum: OpenSums['sum']
-  /** This site's; all add up to 1. It may fill only that share of the range, so no sum overflows. */
+  /**
+   * This site's weight; those of all sites add up to 1. The site may fill only that share of the range, so no sum
+   * overflows.
+   */
   weight: number
-  /** At least a word for each value and each summand. */
+  /** Room for at least a word for each value and each summand. */
   scratch: Int32Array
 }
 
@@ -84,12 +90,12 @@ async function settleScales(summands: readonly Summand[], { sum, weight }: MeanI
   }
 }
 
-/** @returns the largest magnitude */
+/** Rounds a summand's weighted values into `words`. @returns their largest magnitude before weighting */
 function encode(summand: Summand, weight: number, words: Int32Array): number {
   const { values, bits, keep = 1 } = summand
   const [unit, limit] = [unitOf(summand) / weight, Math.floor(weight * largestInteger(bits))]
   if (bits < 32) return pack(values, words, { bits, unit, limit, keep })
-  // Towards zero, so that the change of a running variance cannot make it negative.
+  // Values are rounded towards zero, so that the change of a running variance cannot make it negative.
   for (let i = 0; i < values.length; i++) words[i] = Math.trunc(Math.max(-limit, Math.min(limit, values[i]! / unit)))
   return largestMagnitude(values)
 }

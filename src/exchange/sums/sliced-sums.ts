@@ -12,7 +12,7 @@ import { Masks, PUBLIC_KEY_BYTES } from './masks.ts'
 import { cutIntoSlices, slicesFor } from './slices.ts'
 import { addedWords, floatsOf, rawWords } from './words.ts'
 
-/** Its own, so that a secure run can refuse the protocol of unmasked rounds. */
+/** The protocol of masked averaging rounds. It is separate, so that a secure run can refuse that of unmasked ones. */
 export const SECURE_PROTOCOL = declareProtocol({
   id: '/murmuration/secure/4.0.0',
   schemas: ROUND_PROTOCOL.schemas,
@@ -23,7 +23,7 @@ export const SECURE_PROTOCOL = declareProtocol({
   isEssential: true,
 })
 
-/** No opening has more words. */
+/** The most words that the opening of a sum has. */
 export const OPENING_WORDS = 64
 
 const NONCE_BYTES = 16
@@ -34,11 +34,11 @@ const DIGEST_OFFSET = 2 ** 48
 const bytesPerMs = z.number().min(0).max(1e12)
 const link = z.object({ ownRate: bytesPerMs, weakestRate: bytesPerMs, wantsMeasuring: z.literal([0, 1]) })
 
-/** The sums of one attempt at a round. */
+/** The sums of one attempt at an averaging round. */
 export interface OpenSums {
-  /** See `Slices`. */
+  /** The bytes of a vector that the group sums in a millisecond. */
   readonly rate: number
-  /** Equal at members that have seen the same openings and sums. */
+  /** A hash that is equal at members that have seen the same openings and sums. */
   digest(): number
   /**
    * Replaces `words` by the sum of all members', modulo 2^32. If it fails, an owner may still learn its slice: with masks, the values
@@ -49,7 +49,7 @@ export interface OpenSums {
 
 interface SlicedSumsInit {
   isMasked: boolean
-  /** Words of the largest sum. */
+  /** The number of words in the largest sum. */
   longest: number
 }
 
@@ -64,7 +64,8 @@ export class SlicedSums {
   }
 
   /**
-   * Waits until all members are ready, so that a site which fails between two rounds costs nobody's values.
+   * Begins the sums of an averaging round. It waits until all members are ready, so that a site which fails between two
+   * rounds costs nobody's values.
    * @param own what else all members should know of this one; `said` has it by member
    * @throws MurmurError `MESSAGE_INVALID`
    */
@@ -122,7 +123,7 @@ function parse<Schema extends z.ZodObject>(
   throw new MurmurError({ code: 'MESSAGE_INVALID', message: `Expected the opening of a sum from peer ${peer}` })
 }
 
-/** Reduce-scatter, then all-gather. */
+/** Sums the slices by a reduce-scatter, and then an all-gather. */
 async function sumSlices(group: PeerGroup, slices: readonly Float32Array[], digest: number): Promise<void> {
   const { members, self, send, receive, all } = group
   const own = slices[members.indexOf(self)]!

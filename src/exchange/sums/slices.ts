@@ -5,22 +5,26 @@ const WEAK = 0.5
 
 /** What a member has measured, in bytes a millisecond; 0 if unknown. */
 export interface LinkRates {
-  /** Good only for comparing members: some pairs finish early at the others' cost. */
+  /**
+   * The rate of the member's own link. It is good only for comparing members, since some pairs finish early at the
+   * others' cost.
+   */
   ownRate: number
-  /** Of the weakest link in its group. */
+  /** The rate of the weakest link in the member's group. */
   weakestRate: number
 }
 
 export interface Slices {
-  /** The part of a vector that each member adds up. */
+  /** The share of a vector that each member adds up. */
   shares: number[]
   /** Bytes of a vector that the group sums in a millisecond; 0 if no link has been measured. */
   rate: number
 }
 
 /**
- * A member that owns the share f sends and receives 1 + (n - 2) f vectors. These shares make the slowest one as fast as possible
- * (Diskin et al. 2021, arXiv:2106.10207). No link counts as better than the median, so a false claim cannot attract the whole sum.
+ * Divides a sum among the members by their links. A member that owns the share f sends and receives 1 + (n - 2) f
+ * vectors. These shares make the slowest one as fast as possible (Diskin et al. 2021, arXiv:2106.10207). No link counts
+ * as better than the median, so a false claim cannot attract the whole sum.
  */
 export function slicesFor(measured: readonly LinkRates[]): Slices {
   const typical = median(measured.flatMap(({ ownRate }) => ownRate || []))

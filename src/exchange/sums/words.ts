@@ -3,7 +3,8 @@ import { type Decoder, MAX_CHUNK_BYTES } from '../compression/codec.ts'
 import { tooLong, tooShort } from '../compression/encoded-bytes.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 
-// Rounds carry vectors of floats. Sums put 32-bit integers into the same memory, which must never be read as floats on the way.
+// Averaging rounds carry vectors of floats. Sums put 32-bit integers into the same memory, which must never be read as
+// floats on the way.
 
 export const wordsOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Int32Array =>
   new Int32Array(buffer, byteOffset, byteLength / 4)
@@ -11,7 +12,10 @@ export const wordsOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): In
 export const floatsOf = ({ buffer, byteOffset, byteLength }: ArrayBufferView): Float32Array =>
   new Float32Array(buffer, byteOffset, byteLength / 4)
 
-/** Adds or subtracts little-endian words modulo 2^32. @param at in bytes, since a stream may be cut inside a word */
+/**
+ * Adds or subtracts little-endian words modulo 2^32. @param at the offset in bytes, since a stream may be cut inside a
+ * word
+ */
 export function addWords(words: Int32Array, at: number, bytes: Uint8Array, sign: 1 | -1 = 1): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const head = Math.min(bytes.length, -at & 3)

@@ -10,7 +10,8 @@ export const hypercube = configurable(
 )
 
 /**
- * Pairs along one dimension of a hypercube: ranks i and i xor 2^t, t = round mod log2 n. Exact after log2 n rounds.
+ * Forms pairs along one dimension of a hypercube: ranks i and i xor 2^t, t = round mod log2 n. Exact after log2 n
+ * rounds.
  * @throws MurmurError `TOPOLOGY_IMPOSSIBLE` unless n is a power of two
  */
 function pairsAlongDimension(n: number, round: number): Grouping {

@@ -1,19 +1,19 @@
 /**
- * What one round does to the vectors of n peers, which are named by their ranks in the sorted membership: the matrix W in
- * x <- W x, in one of two forms.
+ * What one averaging round does to the vectors of n peers, which are named by their ranks in the sorted membership: the
+ * matrix W in x <- W x, in one of two forms.
  */
 export type Mixing = Grouping | Sharing
 
 /** Disjoint groups that average exactly; a rank in none idles. A pair is a group of two. W is symmetric. */
 export interface Grouping {
   readonly groups: readonly (readonly number[])[]
-  /** A peer that fails is not left out, but stalls its whole group. */
+  /** Whether a peer that fails stalls its whole group, instead of being left out. */
   readonly indivisible?: boolean
 }
 
 /**
- * What each peer sends: column i of W without its diagonal. Peers keep what is left of 1, so W is column-stochastic and
- * the sum over all peers is preserved.
+ * What each peer sends: column i of W without its diagonal. Peers retain what is left of 1, so W is column-stochastic
+ * and the sum over all peers is preserved.
  */
 export interface Sharing {
   readonly shares: readonly (readonly Share[])[]
@@ -28,7 +28,7 @@ export interface Share {
 /**
  * Weights for an undirected graph, 1 / (1 + max(degree i, degree j)): W is symmetric and doubly stochastic whatever the
  * degrees (Metropolis-Hastings; Xiao, Boyd and Kim 2007).
- * @param neighbours of each rank; i is one of j's if j is one of i's
+ * @param neighbours the neighbours of each rank; i is one of j's if j is one of i's
  */
 export function metropolisHastings(neighbours: readonly (readonly number[])[]): Sharing {
   const degree = (rank: number) => neighbours[rank]!.length

@@ -11,7 +11,7 @@ import { Topology } from './topology.ts'
 
 const settings = oneOf('kind', partnerTopologies, 'random-pairs').settings
 
-/** The setting of an algorithm whose peers pick a partner each. */
+/** The setting `topology` of the algorithms whose peers each pick a partner. */
 export const topology = () =>
   settings.prefault({}).register(keyDocumentation, { description: 'The partners that a peer may pick.' })
 
@@ -27,8 +27,9 @@ type Components = Pick<
 >
 
 /**
- * A random one of the neighbours in a topology over the live members, sorted by their ids. Where neighbours change from
- * round to round, a peer's rounds are its own exchanges of the shard: peers need not agree on them.
+ * Picks partners at random among the neighbours in a topology over the live members, sorted by their ids. Where
+ * neighbours change from round to round, a peer's rounds are its own exchanges of the shard: peers need not agree on
+ * them.
  */
 export function partnerChoice(init: z.output<typeof settings> | Topology, components: Components): PartnerChoice {
   const topology = createTopology(init, components)
@@ -36,7 +37,10 @@ export function partnerChoice(init: z.output<typeof settings> | Topology, compon
   const anyPeer = !(init instanceof Topology) && init.kind === 'random-pairs'
   const rounds = new Map<string, number>()
   let impossible = ''
-  /** Peers that announce themselves and do nothing would else be all neighbours that a ring has. */
+  /**
+   * Whether a peer counts as a node of the graph. Those that announce themselves and do nothing could otherwise be all
+   * the neighbours that a ring has.
+   */
   const isPresent = (peer: PeerId) => reputation.isProven(peer) || !reputation.isResting(peer)
   const candidates = (others: readonly PeerId[], round: number) => {
     const self = components.transport.id

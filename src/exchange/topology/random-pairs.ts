@@ -15,7 +15,7 @@ export const matching = configurable(
     }),
 )
 
-/** The same for peers that agree on no round: each picks any other. */
+/** Random pairs for peers that agree on no averaging round: each picks any other. */
 export const randomPairs = configurable(
   settings({ description: 'Any other peer, at random.', source: 'Lian et al. 2018, arXiv:1710.06952' }, {}),
   () =>

@@ -33,7 +33,10 @@ function regularEdges(nodes: number, degree: number): Edge[] {
   return edges
 }
 
-/** Swaps the ends of random pairs of edges, which keeps every degree. From degree 3 on, the result is rarely disconnected. */
+/**
+ * Swaps the ends of random pairs of edges, which preserves every degree. From degree 3 on, the result is rarely
+ * disconnected.
+ */
 function rewired(nodes: number, edges: Edge[], stream: Random): Edge[] {
   const neighbours = adjacency(nodes, edges)
   const move = (node: number, from: number, to: number) => neighbours[node]!.add(to).delete(from)

@@ -34,8 +34,9 @@ export const regions = configurable(
  * pair across regions and the rest inside theirs; in all others all pair inside. Pairs are random by seed and
  * round; where the number is odd one idles.
  *
- * Inside a region of m contracts like a random matching of m. Between regions a leader carries only its own share, so
- * the regions' means approach each other by about 1/m of that a leaders' round.
+ * Inside a region of m peers, the consensus distance contracts as under a random matching of m. Between regions a
+ * leader carries only its own share, so the regions' means approach each other by about 1/m of that in each leaders'
+ * round.
  */
 function pairsInRegions(regionOf: readonly string[], every: number, seed: string | number, round: number): Grouping {
   const stream = random(seed).fork(round)
@@ -54,7 +55,7 @@ function isLeadersRound(every: number, round: number): boolean {
   return round % every === every - 1
 }
 
-/** Region -> its ranks, lowest first. @param regionOf region of each rank */
+/** The ranks in each region, lowest first. @param regionOf the region of each rank */
 function membersOf(regionOf: readonly string[]): Map<string, number[]> {
   const members = new Map<string, number[]>()
   for (const [rank, name] of regionOf.entries()) {

@@ -6,7 +6,7 @@ import type { Topology } from './topology.ts'
 export interface MixingSimulationInit {
   topology: Topology
   members: readonly string[]
-  /** Values of a vector: standard normal at the start. Must be an integer >= 1. */
+  /** The number of values in each peer's vector, which are standard normal at the start. Must be an integer >= 1. */
   dimension: number
   rounds: number
   /**
@@ -15,13 +15,14 @@ export interface MixingSimulationInit {
    * stays with its sender. Must be in [0, 1). @default 0
    */
   failure?: number
-  /** Of start and failures. @default 0 */
+  /** The seed of the starting values and of the failures. @default 0 */
   seed?: string | number
 }
 
 /**
- * Mixing alone, no training and no network, in double precision: the consensus distance, Xi = (1/n) sum ||x_i - mean||^2,
- * at the start and after each round. Over a directed graph peers carry push-sum weights, and x_i is the ratio.
+ * Simulates mixing alone, without training or network, in double precision. It returns the consensus distance, Xi =
+ * (1/n) sum ||x_i - mean||^2, at the start and after each round. Over a directed graph peers carry push-sum weights,
+ * and x_i is the ratio.
  * @throws MurmurError `TOPOLOGY_IMPOSSIBLE`, `SPECIFICATION_INVALID`
  */
 export function simulateMixing(init: MixingSimulationInit): Float64Array {
@@ -57,7 +58,7 @@ export function simulateMixing(init: MixingSimulationInit): Float64Array {
 
 interface Swarm {
   dimension: number
-  /** Of one peer after the other. */
+  /** The vectors of all peers, one after the other. */
   values: Float64Array
   /** Push-sum weight of each peer; 1 unless the graph is directed. */
   masses: Float64Array
@@ -82,7 +83,7 @@ function averageGroups(swarm: Swarm, { groups, indivisible }: Grouping): void {
   }
 }
 
-/** Both ends of an edge change by the same, with opposite signs. */
+/** Mixes over an undirected graph. Both ends of an edge change by the same amount, with opposite signs. */
 function exchange(swarm: Swarm, { shares }: Sharing): void {
   const { dimension, values: before } = swarm
   const after = before.slice()
@@ -99,7 +100,7 @@ function exchange(swarm: Swarm, { shares }: Sharing): void {
   swarm.values = after
 }
 
-/** Push-sum (Kempe, Dobra and Gehrke 2003; Assran et al. 2019, arXiv:1811.10792). */
+/** Mixes over a directed graph by push-sum (Kempe, Dobra and Gehrke 2003; Assran et al. 2019, arXiv:1811.10792). */
 function send(swarm: Swarm, { shares }: Sharing): void {
   const { dimension, values: before, masses: massesBefore } = swarm
   const after = before.slice()

@@ -1,12 +1,13 @@
 import { random } from '../../core/random.ts'
 import type { Sharing } from './mixing.ts'
 
-/** A ring, the slowest case, needs half as many Lanczos steps as it has peers. */
+/** The most Lanczos steps. A ring, the slowest case, needs half as many as it has peers. */
 const MOST_STEPS = 2048
 
 /**
- * 1 − ‖W − 11ᵀ/n‖₂ of a doubly stochastic W: the least share of the peers' distance from their mean that a round removes.
- * Lanczos iteration on WᵀW needs only the edges, where a dense eigensolver would take minutes for a thousand peers.
+ * 1 − ‖W − 11ᵀ/n‖₂ of a doubly stochastic W: the least share of the peers' distance from their mean that an averaging
+ * round removes. Lanczos iteration on WᵀW needs only the edges, where a dense eigensolver would take minutes for a
+ * thousand peers.
  */
 export function spectralGap(graph: Sharing): number {
   const { length } = graph.shares
@@ -33,7 +34,10 @@ interface Row {
   left: number
 }
 
-/** Bisects [0, 1]. A value x lies above all eigenvalues of T exactly if all pivots of xI − T are positive. */
+/**
+ * Finds the largest eigenvalue of a tridiagonal matrix T by bisecting [0, 1]. A value x lies above all eigenvalues
+ * exactly if all pivots of xI − T are positive.
+ */
 function largestEigenvalue(rows: readonly Row[]): number {
   let [low, high] = [0, 1]
   while (high - low > Number.EPSILON) {

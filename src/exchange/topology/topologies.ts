@@ -16,7 +16,10 @@ import { torus } from './torus.ts'
 
 const fixedGraphs = { edges: edgeList, torus, 'random-regular': randomRegular }
 
-/** Those in which a peer finds its neighbours without agreeing on a round. A new topology is its file and a line here or below. */
+/**
+ * The topologies in which a peer finds its neighbours without agreeing on an averaging round. A new topology is its
+ * file and a line here or below.
+ */
 export const partnerTopologies = {
   'random-pairs': randomPairs,
   regions,
@@ -30,7 +33,7 @@ export const partnerTopologies = {
 
 const topologies = { ...partnerTopologies, matching, complete, groups, grid }
 
-/** An edge list is the only topology that its name does not describe. */
+/** The topologies that a name alone describes, which are all but the edge list. */
 type TopologyName = Exclude<keyof typeof topologies, 'edges'>
 
 export const topologyKinds = Object.keys(topologies).filter(kind => kind !== 'edges') as TopologyName[]
@@ -44,6 +47,7 @@ const partsOf = oneOf('kind', topologies, 'random-pairs')
 export type TopologyInit = z.input<typeof partsOf.settings>
 
 /**
+ * Creates a topology.
  * @param init a name, a name with its settings, or a topology of the program's own, which comes back as it is
  * @throws MurmurError `SPECIFICATION_INVALID`
  */

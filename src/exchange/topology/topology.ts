@@ -2,7 +2,7 @@ import { columnOf, type Mixing, rowOf } from './mixing.ts'
 
 /** What a run adds to a topology's settings. */
 export interface TopologyContext {
-  /** Names the random choices: the same for all peers. */
+  /** The seed of the random choices, which is the same for all peers. */
   seed: string | number
   /** Where a member is; those that do not say are in one region. */
   regionOf(member: string): string | undefined
@@ -15,15 +15,24 @@ export interface Neighbour {
 
 /** What makes one topology differ from another. */
 export interface TopologyParts {
-  /** What is sent one way is not answered the same way: needs push-sum, whose weights compensate for it. @default false */
+  /**
+   * Whether what is sent one way is not answered the same way. Such a graph needs push-sum, whose weights compensate
+   * for it. @default false
+   */
   directed?: boolean
-  /** @param members sorted */
+  /** Computes the mixing of one averaging round. @param members the members, sorted */
   mixing(members: readonly string[], round: number): Mixing
-  /** Ranks; by default the sources of the round. @param members sorted */
+  /**
+   * Lists the ranks that a peer may pick as its partner; by default, its sources in this round.
+   * @param members the members, sorted
+   */
   candidates?(members: readonly string[], rank: number, round: number): number[]
 }
 
-/** What was asked for last: a round is asked about several times, in a simulation by every peer. */
+/**
+ * The cached answer to the last question. An averaging round is asked about several times, in a simulation by every
+ * peer.
+ */
 interface Asked {
   members: readonly string[]
   round: number
@@ -33,10 +42,10 @@ interface Asked {
 }
 
 /**
- * Which peers mix, and by how much. Everything follows from the members, the seed and the round, so peers that know the
- * same members agree without a message; where their membership views differ, so may their answers, and an exchange that only one
- * side expects fails. Members may come in any order, and `me` must be one of them; an array that was once handed in must not
- * change any more.
+ * Says which peers mix in each averaging round, and by how much. Everything follows from the members, the seed and the
+ * round, so peers that know the same members agree without a message; where their membership views differ, so may their
+ * answers, and an exchange that only one side expects fails. Members may come in any order, and `me` must be one of
+ * them; an array that was once handed in must not change any more.
  */
 export class Topology {
   readonly directed: boolean
@@ -49,7 +58,7 @@ export class Topology {
   }
 
   /**
-   * The whole round, by ranks in the sorted membership.
+   * The mixing of a whole averaging round, by ranks in the sorted membership.
    * @throws MurmurError `TOPOLOGY_IMPOSSIBLE` for a number of peers that it cannot have
    */
   mixing(members: readonly string[], round: number): Mixing {

@@ -21,7 +21,7 @@ const transferOffer = offer.extend({
 })
 const values = z.object({
   type: z.literal('values'),
-  /** How much they are to count, in the algorithm's own sense. No swarm has more peers. */
+  /** How much the values are to count, in the algorithm's own sense. The limit is more than any swarm has peers. */
   weight: z.number().gt(0).max(65_536),
 })
 const taken = z.object({

@@ -20,32 +20,35 @@ import { receiveMessage, sendMessage, type Taken, type TransferOffer } from './p
 export interface Arrival {
   peer: PeerId
   shard: Shard
-  /** The receiver's to overwrite. */
+  /** The decoded values, which the taker may overwrite. */
   values: Float32Array<SharedArrayBuffer>
-  /** What is not known of them, by the codec. */
+  /** The bounds on the values' coding errors. */
   bounds: Float32Array
   weight: number
   /** Local steps that the sender had finished. */
   step: number
 }
 
-/** Values that are about to be taken: either of the two is called, once. */
+/** Values that are about to be taken. Exactly one of `commit` and `abandon` is called, once. */
 export interface Taking {
-  /** Takes them, all of them; `inReturn` is sent back. Begins at once and cannot be undone. */
+  /** Takes all of the values; `inReturn` is sent back. It begins at once and cannot be undone. */
   commit(): Promise<ExchangeReport & { inReturn?: Float32Array }>
   abandon(): void
 }
 
 export interface ReceiverInit extends IncomingExchangesInit {
-  /** Values of the longest shard. */
+  /** The number of values in the longest shard. */
   longest: number
-  /** The run's: all peers have the same. */
+  /** The run's codec, which is the same at all peers. */
   codec: NamedCodec
   /** How the values of a transfer are encoded, by its id. @default all of them in `codec` */
   formatOf?: FormatOfMessage | undefined
   /** Why an offer is refused, if it is. */
   refuses?(shard: string): Refusal | undefined
-  /** @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID` for values that cannot be taken */
+  /**
+   * Checks values that have arrived, and prepares to take them.
+   * @throws MurmurError `VALUES_INVALID`, `MESSAGE_INVALID` for values that cannot be taken
+   */
   take(arrival: Arrival): Promise<Taking>
   onServed(): void
 }
@@ -123,7 +126,8 @@ export class Receiver {
       const { inReturn, ...rest } = await committed
       Object.assign(report, rest)
       this.#init.onServed()
-      // An answer that is lost is asked for again, on a new stream.
+      // An answer that is lost is asked for again on a new stream, so without values in return a failure to send is
+      // ignored.
       const answered = sendMessage(channel, await taken, signal)
       if (inReturn) {
         await answered
@@ -156,8 +160,8 @@ export class Receiver {
 
 interface Subject {
   shard: Shard
-  /** Of the values. */
+  /** The encoding of the values that arrive. */
   encoding: Encoding
-  /** Of what is sent in return. */
+  /** The codec of what is sent in return. */
   codec: Codec
 }

@@ -14,7 +14,7 @@ export interface SenderInit extends OutgoingExchangeInit {
   codec: NamedCodec
   /** How the values of a transfer are encoded, by its id. @default all of them in `codec`; what comes in return always is */
   formatOf?: FormatOfMessage | undefined
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step(): number
 }
 
@@ -23,16 +23,16 @@ export interface Transfer {
   partner: PeerId
   shard: string
   values: Float32Array<SharedArrayBuffer>
-  /** Puts into `values` what they are now; the receiver is ready. */
+  /** Puts the current values into `values`. It is called once the receiver is ready. */
   fill(format: WireFormat): Promise<Filled>
-  /** Filled with what comes in return, decoded. */
+  /** The vectors that receive what comes in return, decoded. */
   inReturn?: { values: Float32Array<SharedArrayBuffer>; bounds: Float32Array }
 }
 
 interface Filled {
   /** What the values weigh. */
   weight: number
-  /** Hands out their bytes, if they are encoded already. */
+  /** A format that hands out the values' bytes, if they are encoded already. */
   encoded?: WireFormat
 }
 
@@ -44,7 +44,7 @@ type TransferStatus = 'taken' | 'untaken' | 'in-doubt'
 
 export interface TransferResult {
   status: TransferStatus
-  /** Where values come in return, 'ok' means that they came. */
+  /** The outcome. Where values come in return, 'ok' means that they came. */
   outcome: ExchangeOutcome
   /** Local steps that this peer finished between reading the values and the end of the transfer. */
   staleness: number
@@ -53,9 +53,9 @@ export interface TransferResult {
 interface Attempt {
   exchange: OutgoingExchange
   transfer: Transfer
-  /** Whether the receiver may have the values. */
   /** Local steps finished when the values were read. */
   readAt?: number
+  /** Whether the receiver may have the values. */
   sent: boolean
   taken: boolean
 }
@@ -77,7 +77,7 @@ export class Sender {
     this.#nextId = exchangeIds(components, 'delivery ids')
   }
 
-  /** Never rejects; touches the transfer's vectors no more once it has resolved. */
+  /** Runs one transfer. It never rejects, and touches the transfer's vectors no more once it has resolved. */
   async send(transfer: Transfer, signal: AbortSignal): Promise<TransferResult> {
     const { partner, shard, values } = transfer
     const bytes = this.#init.codec.encoding.encodedLength(values.length)
