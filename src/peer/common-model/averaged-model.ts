@@ -21,7 +21,7 @@ import { rulesOf } from './rules.ts'
 export interface FamilyComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
   member: SwarmMember
-  /** These parts use the common model too, so they exist only after its constructor. */
+  /** Returns objects that use the common model too, and so exist only after its constructor. */
   site(): { progress: RunProgress; recovery: Recovery }
 }
 
@@ -31,8 +31,9 @@ export interface FamilyInit extends SwarmMemberInit, FinishInit {
 }
 
 /**
- * The common model where sites average their parameters, by gossip or in rounds: each site's own, which averaging holds close to the
- * others'. They become equal in the final mean. The other families extend this class where they differ.
+ * The common model where sites average their parameters, by gossip or in averaging rounds: each site's own, which
+ * averaging holds close to the others'. They become equal in the final mean. The other families extend this class where
+ * they differ.
  */
 export class AveragedModel implements FamilyModel {
   readonly hasRounds: boolean
@@ -49,7 +50,7 @@ export class AveragedModel implements FamilyModel {
     this.hasRounds = this.averager.barriers !== undefined
   }
 
-  /** A pause or a new model replaces the averager, so do not hold on to it. */
+  /** The current averager. A pause or a new model replaces it, so do not hold on to it. */
   protected get averager(): Averager {
     return this.c.member.averaging.averager
   }

@@ -17,25 +17,25 @@ import type { SiteReport } from '../training/progress/site-report.ts'
 
 /** What names a state of the common model beside its version. Only the family that wrote a field reads it. */
 export interface Origin {
-  /** Under `sparse`: the updates that the model holds. */
+  /** The updates that the model holds. Set under `sparse`. */
   logs?: LogCounts | undefined
-  /** Under masks: the sums that led to the model. */
+  /** The number of sums that led to the model. Set under secure aggregation. */
   generation?: number | undefined
-  /** Under all-reduce: a digest of the gradients that the model has taken. */
+  /** A digest of the gradients that the model has taken. Set under all-reduce. */
   checksum?: number | undefined
 }
 
-/** A copy for reading at once. Whoever asked for it releases its parameters. */
+/** A copy of the common model that must be read at once. Whoever asked for it releases its parameters. */
 export type FrozenModel = ModelState & Pick<Origin, 'logs'>
 
 /** A model that is to replace a site's own. */
 export interface Adopted {
-  /** @default the site has them already */
+  /** The model's parameters. @default the site has them already */
   parameters?: LongSource | undefined
   version?: ModelVersion | undefined
-  /** Undefined after a rollback, from which all sites begin anew. */
+  /** Where the model comes from; undefined after a rollback, from which all sites begin anew. */
   origin: Origin | undefined
-  /** Used where sites train freely. Elsewhere the step follows from the version. */
+  /** The step from which the site goes on, where sites train freely. Elsewhere the step follows from the version. */
   step?: number
 }
 
@@ -57,19 +57,20 @@ export interface Supplement {
 
 /** Where the next model comes from that all sites score. */
 export interface CandidateSource {
-  /** Whether it is the trainer's own parameters, which no other site has. */
+  /** Whether the candidate is the trainer's own parameters, which no other site has. */
   isOwn: boolean
   /** How often the model has to be sent. */
   copies: number
 }
 
 /**
- * The model that the sites of a run agree on. Under gossip and rounds it is each trainer's parameters, under `sparse` a replica
- * beside them, and under masks the last secure mean. Each family of algorithms implements this interface once, over its `Averager`.
- * Joining, checkpoints, pacing and recovery use only this interface, so they work alike for all.
+ * The model that the sites of a run agree on. Under gossip and averaging rounds it is each trainer's parameters, under
+ * `sparse` a replica beside them, and under masks the last secure mean. Each family of algorithms implements this
+ * interface once, over its `Averager`. Joining, checkpoints, pacing and recovery use only this interface, so they work
+ * alike for all.
  */
 export interface CommonModel extends ModelLender {
-  /** Whether sites wait for each other in rounds, which give all the same steps. */
+  /** Whether sites wait for each other in averaging rounds, which give all the same steps. */
   readonly hasRounds: boolean
   /** Whether a site holds the common model beside its trainer's parameters. */
   readonly hasSeparateCopy: boolean
@@ -94,7 +95,10 @@ export interface CommonModel extends ModelLender {
 
   // Checkpoints
 
-  /** @param own the trainer's state, if the caller has taken it. The result may be that very object */
+  /**
+   * Copies the common model.
+   * @param own the trainer's state, if the caller has taken it. The result may be that very object.
+   */
   freeze(own?: ModelState): Promise<FrozenModel>
   /** What a checkpoint holds of a frozen model. */
   toCheckpoint(frozen: FrozenModel): { parameters: LongSource; progress?: Partial<SavedProgress> | undefined }
@@ -107,7 +111,10 @@ export interface CommonModel extends ModelLender {
   claim(): Partial<Claim>
   /** Whether a peer may average with this site. */
   admits(peer: PeerId): Promise<boolean>
-  /** `open` if some site's copy cannot be merged with this one's; `lost` if this site must give way. */
+  /**
+   * Whether the sites' copies have forked: `open` if some site's copy cannot be merged with this one's, and `lost` if
+   * this site must give way.
+   */
   readonly fork: 'open' | 'lost' | undefined
   /** Groups sites whose copies can be merged; undefined if all can. Absent where copies never fork. */
   branches?(sites: readonly PeerId[], signal: AbortSignal): Promise<PeerId[][] | undefined>
@@ -118,14 +125,20 @@ export interface CommonModel extends ModelLender {
   onAdopted(model: Adopted & { step: number }): Promise<void>
   /** Gives the trainer the separate copy. @returns false if there is none */
   restore(): Promise<boolean>
-  /** Catches up without a download. @returns the sites whose model is faster to fetch. Absent where that is impossible */
+  /**
+   * Catches up without a download. Absent where that is impossible.
+   * @returns the sites whose model is faster to fetch
+   */
   replay?(signal: AbortSignal): Promise<PeerId[]>
   fetchSupplement(fetched: Fetched, signal: AbortSignal): Promise<Supplement>
   adoptFetched(fetched: Fetched, signal: AbortSignal): Promise<void>
 
   // Pacing
 
-  /** If sending lags training by more than these steps: resolves when it has caught up. Absent where exchanges show the lag. */
+  /**
+   * Returns a promise if sending lags training by more than `steps`, which resolves when it has caught up. Absent where
+   * exchanges show the lag.
+   */
   overdue?(steps: number, signal: AbortSignal): Promise<void> | undefined
   /** What this site's reports say about its step under way. */
   readonly stepping: SiteReport['progress']
@@ -145,7 +158,7 @@ export interface TrainingSteps {
   /** Waits for other sites. @returns the last step that this site may make before it asks again */
   permit(signal: AbortSignal): Promise<number>
   train(until: number, onStep: (report: StepReport) => void, signal: AbortSignal): Promise<void>
-  /** The first step, beyond `step`, that ends with a round; Infinity if none does. */
+  /** The first step, beyond `step`, that ends with an averaging round; Infinity if none does. */
   nextRound(step: number): number
   synchronize(step: number, signal: AbortSignal): Promise<void>
   /** Marks the site as finished, and lets the last step end at all sites. */

@@ -14,7 +14,7 @@ import type { Adopted, FamilyModel, Fetched, Supplement } from './common-model.t
 import { hashOf } from './common-model.ts'
 import { Lockstep } from './lockstep.ts'
 
-/** Values of a gradient that go into the checksum. */
+/** The number of a gradient's values that go into the checksum. */
 const SAMPLED = 1024
 
 /**
@@ -26,7 +26,7 @@ export class GradientModel extends AveragedModel {
   override readonly sharesSteps = true
   readonly #lockstep = new Lockstep(this.c)
   #checksum = 0
-  /** The checksum before the step under way, and before the last step if that was part of a round. */
+  /** The checksum before the step under way, and before the last step if that took part in an averaging round. */
   #steppingFrom: number | undefined
   #steppedFrom: number | undefined
 
@@ -52,7 +52,7 @@ export class GradientModel extends AveragedModel {
     this.#checksum = Number.parseInt(hash.slice(0, 8), 16)
   }
 
-  /** The checksum is null if a step ran during the copy. */
+  /** Copies the model for another member. The checksum is null if a step ran during the copy. */
   override async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<FamilyModel['lend']> {
     const atRest = (): number | null | undefined => (this.#isStepping ? null : this.claim().checksum)
     const [before, step] = [atRest(), await copyShown()]
@@ -141,7 +141,10 @@ export class GradientModel extends AveragedModel {
     }
   }
 
-  /** Averages a gradient, and notes what the round gave. A site compares anew when it drops out of the rounds, and when it is back. */
+  /**
+   * Averages a gradient, and notes what the averaging round gave. A site compares anew when it drops out of the rounds,
+   * and when it is back.
+   */
   protected async reduce(...[gradient, step, signal, sum]: Parameters<GradientReducer>): Promise<void> {
     const [{ models, sums }, { reduceGradient, counters }] = [this.progress, this.averager]
     const { ok } = counters
@@ -171,7 +174,10 @@ export class GradientModel extends AveragedModel {
     return this.#isStepping ? { isStepping: true, steppingFrom: this.#steppingFrom } : undefined
   }
 
-  /** On a slow link, a site may still be in the step that this one has finished. */
+  /**
+   * Whether a site has begun the step that this one makes next. On a slow link, it may instead still be in the step
+   * that this one has finished.
+   */
   override isAwaitedBy(report: SiteReport | undefined): boolean {
     const { isStepping = false, steppingFrom = this.#checksum } = report?.progress ?? {}
     return isStepping && steppingFrom === this.#checksum

@@ -4,7 +4,7 @@ import { warn } from '../../core/telemetry.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import type { FamilyComponents } from './averaged-model.ts'
 
-/** Milliseconds before a warning about a group that is too small, and in all by default. */
+/** The wait before a warning about a group that is too small, and the default wait in all, in milliseconds. */
 const MS = { warning: 60_000, patience: 1_800_000 }
 
 /** Share of its steps that a site may lose at the end without a warning. */
@@ -16,7 +16,7 @@ export class GroupWait {
   readonly #c: FamilyComponents
   #warnedAt: number | undefined
 
-  /** @param waitTimeout seconds to wait for a group */
+  /** @param waitTimeout the seconds to wait for a group */
   constructor(components: FamilyComponents, waitTimeout: number | undefined) {
     this.#c = components
     this.patienceMs = waitTimeout === undefined ? MS.patience : 1000 * waitTimeout

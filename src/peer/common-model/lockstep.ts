@@ -15,7 +15,7 @@ interface LockstepComponents {
 
 /** The waits that hold the sites of an all-reduce run at one step. */
 export class Lockstep {
-  /** Whether this site's last step was part of a round. */
+  /** Whether this site's last step took part in an averaging round. */
   wasInRound = true
   readonly #c: LockstepComponents
   /** Milliseconds for which all-reduce has held still for each site that is not level yet, by that site's state. */
@@ -29,7 +29,10 @@ export class Lockstep {
     return this.#c.site().progress
   }
 
-  /** Every all-reduce step needs all sites. @throws MurmurError `RUN_MISMATCH` */
+  /**
+   * Refuses a loop that plans other steps than the rest, since every all-reduce step needs all sites.
+   * @throws MurmurError `RUN_MISMATCH`
+   */
   requireEqualPlans(): void {
     const { plan, roster } = this.#progress
     if (!plan.isOwnLoop || plan.steps === undefined) return
@@ -46,7 +49,10 @@ export class Lockstep {
     if (!this.wasInRound) await this.#awaitGroup(since, signal)
   }
 
-  /** A fast site that is excluded from rounds would outwork the group, and its lone model would prevail. It learns of its return only by trying. */
+  /**
+   * Holds back a site that is excluded from averaging rounds while it is ahead. It would otherwise outwork the group,
+   * and its lone model would prevail. The wait is bounded, because the site learns of its return only by trying.
+   */
   async #awaitGroup(since: number, signal: AbortSignal): Promise<void> {
     const [{ clock }, { roster, plan, waits }] = [this.#c, this.#progress]
     const began = clock.now()
@@ -57,7 +63,10 @@ export class Lockstep {
     waits.add('sitesMs', clock.now() - began)
   }
 
-  /** An all-reduce site needs exactly the others' model. Its download costs them about as much as two steps. */
+  /**
+   * Waits between two steps while another site fetches the model. Under all-reduce it needs exactly the others' model,
+   * and its download costs them about as much as two steps.
+   */
   async #holdStill(since: number, signal: AbortSignal): Promise<void> {
     const [{ clock, member }, { models, roster, pacer, plan, waiting, waits }] = [this.#c, this.#progress]
     // A newcomer does not know the absent sites for which the others wait.

@@ -23,7 +23,10 @@ export class MaskedGradientModel extends GradientModel {
   readonly #wait = new GroupWait(this.c, this.init.waitTimeout)
   #isOver = false
   #failingSince = 0
-  /** A user's loop cannot be stopped. Its further steps get zeros, and what its optimizer makes of those is undone. */
+  /**
+   * The model with which the run ended. A user's loop cannot be stopped, so its further steps get zeros, and what its
+   * optimizer makes of those is undone from this copy.
+   */
   #last: (ModelState<LongVector> & { lineage: string }) | undefined
 
   get #sums(): SummingAverager {
@@ -39,7 +42,10 @@ export class MaskedGradientModel extends GradientModel {
     return { isOwn: false, copies: this.#sums.hasDrifted ? 2 : 0 }
   }
 
-  /** Different devices round the same step differently, so a candidate is a fresh mean of the parameters. */
+  /**
+   * Waits for a fresh mean of the parameters as the candidate, because different devices round the same step
+   * differently.
+   */
   override async prepareCandidate(signal: AbortSignal): Promise<number | undefined> {
     const sums = this.#sums
     const { values } = sums.lastMean
@@ -53,7 +59,10 @@ export class MaskedGradientModel extends GradientModel {
     return this.#sums.lastMean.copy(into, name, this.c.clock, signal)
   }
 
-  /** @throws MurmurError `TOPOLOGY_IMPOSSIBLE` if the group stays too small */
+  /**
+   * Waits until enough sites train for a secure sum, or the run is over.
+   * @throws MurmurError `TOPOLOGY_IMPOSSIBLE` if the group stays too small
+   */
   override async permit(signal: AbortSignal): Promise<number> {
     const [{ member }, { progress }] = [this.c, this]
     await this.#pauseIfFailing(signal)
@@ -117,7 +126,7 @@ export class MaskedGradientModel extends GradientModel {
       warn(telemetry, 'secure-sums-fail', 'The last secure sums failed, so those steps have learned nothing')
     }
     if (clock.now() - this.#failingSince > this.#wait.patienceMs) throw this.#wait.tooSmall(this.#sites)
-    await clock.sleep(FAILING.pauseMs, signal).catch(() => {}) // stopped
+    await clock.sleep(FAILING.pauseMs, signal).catch(() => {}) // the site is being stopped
   }
 
   #end(): void {

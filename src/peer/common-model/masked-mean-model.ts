@@ -18,7 +18,7 @@ import { reshuffle } from './reshuffle.ts'
 
 const LOOK_MS = 500
 
-/** Turns of training without a new mean after which a site warns. */
+/** The number of turns of training without a new mean after which a site warns. */
 const UNMIXED_TURNS = 4
 
 /**
@@ -31,9 +31,9 @@ export class MaskedMeanModel extends AveragedModel {
   override readonly isMasked = true
   protected readonly mean: CommonMean
   readonly #wait = new GroupWait(this.c, this.init.waitTimeout)
-  /** Once no further sum can come: the sites that hold the last one. */
+  /** The sites that hold the last sum. Set once no further one can come. */
   #holders: readonly PeerId[] | undefined
-  /** The members of its last round, and since when it has not trained or got a new mean. */
+  /** The members of this site's last averaging round. `#idleSince` is when it last trained or got a new mean. */
   #met: readonly PeerId[] = []
   #idleSince = 0
   #unmixed = 0
@@ -46,7 +46,10 @@ export class MaskedMeanModel extends AveragedModel {
       throw new MurmurError({ code: 'USAGE', message: 'Secure aggregation needs peers that host the whole model' })
   }
 
-  /** The trainer's parameters count as a mean only if the run starts from them, or if they were one before. */
+  /**
+   * Takes the trainer's parameters as the common mean, but only if the run starts from them, or if they were one
+   * before.
+   */
   override async open(): Promise<void> {
     const [{ trainer }, { resumed, isFounding }] = [this.c, this.init]
     const generation = resumed?.step && !isFounding ? resumed.progress?.generation : 0
@@ -65,7 +68,10 @@ export class MaskedMeanModel extends AveragedModel {
     return this.mean.isEmpty
   }
 
-  /** After a restart, a site must have something that it may show to joiners. */
+  /**
+   * Saves the last mean instead of the site's own parameters, so that after a restart it has something that it may show
+   * to joiners.
+   */
   override toCheckpoint(frozen: FrozenModel): ReturnType<CommonModel['toCheckpoint']> {
     const { values, generation } = this.mean
     return values ? { parameters: values, progress: { generation } } : super.toCheckpoint(frozen)
@@ -102,7 +108,7 @@ export class MaskedMeanModel extends AveragedModel {
   }
 
   /**
-   * Takes part in rounds until this site may train on, or the run is over.
+   * Takes part in averaging rounds until this site may train on, or the run is over.
    * @throws MurmurError `TOPOLOGY_IMPOSSIBLE` if the group stays too small; `VALUES_INVALID`
    */
   override async synchronize(_: number, signal: AbortSignal): Promise<void> {
@@ -125,7 +131,8 @@ export class MaskedMeanModel extends AveragedModel {
     await member.averaging.stop()
     if (!mean.values) return { ...ENDS_ALONE, expectsMean }
     await restoreModel(trainer, { ...(await this.freeze()), parameters: mean.values })
-    // The members include sites that left the last round before this site was through. Their results show whether they hold the same.
+    // The members include sites that left the last averaging round before this site was through. Their results show
+    // whether they hold the same.
     const members = expectsMean ? [...new Set([...(this.#holders ?? []), ...member.shardGroups[0]!.finished()])] : []
     const isMean = members.length > 1
     if (isMean) await actions.evaluate()
@@ -145,7 +152,7 @@ export class MaskedMeanModel extends AveragedModel {
           ? await (this.averager as SecureAverager).meet(() => this.#remainingWork(), signal)
           : undefined
       const positions = meeting?.positions ?? []
-      // A round hides why it failed. A trainer that has met NaN says so again.
+      // An averaging round hides why it failed. A trainer that has met NaN says so again.
       if (meeting && positions.length === 0) await this.c.trainer.snapshot(0, sharedFloats(1))
       if (positions.length > 0) this.#met = positions.map(({ peer }) => peer)
       const training = positions.filter(({ isFinished }) => !isFinished).length
@@ -164,14 +171,14 @@ export class MaskedMeanModel extends AveragedModel {
         throw this.#wait.tooSmall(sites)
       }
       if (training < LEAST_MEMBERS && !isOver) this.#wait.tell({ sites, waitedMs, isEnding })
-      await clock.sleep(LOOK_MS, signal).catch(() => {}) // stopped
+      await clock.sleep(LOOK_MS, signal).catch(() => {}) // the site is being stopped, which ends this loop
     }
   }
 
   #remainingWork(): RemainingWork {
     const [{ member, clock }, { progress }] = [this.c, this]
     const { plan, pacer, roster } = progress
-    // A dispute keeps a site out of the rounds for some minutes, and it should still get the last mean.
+    // A dispute excludes a site from the averaging rounds for some minutes, and it should still get the last mean.
     const isOneOut = member.membership
       .hosts(member.hosts[0]!)
       .some(peer => !this.#met.includes(peer) && !roster.get(peer)?.report?.result)

@@ -16,11 +16,11 @@ import { hasRunAhead } from '../recovery/claim.ts'
 import { AveragedModel } from './averaged-model.ts'
 import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin } from './common-model.ts'
 
-/** Steps after which a site asks again, so that it can take another model after a fork. */
+/** The most steps that are permitted at once, so that a site can take another model soon after a fork. */
 const FORK_STEPS = 50
 /** Milliseconds that finished sites give each other, however short the linger. */
 const LEAST_AGREEMENT_MS = 30_000
-/** The others hold a finished site's work, so only a wait of so many milliseconds is worth a checkpoint. */
+/** A finished site writes a checkpoint only after waiting this long, since the others hold its work. */
 const UNSAVED_MS = 10_000
 
 /**
@@ -71,7 +71,10 @@ export class ReplicatedModel extends AveragedModel {
     }
   }
 
-  /** A built-in trainer's copy gets no hashes, because its next `save` overwrites it. */
+  /**
+   * Pairs a copy of the replica with its version and known hashes. A built-in trainer's copy gets no hashes, because
+   * its next `save` overwrites it.
+   */
   #named(values: LongSource, logs: LogCounts): Pick<FrozenModel, 'parameters' | 'logs'> {
     return { parameters: withHashes(values, this.c.trainer.paged && this.#replica.hashesAt?.(logs)), logs }
   }
@@ -84,7 +87,10 @@ export class ReplicatedModel extends AveragedModel {
     return { logs: await (this.#replica.copyAt?.(into, logs, signal) ?? this.#replica.copy(into)) }
   }
 
-  /** Updates name the start that they belong to, and take a site that is behind to the others' model. So few sites are refused. */
+  /**
+   * Admits nearly every peer, because updates name the start that they belong to, and take a site that is behind to the
+   * others' model. Only a site that was left behind and has run ahead alone is refused.
+   */
   override async admits(peer: PeerId): Promise<boolean> {
     const { models, history } = this.progress
     if (!history.isLeftBehind(peer) || this.c.member.membership.get(peer)?.state === 'joining') return true
@@ -93,7 +99,7 @@ export class ReplicatedModel extends AveragedModel {
     return !met || met.isNear || !hasRunAhead(peer, met.version, history.version)
   }
 
-  /** A custom averager without `branches` decides by itself which side of a fork gives way. */
+  /** Reports a fork of the replica. A custom averager without `branches` decides by itself which side gives way. */
   override get fork(): CommonModel['fork'] {
     if (!this.#replica.isForked) return undefined
     return this.#replica.branches ? 'open' : 'lost'
@@ -148,7 +154,7 @@ export class ReplicatedModel extends AveragedModel {
     return this.#replica.overdue(steps, signal)
   }
 
-  /** The sites only make sure that all hold the same updates. */
+  /** Ends the run without a final mean. The sites only make sure that all hold the same updates. */
   override async finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {
     const [{ trainer, member }, replica, ms] = [this.c, this.#replica, lingerMs(this.init)]
     const expectsMean = this.init.finalMean !== false
@@ -167,6 +173,7 @@ export class ReplicatedModel extends AveragedModel {
 
   async #linger(actions: EndingActions, ms: number, signal: AbortSignal): Promise<void> {
     const over = new AbortController()
+    // The sleep rejects if the wait was over sooner, and then no checkpoint is needed.
     const saving = this.c.clock.sleep(UNSAVED_MS, over.signal).then(
       () => actions.save(),
       () => {},

@@ -8,7 +8,7 @@ const USUAL_PERIOD = 20
 
 /** What a run's algorithm asks of a site. Unlike `CommonModel`, this follows from run.yaml alone, before a peer exists. */
 export interface AveragingRules {
-  /** For messages. */
+  /** The algorithm's name, for messages. */
   name: string
   averages: boolean
   /** Whether the run needs a user's own file with the algorithm. */
@@ -22,7 +22,7 @@ export interface AveragingRules {
   /** Whether sites swap one shard at a time, so that an exchange mixes both sides. */
   mixesShards: boolean
   weighsSites: boolean
-  /** Whether the others can go on when a site withdraws. Rounds need all their members. */
+  /** Whether the others can go on when a site withdraws. Averaging rounds need all their members. */
   allowsWithdrawal: boolean
   /** Whether a site that most others refuse starts again from their model. */
   rejoinsOutcasts: boolean

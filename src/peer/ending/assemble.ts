@@ -19,7 +19,10 @@ import type { RunProgress } from '../training/progress/run-progress.ts'
 
 const TRUNK = 'trunk'
 
-/** Milliseconds between two questions to a host that has not finished, streams at once, and hosts that are asked for each shard. */
+/**
+ * The milliseconds between two questions to a host that has not finished, the streams that are open at once, and the
+ * hosts that are asked for each shard.
+ */
 const ASKING = { everyMs: 500, atOnce: 8, hosts: 4 }
 
 interface AssembleComponents extends SwarmMemberComponents {
@@ -59,7 +62,7 @@ export async function assemble(
   return trunk ? [{ ...trunk, steps, host: null }, ...shards] : shards
 }
 
-/** Names a model that no peer need hold as a whole. */
+/** Computes the hash of a split model from its shards' hashes, since no peer need hold it as a whole. */
 export const assembledHash = (shards: readonly ShardResult[]): string =>
   sha256Of(shards.map(({ name, hash }) => `${name} ${hash ?? 'missing'}\n`).join(''))
 
@@ -113,7 +116,7 @@ async function askHosts(
   await Promise.all(Array.from(new Set(hosts), ask))
 }
 
-/** A host of an earlier release has one hash for all that it holds. */
+/** The final shards that a site has reported. A host of an earlier release has one hash for all that it holds. */
 function toldBy({ report, status }: Site): readonly FinalShard[] {
   if (report?.finalShards || !report?.result || !status) return report?.finalShards ?? []
   const { model: hash } = report.result
@@ -125,7 +128,10 @@ function offersOf(peer: PeerId, shards: readonly FinalShard[]): Offer[] {
   return shards.map(shard => ({ ...shard, peer, trunk }))
 }
 
-/** The hosts of a shard agree after a final mean. Otherwise each names the part that it has, and the others that of the lowest peer id. */
+/**
+ * Chooses the values of one shard among the offers. The hosts of a shard agree after a final mean. Otherwise each host
+ * names its own values, and the other peers those of the lowest peer id.
+ */
 function choose(
   { parts, progress, transport }: AssembleComponents,
   name: string,
@@ -166,7 +172,10 @@ function choose(
   )
 }
 
-/** During training, a mixture's copies are quantized and some steps old. Corrects the hash of an expert that did not come. */
+/**
+ * Replaces a mixture's copies of experts, which are quantized and some steps old, with the chosen values. If an expert
+ * does not come, its hash is corrected to that of the copy.
+ */
 async function copyExperts(
   components: AssembleComponents & { run: string },
   shards: readonly ShardResult[],

@@ -2,10 +2,13 @@ import type { Clock } from '../../core/clock.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 
-/** Each attempt fills whatever space there is for a moment, so they become rare. */
+/**
+ * The pause between two attempts, which doubles from the first value to the last. Each attempt fills whatever space
+ * there is for a moment, so they should be rare.
+ */
 const RETRY_MS = { first: 1000, last: 30_000 }
 
-/** Longer than a weekend. */
+/** The longest wait for space, which outlasts a weekend. */
 const MOST_DAYS = 4
 
 const isFull = (error: unknown): error is MurmurError =>
@@ -29,6 +32,7 @@ export async function saveWhenThereIsSpace(
       const message = `There is no space for ${error.details.path}. The model stays in memory for up to ${MOST_DAYS} days, and is saved once you free some. Stopping this process loses it`
       if (ms === RETRY_MS.first) warn(telemetry, 'waiting-for-space', message)
     }
+    // The sleep rejects only when the signal fires, which leads to one last attempt.
     await clock.sleep(ms, signal).catch(() => {})
   }
 }

@@ -16,10 +16,16 @@ import { concludeRefusals, type Refusals } from './refusals.ts'
 import { remedyFor } from './remedy.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
 
-/** Milliseconds between two questions to a site that is still validating the mean, streams that are open at once, and failures. */
+/**
+ * The milliseconds between two questions to a site that is still validating the mean, the streams that are open at
+ * once, and the attempts for each site.
+ */
 const ASKING = { everyMs: 1000, atOnce: 8, attempts: 3 }
 
-/** Sites that are all asked. In a larger swarm, members of the mean count as holding it unless they say otherwise. */
+/**
+ * Up to this many sites are all asked for their result. In a larger swarm, members of the mean count as holding it
+ * unless they say otherwise.
+ */
 const ALL_ASKED = 32
 
 /** Milliseconds without a further result, after which a site of a large swarm asks for the rest. */
@@ -146,7 +152,7 @@ export async function conclude(
   return progress.result
 }
 
-/** This site did not see how the run ended. */
+/** Derives the result from a keeper's report, for a site that did not see how the run ended. */
 function resultOfReport({ model, sites }: RunReport, self: string, init: ConcludeInit): Omit<RunResult, 'remedy'> {
   const named = ({ id, name }: ReportedSite): NamedSite => ({ peer: id, name })
   const others = sites.filter(({ id }) => id !== self)
@@ -171,7 +177,9 @@ function missingOthers(
   })
 }
 
-/** What this site knows against itself, also from the version of a model that it took. */
+/**
+ * Why the model may lack this site's own data, as far as the site knows, also from the version of a model that it took.
+ */
 function ownAbsence(self: string, member: SwarmMember, { progress, ending }: ConcludeInit): MissingSite[] {
   const site = progress.roster.named(self)
   if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
@@ -188,7 +196,7 @@ function partitionText(views: Views, { progress: { roster } }: ConcludeInit): st
   return sides.length > 1 ? `The network was split into ${parts}. ` : ''
 }
 
-/** In a large swarm, each site sends its result to all at once. They wait for as long as results keep coming. */
+/** Sends this site's result to all at once, and waits for theirs as long as more arrive. This is for a large swarm. */
 async function hearOthers(
   { clock }: SwarmMemberComponents,
   { progress: { roster, reports }, waitMs }: ConcludeInit,

@@ -8,10 +8,13 @@ import type { Ending } from './ending.ts'
 import { ENDS_ALONE } from './ending.ts'
 import { lingerMs } from './finish.ts'
 
-/** Milliseconds that the others get to say which model they kept, however short the linger. */
+/** Milliseconds that the others get to say which model they hold, however short the linger. */
 const LEAST_RESULTS_MS = 5000
 
-/** After a site's last step: arrives at the final model, measures it, and shares the result. Rejects with the signal's reason. */
+/**
+ * Ends a site's run after its last step: it arrives at the final model, measures it, and shares the result. Rejects
+ * with the signal's reason.
+ */
 export async function endRun(local: LocalSite, signal: AbortSignal): Promise<void> {
   const { components, life, member, hosting, progress, recovery, scorecard, keepers, restorePoints } = local
   const { telemetry, transport, reportStore } = components

@@ -15,7 +15,7 @@ export interface EndingActions {
 export interface Ending {
   /** Whether the run is meant to end with a mean. */
   expectsMean: boolean
-  /** The sites that computed one, this one included. */
+  /** The sites that computed the mean, this one included. */
   members: readonly PeerId[]
   /** The members that have confirmed that they hold the same model. */
   holders?: readonly PeerId[] | undefined

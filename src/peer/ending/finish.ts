@@ -11,21 +11,28 @@ import { ENDS_ALONE } from './ending.ts'
 import { type LingerInit, linger } from './linger.ts'
 import { ShardGroupMean, takeAll } from './shard-group-mean.ts'
 
-/** Seconds. */
+/** The default of `linger`, in seconds. */
 const DEFAULT_LINGER = 30
 
-/** Long enough for a restart, and for sites whose steps take seconds. */
+/**
+ * The default of `linger` with a base or where sites train together. It is long enough for a restart, and for steps
+ * that take seconds.
+ */
 const SITE_LINGER = 600
 
 export interface FinishInit {
   /**
-   * Seconds that a peer waits for others. Where sites train together: for one that is away or makes no progress. Elsewhere: after its
-   * last step, in all; by default and with a split model, since another's last step. @default 600 with a base or where sites train together, else 30
+   * The seconds that a peer waits for others. Where sites train together, it is the wait for one that is away or makes
+   * no progress. Elsewhere it is the whole wait after the peer's last step; by default and with a split model, it
+   * begins anew at each step of another peer. @default 600 with a base or where sites train together, else 30
    */
   linger?: number
-  /** Ends with the mean of the parameters of all peers, if they finish together. @default true */
+  /** Whether to end with the mean of the parameters of all peers, if they finish together. @default true */
   finalMean?: boolean
-  /** Ends with all stages, slices or experts of the model in its run directory. @default true for the hosts of the first one */
+  /**
+   * Whether to end with all stages, slices or experts of the model in the run directory. @default true for the hosts of
+   * the first one
+   */
   collect?: boolean | undefined
 }
 
@@ -36,7 +43,10 @@ export function lingerMs({ specification, linger }: FinishInit & { specification
 /** A final mean whose loss is this many times one's own is suspect: somebody may have lied, and a ring does not say who. */
 const WORSE = 1.1
 
-/** The same for an expert that had ended already: the others have its trunk, unless they trained on without it. */
+/**
+ * The stricter limit for the host of an expert whose run had ended already: the others have its trunk, unless they
+ * trained on without it.
+ */
 const WORSE_THAN_FINISHED = 1.005
 
 /** Without a validation loss, the mean may be this share of the parameters' size away: that of two unrelated models is 0.7. */
@@ -48,8 +58,8 @@ const AS_PARTNERS = 1.5
 export interface FinishSettings extends FinishInit, LingerInit, EndingActions {}
 
 /**
- * What a peer does after its last step: it answers the others until they have finished too, and then all set their parameters to
- * their mean. Rejects with the signal's reason.
+ * Ends a run with the final mean. After its last step, a peer answers the others until they have finished too, and then
+ * all set their parameters to their mean. Rejects with the signal's reason.
  */
 export async function finishTogether(
   components: SwarmMemberComponents,
@@ -79,7 +89,10 @@ export async function finishTogether(
   }
 }
 
-/** A straggler does not prevent the mean, unless each peer stops waiting at a time of its own. */
+/**
+ * Whether the peers take a final mean. A straggler does not prevent it, unless each peer stops waiting at a time of its
+ * own.
+ */
 function isTogether(member: SwarmMember, { specification, linger, progress: { plan } }: FinishSettings): boolean {
   if (member.shardGroups.every(group => group.finished().length === 0)) return false
   return (
@@ -110,7 +123,7 @@ async function takeMeans(
 interface Installing extends FinishSettings {
   means: readonly ShardGroupMean[]
   isEarly: boolean
-  /** Becomes the mean. */
+  /** The trainer's state, whose parameters are overwritten with the mean. */
   state: ModelState<LongVector>
   /** The parameters to go back to, and their validation loss. */
   own: LongSource | undefined
@@ -156,7 +169,10 @@ async function installMean(
   return { members, refusedMean }
 }
 
-/** How far an honest mean can be. It fits all sites' data, so a higher loss on one site's is no evidence against it. */
+/**
+ * How far an honest mean can be from this site's parameters. The mean fits all sites' data, so a higher loss on one
+ * site's is no evidence against it.
+ */
 function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, size: number): number {
   const { distances } = member.averaging
   const { roster, plan, history } = init.progress
@@ -168,7 +184,7 @@ function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: b
   return AS_PARTNERS * Math.max(0, ...distances)
 }
 
-/** Root mean square. */
+/** The root mean square of a vector. */
 async function sizeOf(vector: LongSource): Promise<number> {
   let squares = 0
   for await (const [, page] of pagesOf(vector)) squares += sumOfSquares(page)

@@ -7,12 +7,14 @@ import type { Site } from '../training/progress/roster.ts'
 import type { RunProgress } from '../training/progress/run-progress.ts'
 import { awaitSwarm } from './await-swarm.ts'
 
-/** A site has stopped early if another goes on for this share of its steps, and this many. */
+/**
+ * A site has stopped early if another goes on for more than this share of its steps, and for more than this many steps.
+ */
 const EARLY = { share: 0.1, steps: 10 }
 
 export interface LingerInit {
   specification: RunSpecification
-  /** See `FinishInit`. */
+  /** The seconds that a peer waits for others: see `FinishInit`. */
   linger?: number
   progress: RunProgress
   recovery: Recovery
@@ -21,7 +23,8 @@ export interface LingerInit {
 }
 
 /**
- * After a site's last step: saves, announces that it has finished, and answers the others until they have too.
+ * Saves, announces that this site has finished, and answers the others until they have too. Call it after the site's
+ * last step.
  * @returns whether they went on for long, in which case this site has gone back to its own last parameters
  */
 export async function linger(
@@ -75,7 +78,7 @@ export async function linger(
         status!.step - before[i]! > Math.max(EARLY.steps, hasFinished ? EARLY.share * status!.step : 0),
     )
   if (isEarly) {
-    // Averaging without training has pulled it towards sites that have forgotten its data.
+    // Averaging without training has pulled the model towards sites that have forgotten this one's data.
     await member.averaging.stop()
     await restoreModel(trainer, own)
   }

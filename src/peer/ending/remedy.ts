@@ -12,7 +12,10 @@ interface RemedyInit {
   refusals?: Refusals
 }
 
-/** What to do about a result. It follows the cause, and names no option that was given already. */
+/**
+ * Words what to do about a result; null if nothing is needed. The advice follows the cause, and names no option that
+ * was given already.
+ */
 export function remedyFor(
   { missing, notSharedWith, sharedWith, refusedMean, shards }: Omit<RunResult, 'remedy'>,
   { progress: { plan }, ending, specification, quorum = 1, refusals }: RemedyInit,

@@ -49,7 +49,10 @@ export class ShardGroupMean {
     return this.#mean.exclude(peers, signal)
   }
 
-  /** Puts the mean in place of this peer's own values in `parameters`. @param furthest as a share of their size */
+  /**
+   * Puts the mean in place of this peer's own values in `parameters`. Call it after `start`. `furthest` is the largest
+   * acceptable distance, as a share of their size.
+   */
   async take(
     parameters: LongVector,
     { furthest, weight }: { furthest: number; weight: number | undefined },
@@ -78,7 +81,7 @@ export class ShardGroupMean {
 }
 
 /**
- * Takes all means in turn. A model that is averaged only in part is no site's model, so one failure ends it.
+ * Takes all means in turn. A model that is only partly averaged is no site's model, so one failure ends it.
  * @returns that failure, or the means that had partners
  */
 export async function takeAll(

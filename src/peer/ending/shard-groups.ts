@@ -9,13 +9,16 @@ import type { PeerId } from '../../network/transport.ts'
 export interface ShardGroup {
   name: string
   shards: readonly Shard[]
-  /** Whether its mean is worth nothing without that of the other groups. */
+  /** Whether the group is one piece of a large model, whose mean is worth nothing without that of the other pieces. */
   isPiece?: boolean
-  /** Its other members that are live and have finished the run. */
+  /** The group's other members that are live and have finished the run. */
   finished(): PeerId[]
 }
 
-/** A peer's shards by their hosts: of a model with experts, the trunk and each hosted expert. */
+/**
+ * Groups a peer's shards by their hosts. A model with experts has a group for the trunk, and one for each hosted
+ * expert.
+ */
 export function shardGroupsOf(shards: readonly Shard[], membership: Pick<Membership, 'peers'>): ShardGroup[] {
   const finished = (hosts: (theirs: readonly string[]) => boolean) => () =>
     membership
@@ -36,13 +39,19 @@ export function shardGroupsOf(shards: readonly Shard[], membership: Pick<Members
   ]
 }
 
-/** Beyond `MAX_SHARDS` times their usual length shards grow, and a piece has fewer. */
+/**
+ * The size of a piece of the final mean. Once a model has `MAX_SHARDS` shards, they grow, and a piece has only as many
+ * as hold about `values`.
+ */
 const PIECE = { shards: 8, values: 2 ** 25 }
 
 export const shardsPerPiece = (shards: readonly Shard[]): number =>
   shards.length < MAX_SHARDS ? PIECE.shards : Math.min(PIECE.shards, Math.ceil(PIECE.values / shards[0]!.length))
 
-/** The final mean needs several copies of what it averages, so a large model goes piece by piece. */
+/**
+ * Cuts a group into pieces. The final mean needs several copies of what it averages, so a large model goes piece by
+ * piece.
+ */
 export function inPieces(group: ShardGroup): ShardGroup[] {
   const pieces = Map.groupBy(group.shards, (_, i) => Math.floor(i / shardsPerPiece(group.shards)))
   return [...pieces].map(([i, shards]) => ({ ...group, name: `${group.name}-${i}`, shards, isPiece: true }))

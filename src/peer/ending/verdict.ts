@@ -10,8 +10,9 @@ export interface Lack {
 export type Views = ReadonlyMap<PeerId, readonly Lack[]>
 
 /**
- * A site that was cut off takes all others for absent. So the holders of a model vote, and each counts the same votes.
- * @param watchers how many of them have watched each site
+ * Decides whose data a model lacks. A site that was cut off takes all others for absent, so the holders of the model
+ * vote, and each counts the same votes.
+ * @param watchers how many holders have watched each site
  */
 export function verdictOf(views: Views, watchers = Infinity): Lack[] {
   const said = (by: PeerId, about: PeerId): MissingReason | undefined =>

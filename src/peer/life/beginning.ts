@@ -10,7 +10,7 @@ import { pauseUntilAllowed } from './steps.ts'
 
 /** Compares the site's checkpoint with the run that it has just joined. */
 export function restartOf({ init: { resumed }, progress }: LocalSite): Omit<ServiceStart, 'signal'> {
-  // A snapshot and the start of a new round name no hosts, or have no steps.
+  // A snapshot and the start of a new training round name no hosts, or have no steps.
   const hasRestarted = resumed?.hosts !== undefined && resumed.step > 0 && !progress.result
   const savedRollbacks = resumed?.progress?.modelVersion?.rollbacks ?? 0
   return { hasRestarted, hasRolledBack: hasRestarted && progress.history.rollbacks > savedRollbacks }

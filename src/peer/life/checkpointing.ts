@@ -21,16 +21,16 @@ export class Checkpointing implements SiteService {
   readonly background: SingleFlight = new SingleFlight(() => this.save())
   readonly #c: CheckpointingComponents
   readonly #every: number
-  /** The user's wish to stop. A site that never began to train has none, and nothing to save. */
+  /** The signal of the user's wish to stop. A site that never began to train has none, and nothing to save. */
   #stopSignal: AbortSignal | undefined
 
-  /** @param every steps between two checkpoints */
+  /** @param every the steps between two checkpoints */
   constructor(components: CheckpointingComponents, every: number) {
     this.#c = components
     this.#every = every
   }
 
-  /** See `CheckpointWriter.beforeSteps`. */
+  /** Takes the first checkpoint's state of a user's loop. Call it before the trainer hears that the site has joined. */
   async beforeSteps(): Promise<void> {
     await this.#c.writer.beforeSteps().catch(this.#warn)
   }

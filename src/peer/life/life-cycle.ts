@@ -90,12 +90,15 @@ export class LifeCycle {
     if (this.#phase !== 'lingering') this.enter('lingering')
   }
 
-  /** From now on only the ending changes the model. Under masks, that can be so before a user's loop has made its last step. */
+  /**
+   * Records that from now on only the ending changes the model. Under masks, that can be so before a user's loop has
+   * made its last step.
+   */
   fixModel(): void {
     this.#isModelFixed = true
   }
 
-  /** The watcher is called after each transition, and must not cause one. */
+  /** Adds a watcher, which is called after each transition and must not cause one. */
   watch(watcher: (phase: Phase) => void): void {
     this.#watchers.push(watcher)
   }

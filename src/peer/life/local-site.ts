@@ -125,7 +125,10 @@ export class LocalSite {
     ])
   }
 
-  /** Averaging is built first, so it reaches the later objects only through these functions. */
+  /**
+   * Gives averaging its view of the site. Averaging is built first, so it reaches the later objects only through these
+   * functions.
+   */
   #averagingSite(): AveragingSite {
     const { specification, moments = 'both' } = this.init
     // Shards that a site does not host get its own gradients, so its model equals no other.

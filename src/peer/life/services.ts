@@ -25,7 +25,7 @@ export interface SiteService {
   /** Called before the first step, and again after each pause. */
   onTraining?(signal: AbortSignal): void
   onStep?(step: FinishedStep): void
-  /** @param evaluation undefined if the validation failed */
+  /** Called after each validation, with undefined if it failed. */
   onValidation?(evaluation: Evaluation | undefined): void
   /** Called with each heartbeat of another peer, also before `start`. */
   onStatus?(peer: PeerId, status: Status): void

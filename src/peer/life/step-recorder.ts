@@ -26,7 +26,7 @@ export class StepRecorder implements SiteService {
     })
   }
 
-  /** @returns the report without the time of a pause, which is not a slow step */
+  /** Records a step. @returns its report without the time of a pause, which is not a slow step */
   record(measured: StepReport): StepReport {
     const { member, progress, runLength, trainer, privacy, telemetry } = this.#c
     const report = this.#hasPausedSinceStep ? { ...measured, wallMs: measured.stepMs } : measured

@@ -39,7 +39,7 @@ function whenOver({ runLength, hosting }: LocalSite, signal: AbortSignal): Abort
   return AbortSignal.any([signal, runLength.spent, hosting.moving])
 }
 
-/** Recovery interrupts the steps whenever the model has to be replaced, and starts them again. */
+/** Trains under `Recovery`, which interrupts the steps whenever the model has to be replaced, and starts them again. */
 async function train(site: LocalSite, signal: AbortSignal): Promise<void> {
   const { recovery, hosting, runLength } = site
   const { privacy, telemetry } = site.components
@@ -50,7 +50,10 @@ async function train(site: LocalSite, signal: AbortSignal): Promise<void> {
   warn(telemetry, 'privacy-spent', new Error(message))
 }
 
-/** @param interrupted ends waits at once, and training as soon as no step is cut short by that */
+/**
+ * Runs the step loop until the run's last step or a signal.
+ * @param interrupted ends waits at once, and training as soon as no step is cut short by that
+ */
 async function stepUntil(site: LocalSite, interrupted: AbortSignal, over: AbortSignal): Promise<void> {
   const { common, member, runLength, validation } = site
   const { privacy, throttle } = site.components

@@ -18,7 +18,10 @@ import { reportEvent } from '../../training/report/build-report.ts'
 import { KnownRows } from '../../training/report/known-rows.ts'
 import { askResult, fetchParameters, serveJson } from './result-protocol.ts'
 
-/** Milliseconds: between two looks at the sites, between two copies of an unfinished model, and before a failed site is asked again. */
+/**
+ * The milliseconds between two checks of the sites, between two copies of an unfinished model, and before a failed site
+ * is asked again.
+ */
 const MS = { look: 250, copy: 10_000, retry: 10_000 }
 
 /** Copies of an unfinished model take at most this share of the time, since they use a site's uplink. */
@@ -27,9 +30,9 @@ const COPYING = 0.05
 export interface HeldModel {
   parameters: LongSource
   step: number
-  /** Absent if it came from a site of an earlier release. */
+  /** The model's version; absent if it came from a site of an earlier release. */
   version?: ModelVersion | undefined
-  /** Present if the model is final. */
+  /** The run's report, which is present if the model is final. */
   report?: RunReport | undefined
 }
 
@@ -38,11 +41,11 @@ interface KeeperComponents extends Pick<ParameterHost, 'scratch'> {
   clock: Clock
   random: Random
   telemetry: Telemetry
-  /** Started. */
+  /** The membership, which must have been started. */
   membership: Membership
   layout: ParameterLayout
   run: string
-  /** @throws MurmurError `STORAGE_FAILED` */
+  /** Writes a model to the disk. @throws MurmurError `STORAGE_FAILED` */
   store(model: HeldModel): Promise<void>
 }
 
@@ -64,7 +67,7 @@ export class Keeper {
     for (const { id } of sites.filter(site => !site.otherModel)) this.#offers.set(id, { model, startedAt: 0 })
   }
 
-  /** Rejects with the signal's reason. */
+  /** Serves the model and copies newer ones until the signal fires, and then rejects with its reason. */
   async run(signal: AbortSignal): Promise<never> {
     const { clock, membership, random, telemetry } = this.#c
     await this.#serve()
@@ -113,7 +116,10 @@ export class Keeper {
     })
   }
 
-  /** @param isOffering whether a returning site should compare its model with this copy */
+  /**
+   * Creates the reports with which this keeper answers sites.
+   * @param isOffering whether a returning site should compare its model with this copy
+   */
   #reports(isOffering: () => boolean): SiteReports {
     const claimFor = (): Claim => {
       const { version = { rollbacks: 0, position: 0, sites: {} }, step = 0 } = this.#held ?? {}
@@ -159,7 +165,10 @@ export class Keeper {
     if (this.#offers.size > MOST_SITES) this.#offers.delete(this.#offers.keys().next().value!)
   }
 
-  /** One site that ends alone must neither end the run for those that train on, nor replace what several agreed on. */
+  /**
+   * Whether a site's final model is to replace the kept one. One site that ends alone must neither end the run for
+   * those that train on, nor replace what several agreed on.
+   */
   #prevails(model: string, peer: PeerId): boolean {
     const votes = (hash: string | undefined): number =>
       [...this.#offers].filter(([site, offer]) => site !== peer && offer.model === hash).length

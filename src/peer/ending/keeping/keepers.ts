@@ -24,7 +24,7 @@ export class Keepers {
   readonly #progress: RunProgress
   readonly #run: RunSpecification
   readonly #stopped = new AbortController()
-  /** Also those that seem lost, as all do to a site that has slept. */
+  /** The keepers that this site has heard of, including those that seem lost, as all do to a site that has slept. */
   #known: PeerId[] = []
   #final: { peer: PeerId; report: RunReport } | undefined
   #offered: RunReport | undefined
@@ -130,7 +130,10 @@ export class Keepers {
     this.#progress.earlyEnd.endNow()
   }
 
-  /** Any member can call itself a keeper. So none is believed while most sites are there, or against a mean that this site took part in. */
+  /**
+   * Asks the keepers for a final model. Any member can call itself a keeper, so none is believed while most sites are
+   * there, or against a mean that this site took part in.
+   */
   async #ask(signal: AbortSignal): Promise<void> {
     const { roster, result } = this.#progress
     const active = roster.sites.filter(site => roster.isPresent(site) && !site.report?.result)

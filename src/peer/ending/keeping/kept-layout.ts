@@ -10,7 +10,10 @@ import { parseStored } from '../../../core/stored-formats.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { fetchFile } from '../../starting/joining/file-protocol.ts'
 
-/** A site knows its tensors only when it has opened its base and data. */
+/**
+ * How often and how long a keeper asks for a description. A site knows its tensors only when it has opened its base and
+ * data.
+ */
 const WAIT = { everyMs: 1000, ms: 1_800_000 }
 
 const size = z
@@ -30,7 +33,7 @@ const tensor = range
   })
   .refine(({ shape, length }) => shape.reduce((product, each) => product * each, 1) === length)
 
-/** NaN unless each range begins where the one before it ends. */
+/** Where the last range ends; NaN unless each range begins where the one before it ends. */
 const endOf = (ranges: readonly { offset: number; length: number; padding?: number | undefined }[]): number =>
   ranges.reduce((end, { offset, length, padding = 0 }) => (offset === end ? end + length + padding : Number.NaN), 0)
 
@@ -38,12 +41,15 @@ const layoutSchema = z
   .object({ tensors: z.array(tensor).min(1), shards: z.array(range).max(MAX_SHARDS), length: size })
   .refine(({ tensors, shards, length }) => endOf(tensors) === length && endOf(shards) === length)
 
-/** A keeper builds no model, which may take data or a user's code, so a site tells it where the tensors lie. */
+/**
+ * Parses the layout that a site has sent; undefined if it is invalid. A keeper builds no model, which may take data or
+ * a user's code, so a site tells it where the tensors lie.
+ */
 export const decodeLayout = (content: Uint8Array): ParameterLayout | undefined =>
   layoutSchema.safeParse(parseStored('tensors', "a peer's layout", new TextDecoder().decode(content))).data
 
 /**
- * A description of the run's model: from `path` after a restart, else from a peer.
+ * Gets a description of the run's model from `path` after a restart, and otherwise from a peer, and stores it there.
  * @throws MurmurError `STATE_UNAVAILABLE`, `STORAGE_FAILED`
  */
 export async function keepDescription(

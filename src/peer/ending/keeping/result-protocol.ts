@@ -15,11 +15,11 @@ import { transferTimeout } from '../../starting/joining/state-protocol.ts'
 // Sites and keepers (`join --no-train`) ask each other for a small JSON file. The parameters travel as they do to a joiner.
 
 const heldResult = z.object({
-  /** Present once the peer holds a final model. */
+  /** The run's report, which is present once the peer holds a final model. */
   report: reportSchema.optional(),
-  /** From a keeper: the sites that need not wait for it any longer. */
+  /** The sites that need not wait for the keeper any longer. Only a keeper sends this. */
   heard: z.array(z.string().max(128)).max(MOST_SITES).optional(),
-  /** From a keeper: whether it is fetching or storing a model. */
+  /** Whether the keeper is fetching or storing a model. Only a keeper sends this. */
   isBusy: z.boolean().optional(),
 })
 
@@ -36,7 +36,7 @@ export function serveJson(link: Link, file: 'result' | 'layout', content: () => 
   return serveFile(link, file, () => new TextEncoder().encode(JSON.stringify(content())))
 }
 
-/** @returns nothing of a peer that gives no valid answer */
+/** Asks a peer for its result, which is empty if it gives no valid answer. */
 export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): Promise<HeldResult> {
   try {
     return heldResult.parse(JSON.parse(new TextDecoder().decode(await fetchFile(link, peer, 'result', signal))))
@@ -46,7 +46,11 @@ export async function askResult(link: Link, peer: PeerId, signal: AbortSignal): 
   }
 }
 
-/** @param model the hash that they must have @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT` */
+/**
+ * Fetches a peer's parameters into a new vector, which the caller must release. `model` is the hash that they must
+ * have.
+ * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`
+ */
 export async function fetchParameters(
   components: Link & Pick<ParameterHost, 'scratch'> & { layout: ParameterLayout; run: string },
   { peer, model }: { peer: PeerId; model?: string | undefined },

@@ -9,7 +9,10 @@ import { SiteReports } from '../../training/progress/site-reports.ts'
 const statement = (run: string, peer: PeerId): Uint8Array =>
   new TextEncoder().encode(`murmuration left 1\n${run}\n${peer}`)
 
-/** Within one process, ids are not keys and nothing is signed. */
+/**
+ * Whether a departure was signed by the site that left. Within one process, ids are not keys and nothing is signed, so
+ * every departure counts.
+ */
 export async function isGenuineDeparture(
   { signatures }: Transport,
   run: string,

@@ -26,10 +26,10 @@ import { markLeft } from './left-file.ts'
 
 // An order is stored in the run directory, where a running peer finds it. Without one, the command visits the swarm itself.
 
-/** Members that were told; null if the directory's own peer runs, and tells them. */
+/** The number of members that were told; null if the directory's own peer runs, and tells them. */
 export type Told = number | null
 
-/** Milliseconds: for the known addresses to answer, and for a relay to introduce members. */
+/** The milliseconds for the known addresses to answer, and for a relay to introduce members. */
 const MS = { dial: 10_000, introductions: 3000 }
 
 /** Ends the run at all sites. @throws MurmurError `USAGE` without the run's key */
@@ -39,7 +39,9 @@ export async function orderEnd(directory: string, signal: AbortSignal): Promise<
 }
 
 /**
- * @param entry a peer's id, an invitation's serial or an order. A function is called when the directory has the members' newest list
+ * Signs an entry into the run's list of revocations, and tells the members.
+ * @param entry a peer's id, an invitation's serial or an order. A function is called when the directory has the
+ * members' newest list.
  * @throws MurmurError `USAGE` without the run's key
  */
 export async function orderRevocation(
@@ -67,12 +69,13 @@ export async function orderRevocation(
 
 /**
  * Withdraws a directory's site from its run for good.
- * @param given needed if the site is stopped, and its invitation was for it alone
+ * @param given the site's invitation, which is needed if the site is stopped and was invited alone
  */
 export async function leaveRun(directory: string, given: Invitation | undefined, signal: AbortSignal): Promise<Told> {
   const paths = runPaths(directory)
   const run = await runIn(paths)
   if (await isLocked(paths.lock)) return await markLeft(paths.root, run).then(() => null)
+  // Without a usable stored invitation, the error below asks the user for one.
   const invitation = given ?? (await lastInvitation(paths).catch(() => undefined))
   if (invitation?.run !== run)
     throw new MurmurError({ code: 'USAGE', message: 'Expected --invitation with the one that this site joined with' })
@@ -83,10 +86,10 @@ export async function leaveRun(directory: string, given: Invitation | undefined,
   return await announceDeparture({ transport, clock, run }, signal)
 }
 
-/** Withdraws an enrolled site from the round that is under way, and from all later ones. */
+/** Withdraws an enrolled site from the training round that is under way, and from all later ones. */
 export async function endEnrolment(paths: RunPaths, enrolment: Enrolment, signal: AbortSignal): Promise<Told> {
   const [{ round } = {}, present] = [await readAnnouncement(paths), await readRound(paths.root)]
-  // The process of an announced round may be starting, and not have written its run yet.
+  // The process of an announced training round may be starting, and not have written its run yet.
   for (const id of [enrolment.group, round?.run, present?.run]) if (id) await markLeft(paths.root, id)
   if ((await isLocked(paths.lock)) || (await isLocked(stayLock(paths)))) return null
   const ticket = round?.isOver === false && present?.run === round.run && (await readAdmission(paths, round.run))
@@ -113,6 +116,7 @@ interface VisitInit {
 }
 
 async function visitMembers(init: VisitInit, resources: AsyncDisposableStack, signal: AbortSignal): Promise<Transport> {
+  // An invitation only adds addresses, so the visit goes on without one.
   const {
     paths,
     run,

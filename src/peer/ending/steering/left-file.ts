@@ -10,10 +10,13 @@ import type { Transport } from '../../../network/transport.ts'
 import { LEFT_PREFIX } from '../../../run/checkpoint/run-directory.ts'
 import { announceDeparture } from './departure.ts'
 
-/** Milliseconds between two looks at the file, and for the others to take note. */
+/** The milliseconds between two checks of the file, and for the others to take note. */
 const MS = { look: 500, announcement: 5000 }
 
-/** An empty file. It names one run, so that the site can join the next round, or else the group of an enrolment. */
+/**
+ * The path of the empty file that marks a site as left. It names one run, so that the site can join the next training
+ * round, or else the group of an enrolment.
+ */
 const fileOf = (directory: string, run: string): string => join(directory, LEFT_PREFIX + run)
 
 /** Notes that the site of this directory leaves for good. If it runs, it tells the others and stops. @throws MurmurError `STORAGE_FAILED` */
@@ -26,7 +29,7 @@ export async function markLeft(directory: string, run: string): Promise<void> {
 
 export const hasLeft = (directory: string, run: string): boolean => existsSync(fileOf(directory, run))
 
-/** @throws MurmurError `NOT_ADMITTED` */
+/** Refuses to start a site that has left this run for good. @throws MurmurError `NOT_ADMITTED` */
 export function refuseIfLeft(directory: string, run: string): void {
   if (hasLeft(directory, run))
     throw notAdmitted(
@@ -34,7 +37,11 @@ export function refuseIfLeft(directory: string, run: string): void {
     )
 }
 
-/** @param until ends the watch @returns fires once the site is marked as left and has told the others */
+/**
+ * Watches for the mark that this site is to leave, and then tells the others.
+ * @param until ends the watch
+ * @returns a signal that fires once the others have been told
+ */
 export function whenLeft(
   { transport, telemetry }: { transport: Transport; telemetry: Telemetry },
   { directory, run }: { directory: string; run: string },

@@ -6,15 +6,15 @@ import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { SiteReports } from '../../training/progress/site-reports.ts'
 
-/** Sites that are asked at a time, and that are remembered: as many as an observer tracks. */
+/** The most sites that are asked at a time, and that are remembered. The latter are as many as an observer tracks. */
 const MOST = { asked: 4, known: 4096 }
 
 export type ObservedStatus = Status & { wait?: Wait | undefined; delivery?: SiteDelivery | undefined }
 
 /**
- * Heartbeats have no room for whom a site waits or what it delivers. So an observer asks those that stand still, and under `sparse` all
- * now and then.
- * @returns what takes the heartbeats
+ * Adds to an observer's statuses whom a site waits for and what it delivers. Heartbeats have no room for that, so the
+ * observer asks the sites that stand still, and under `sparse` all now and then.
+ * @returns the function to call with each heartbeat
  */
 export function withReports(
   components: { transport: Transport; clock: Clock; run: string; isSparse: boolean },
@@ -33,7 +33,7 @@ export function withReports(
     own: () => ({ version: 1, plan: {} }),
     onReport(peer, { wait, delivery }) {
       const status = latest.get(peer)
-      // Its exchanges were counted with the heartbeat.
+      // The site's exchanges were counted with the heartbeat.
       if (status && (wait || status.wait || delivery))
         tell(peer, { ...status, exchanges: [], calls: [], wait, delivery })
     },

@@ -19,7 +19,7 @@ function refuse(message: string): never {
 }
 
 /**
- * Orders all sites back to a kept model. That is copied first, since the peer may replace the original at any moment.
+ * Orders all sites back to a saved model. That is copied first, since the peer may replace the original at any moment.
  * @param to a checkpoint or a folder of them. @default the best model
  * @throws MurmurError `USAGE`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */

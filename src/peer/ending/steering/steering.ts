@@ -28,7 +28,10 @@ export class Steering implements SiteService {
     this.#run = run
   }
 
-  /** Orders count only from now on, because a site that ended before it had joined would be left with stale parameters. */
+  /**
+   * Begins to obey orders. They count only from now on, because a site that ended before it had joined would be left
+   * with stale parameters.
+   */
   start(): void {
     this.#unwatch = this.#c.transport.orders?.watch(() => this.#obey())
     this.#obey()
