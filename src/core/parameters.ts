@@ -118,8 +118,8 @@ export interface Stamp {
 
 export interface Applied extends Stamp {
   /**
-   * By how much the delta changes the loss of the last step's batch, to first order: its product with that step's gradient.
-   * Undefined unless asked for, and where the writer cannot say.
+   * The amount by which the delta changes the loss of the last step's batch, to first order: its product with that
+   * step's gradient. Undefined unless asked for, and where the writer cannot say.
    */
   slope?: number | undefined
   /** The amount of `slope` that an honest partner with other data may cause. @default 0 */

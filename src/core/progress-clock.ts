@@ -11,8 +11,8 @@ const MAX_PERIOD_MS = 15_000
 const MIN_RATE = SLOWEST_LINK / 2
 
 /**
- * A clock for `withDeadline` that extends the deadline while bytes keep moving. A stalled transfer still ends within the deadline's own
- * length, and a trickle extends nothing.
+ * A clock for `withDeadline` that extends the deadline while bytes are moving. A stalled transfer still ends within the
+ * deadline's own length, and a trickle extends nothing.
  * @param moved returns the bytes transferred so far
  */
 export function progressClock(clock: Pick<Clock, 'sleep'>, moved: () => number): Pick<Clock, 'sleep'> {

@@ -9,8 +9,8 @@ import { rawBytes } from './raw-bytes.ts'
  */
 
 /**
- * target = values, which must not overlap. In shared memory, `set` copies a word at a time, and a byte at a time unless both are
- * aligned alike.
+ * Copies `values` into `target`, which must not overlap them. In shared memory, `set` copies a word at a time, and a
+ * byte at a time unless both are aligned alike.
  */
 export function copyVector(target: Float32Array, values: Float32Array): void {
   const simd = simdFor(values.length, target, values)
@@ -18,12 +18,12 @@ export function copyVector(target: Float32Array, values: Float32Array): void {
   else copyBytes(rawBytes(target), 0, rawBytes(values))
 }
 
-/** target += scale * values */
+/** Computes target += scale * values. */
 export function addScaled(target: Float32Array, values: Float32Array, scale: number): void {
   triad(target, target, values, scale)
 }
 
-/** target = a + scale * b, where `target` may be either of them. */
+/** Computes target = a + scale * b, where `target` may be either of them. */
 export function triad(target: Float32Array, a: Float32Array, b: Float32Array, scale: number): void {
   const simd = simdFor(target.length, target, a, b)
   if (simd) simd.loops.triad(target.byteOffset, a.byteOffset, b.byteOffset, target.length, scale)
@@ -34,7 +34,7 @@ function triadPlainly(target: Float32Array, a: Float32Array, b: Float32Array, sc
   for (let i = 0; i < target.length; i++) target[i] = a[i]! + Math.fround(scale * b[i]!)
 }
 
-/** target = keep * target + scale * values */
+/** Computes target = keep * target + scale * values. */
 export function blend(target: Float32Array, keep: number, values: Float32Array, scale: number): void {
   const simd = simdFor(target.length, target, values)
   if (simd) simd.loops.blend(target.byteOffset, values.byteOffset, target.length, keep, scale)
@@ -59,7 +59,7 @@ export function sumOfSquares(values: Float32Array): number {
 /** The partial sums of `roughSumOfSquares`. */
 const lanes = new Float32Array(16)
 
-/** In a smaller sum, the squares that vanished in single precision may count. */
+/** The least sum for which single precision is trusted. In a smaller one, the squares that vanished may count. */
 const LEAST_ROUGH_SUM = 1e-30
 
 /**

@@ -192,7 +192,7 @@ export interface AveragerComponents {
   training(shard: string): readonly PeerId[]
   /** Names of the shards that another peer hosts, as it last announced them. */
   shardsOf(peer: PeerId): readonly string[]
-  /** Where a peer says it is, this one included; undefined if it does not say. */
+  /** The region that a peer, or this one, says it is in; undefined if it does not say. */
   regionOf(peer: PeerId): string | undefined
   /** Local steps that another peer has finished, as it last said; 0 if it has not said yet. */
   progress(peer: PeerId): number

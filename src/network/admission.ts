@@ -39,7 +39,7 @@ export class AdmissionGate {
     return false
   }
 
-  /** The same transport, with this gate in front of all protocols and topics handled through it. */
+  /** Wraps a transport so that this gate stands in front of all protocols and topics handled through it. */
   guard(transport: Transport): Transport {
     return deriveTransport(transport, {
       handle: (protocol, handler) =>

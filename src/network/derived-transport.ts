@@ -1,6 +1,6 @@
 import type { Transport } from './transport.ts'
 
-/** The same transport with some methods of its own. */
+/** Wraps a transport, with some of its methods replaced. */
 export function deriveTransport(transport: Transport, changes: Partial<Omit<Transport, 'id'>>): Transport {
   return {
     id: transport.id,

@@ -159,7 +159,7 @@ export class LocalTransport implements Transport {
   async publish(topic: string, data: Uint8Array): Promise<void> {
     this.#stopping.signal.throwIfAborted()
     requireAtMost(MAX_CARRIED_BYTES, topic, data)
-    // Real subscribers try again on a timer, which would keep virtual time busy.
+    // Real subscribers try again on a timer, with which virtual time would never be idle.
     if (ownerOf(topic) === this.id) for (const each of this.#medium.transports()) each.#seekOwner(topic)
     this.#medium.relay(this, { from: this.id, topic, data: data.slice() })
   }

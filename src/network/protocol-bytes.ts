@@ -51,7 +51,7 @@ function addTo(totals: Map<string, Bytes>, name: string, more: Bytes): void {
   totals.set(name, { bytesSent: bytesSent + more.bytesSent, bytesReceived: bytesReceived + more.bytesReceived })
 }
 
-/** The same transport, with a running count of the bytes that its handler of one protocol sends. */
+/** Wraps a transport, and counts the bytes that its handler of one protocol sends. */
 export function countServed(transport: Transport, protocol: Protocol): { transport: Transport; bytes(): number } {
   const counted = new ProtocolBytes()
   return {

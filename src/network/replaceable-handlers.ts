@@ -1,7 +1,7 @@
 import { deriveTransport } from './derived-transport.ts'
 import type { ChannelHandler, Transport } from './transport.ts'
 
-/** The same transport, on which a protocol may be handled again: the latest handler answers. */
+/** Wraps a transport so that a protocol may be handled again. The latest handler answers. */
 export function withReplaceableHandlers(transport: Transport): Transport {
   const handlers = new Map<string, ChannelHandler>()
   return deriveTransport(transport, {

@@ -9,7 +9,8 @@ interface StreamWatcher {
 }
 
 /**
- * The same transport, whose streams are watched from outside. Callers get the original promises, so the order of events stays the same.
+ * Wraps a transport so that its streams are watched from outside. Callers get the original promises, so the order of
+ * events stays the same.
  * @param watch is called as a stream begins, and returns nothing to leave it alone
  */
 export function watchStreams(

@@ -49,7 +49,7 @@ export function configuredProxy(env: NodeJS.ProcessEnv, scheme = 'https'): Proxy
  * put it into messages.
  */
 function parseProxy(variable: string, value: string): ProxyServer {
-  const text = value.trim().replace(/^(["'])(.*)\1$/, '$2') // cmd.exe and Docker's env files keep quotes
+  const text = value.trim().replace(/^(["'])(.*)\1$/, '$2') // cmd.exe and Docker's env files leave quotes in
   const [, scheme = 'http', login, host, port] =
     /^(?:(\w+):\/\/)?(?:(.*)@)?(\[[\da-f:.]+\]|[\w.-]+)(?::(\d+))?\/?$/i.exec(text) ?? []
   const defaults = SCHEMES.get(scheme.toLowerCase())

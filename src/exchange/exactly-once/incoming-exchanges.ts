@@ -47,7 +47,7 @@ export interface PartnersPart {
 }
 
 export interface IncomingExchangesInit {
-  /** Milliseconds for each exchange, extended while its values keep moving. */
+  /** Milliseconds for each exchange, extended while its values are moving. */
   timeout: number
   /** Milliseconds that this peer's steps take: a partner's may take as long. */
   stepMs(): number

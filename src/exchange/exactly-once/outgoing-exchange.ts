@@ -86,7 +86,10 @@ export class OutgoingExchange {
     return this.#bytesSent + bytesSent + this.#bytesReceived + bytesReceived
   }
 
-  /** Opens a stream, runs the conversation within `ms` or for as long as values keep moving, and ends the stream whatever happens. */
+  /**
+   * Opens a stream, runs the conversation within `ms` or for as long as values are moving, and ends the stream whatever
+   * happens.
+   */
   async onStream<T>(signal: AbortSignal, conversation: Conversation<T>, ms = this.#init.timeout): Promise<T> {
     const { transport } = this.#components
     const clock = progressClock(this.#components.clock, () => this.#moved())

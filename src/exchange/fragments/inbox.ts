@@ -7,7 +7,10 @@ import { decodeFragment, type PublicationHeader, publicationBytes } from './mess
 import type { Received } from './mixer.ts'
 import type { Range } from './range.ts'
 
-/** So many of a neighbour's ranges may wait for this peer's own. The oldest is dropped, since a newer version of it will follow. */
+/**
+ * The most ranges of a neighbour that may wait for this peer's own. The oldest is dropped, since a newer version of it
+ * will follow.
+ */
 const MOST_WAITING = 4
 
 interface InboxInit {

@@ -8,7 +8,10 @@ import { clearFirstMoment, encodeMoments, MomentDecoder, type MomentSize } from 
 /** The bytes that a parameter's moments take on the wire. */
 export const MOMENT_BYTES: Record<SharedMoments, number> = { both: 2, second: 1, none: 0 }
 
-/** After so many empty reads in a row, the optimizer probably has no moments, as plain SGD. Only every so many exchanges then asks. */
+/**
+ * After this many empty reads in a row, the optimizer probably has no moments, as with plain SGD. Only one in this many
+ * exchanges then asks for them.
+ */
 const EMPTY_READS = 8
 
 /** Parameters whose moments are exchanged together, with what this site has learned about those moments. */

@@ -95,7 +95,7 @@ export class FinalMean {
     let taken: FinalMeanOutcome | undefined
     for (let rounds = 0; rounds < MOST_ROUNDS; rounds++) {
       const round = await this.#round(ring, { values, mean, weight }, signal)
-      // A peer that has the mean, but cannot find out whether the others do, has done its part.
+      // A peer that has the mean, but cannot find out whether the others do, has done its share.
       if (round.alike || round.outcome !== 'ok') return taken ?? round
       values.set(mean)
       taken = { ...round, distance: round.distance + (taken?.distance ?? 0) }

@@ -21,9 +21,9 @@ export class Directions {
   readonly #pair: Float32Array
   readonly #products: Float32Array
   readonly #next: Float32Array
-  /** Where a power iteration begins. */
+  /** The vectors with which a power iteration begins. */
   #guess: Float32Array | undefined
-  /** Where a block's pair is in `Update.directions`. */
+  /** The offset of each block's pair in `Update.directions`. */
   readonly #offsets = new Map<Block, number>()
 
   constructor(parts: readonly Part[], allocate: (length: number) => Float32Array) {

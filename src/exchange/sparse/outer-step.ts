@@ -96,8 +96,8 @@ export class OuterStep {
   }
 
   /**
-   * For the final flush, after which no step corrects an overshoot: brings what is unsent down to the rate of the leading
-   * directions. Those shrink further, since training has made up for what was missing there.
+   * Brings what is unsent down to the rate of the leading directions, for the final flush, after which no step corrects
+   * an overshoot. Those directions shrink further, since training has made up for what was missing there.
    */
   shorten(block: Block, unsent: Float32Array): void {
     const { rate, leading } = this.tensors[block.tensor]!

@@ -32,11 +32,11 @@ export interface Part {
   index: number
   offset: number
   length: number
-  /** The trained values. */
+  /** The trained values, in blocks. */
   blocks: Block[]
-  /** The same values, cut more finely. */
+  /** The trained values, cut more finely into chunks. */
   chunks: Range[]
-  /** The same values, by tensor. */
+  /** The trained values, by tensor. */
   tensors: Range[]
   /** The indices in `tensors` of the matrices, which are all but short vectors such as biases. */
   matrices: number[]

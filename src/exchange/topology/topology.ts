@@ -4,7 +4,7 @@ import { columnOf, type Mixing, rowOf } from './mixing.ts'
 export interface TopologyContext {
   /** The seed of the random choices, which is the same for all peers. */
   seed: string | number
-  /** Where a member is; those that do not say are in one region. */
+  /** A member's region. Those that do not say are all in one. */
   regionOf(member: string): string | undefined
 }
 

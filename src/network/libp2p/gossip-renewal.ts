@@ -28,7 +28,8 @@ export function renewGossip(node: MurmurNode, signal: AbortSignal): void {
   const onClose = ({ detail }: CustomEvent<Connection>) =>
     void renew(detail.remotePeer).catch(discard('renewing gossip')) // it has ended too
   node.addEventListener('connection:close', onClose, { signal })
-  // gossipsub keeps writing to a stream that was reset as it opened, or whose reader has dropped this peer and its subscriptions.
+  // gossipsub goes on writing to a stream that was reset as it opened, or whose reader has dropped this peer and its
+  // subscriptions.
   const sweep = async (): Promise<never> => {
     for (;;) {
       await systemClock.sleep(NOTICED_MS, signal)

@@ -4,7 +4,10 @@
  */
 const WINDOW = { base: 16 * 1024, initial: 64 * 1024, max: 4 * 1024 * 1024 }
 
-/** The round trip to aim for under load. The margin keeps the link full through router queues in both directions and retransmissions. */
+/**
+ * The round trip to aim for under load. With this margin the link stays full despite router queues in both directions
+ * and retransmissions.
+ */
 const targetMs = (minRttMs: number): number => 300 + 2 * minRttMs
 
 /** A write of up to this many bytes is a control message, and does not wait for the connection's `SendWindow`. */

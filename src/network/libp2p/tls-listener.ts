@@ -32,7 +32,7 @@ const protocolOf = (name: string): string => (name.endsWith(REUSABLE) ? name.sli
 
 export const isReusable = ({ alpnProtocol }: TLSSocket): boolean => `${alpnProtocol}`.endsWith(REUSABLE)
 
-/** Milliseconds of silence before TCP probes a connection, so that routers keep an idle one mapped. */
+/** Milliseconds of silence before TCP probes a connection, so that routers do not forget an idle one. */
 const KEEP_ALIVE_MS = 20_000
 
 /** A pre-shared key, with which its holder opens TLS connections to the peer that issued it. */

@@ -17,7 +17,7 @@ export interface Links {
   readonly jitter: number
   /** Share of packets that are lost, in [0, 1). */
   readonly loss: number
-  /** Where a peer is; the same for all where there are no regions. */
+  /** The index of a peer's region, which is the same for all where there are no regions. */
   region(peer: PeerId): number
 }
 

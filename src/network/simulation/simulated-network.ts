@@ -43,7 +43,7 @@ export interface SimulatedNetwork {
   /** Breaks the connection between two peers; they have no direct path until `mend`, which also connects them again. */
   cut(a: PeerId, b: PeerId): void
   mend(a: PeerId, b: PeerId): void
-  /** From now on, and in its later lives, the peer accepts no connections: it has only those that it makes. */
+  /** Puts a peer behind a firewall. From now on, and in its later lives, it has only the connections that it makes. */
   firewall(id: PeerId): void
   /** Peers of different groups have no direct path until `heal`; those in no group reach all. */
   partition(groups: readonly (readonly PeerId[])[]): void

@@ -167,7 +167,7 @@ export interface TrainingSteps {
   finish(actions: EndingActions, signal: AbortSignal): Promise<Ending>
 }
 
-/** Where a family of algorithms gets the candidates for the best model, which all sites score. */
+/** The source of a family's candidates for the best model, which all sites score. */
 export interface Candidates {
   candidateSource(otherSites: number): CandidateSource
   /** Makes all sites hold a recent model. @returns the bytes that this took; undefined if the site has replaced its model meanwhile */

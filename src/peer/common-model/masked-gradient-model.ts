@@ -11,7 +11,7 @@ import { reshuffle } from './reshuffle.ts'
 
 const LOOK_MS = 100
 
-/** After so many steps without a sum a site warns, and then pauses before each, so that they do not use up the run. */
+/** After `steps` without a sum a site warns, and then pauses before each step, so that they do not use up the run. */
 const FAILING = { steps: 4, pauseMs: 20_000 }
 
 /**
