@@ -67,7 +67,9 @@ export function placeholdersText({
   const counts = kinds.map(
     kind => `${answers[kind]} ${answers[kind] === 1 ? 'answer holds' : 'answers hold'} [${kind}]`,
   )
-  const kept = DETAIL_KINDS.findLast(kind => kinds.includes(kind))
-  const remedy = kept ? `pass --redact-rules a file with "keepKinds: [${kept}]"` : 'remove its pattern from your rules'
+  const suggested = DETAIL_KINDS.findLast(kind => kinds.includes(kind))
+  const remedy = suggested
+    ? `pass --redact-rules a file with "keepKinds: [${suggested}]"`
+    : 'remove its pattern from your rules'
   return `${counts.join(', ')}. The model learns to write these placeholders, and scores count them as right. To keep a kind, ${remedy}`
 }

@@ -24,8 +24,8 @@ export function startSha256(): Sha256 {
 }
 
 /** The SHA-256 of the concatenated arguments, in hexadecimal. */
-export function sha256Of(...parts: readonly (string | Uint8Array)[]): string {
+export function sha256Of(...pieces: readonly (string | Uint8Array)[]): string {
   const hash = startSha256()
-  for (const part of parts) hash.update(part)
+  for (const piece of pieces) hash.update(piece)
   return hash.hex()
 }

@@ -68,9 +68,9 @@ export class FramedChannel implements Channel {
     for (let left = length; left > 0; ) {
       if (this.#unreadLength === 0) await this.#fill(signal)
       const chunk = this.#unread[0]!
-      const part = this.#take(Math.min(left, chunk.byteLength))
-      left -= part.byteLength
-      yield part
+      const piece = this.#take(Math.min(left, chunk.byteLength))
+      left -= piece.byteLength
+      yield piece
     }
   }
 
@@ -169,11 +169,11 @@ export class FramedChannel implements Channel {
     const out = new Uint8Array(length)
     for (let filled = 0; filled < length; ) {
       const chunk = this.#unread[0]!
-      const part = chunk.subarray(0, length - filled)
-      out.set(part, filled)
-      filled += part.byteLength
-      if (part.byteLength === chunk.byteLength) this.#unread.shift()
-      else this.#unread[0] = chunk.subarray(part.byteLength)
+      const piece = chunk.subarray(0, length - filled)
+      out.set(piece, filled)
+      filled += piece.byteLength
+      if (piece.byteLength === chunk.byteLength) this.#unread.shift()
+      else this.#unread[0] = chunk.subarray(piece.byteLength)
     }
     return out
   }

@@ -124,11 +124,11 @@ class End implements LocalEnd {
     return this.#underWay + unread >= WINDOW_BYTES + this.#wire.buffer
   }
 
-  #send(part: Uint8Array): void {
-    this.#underWay += part.byteLength
-    this.#wire.carry(part.byteLength, () => {
-      this.#underWay -= part.byteLength
-      if (!this.#other.#released) this.#other.#received.push(part)
+  #send(piece: Uint8Array): void {
+    this.#underWay += piece.byteLength
+    this.#wire.carry(piece.byteLength, () => {
+      this.#underWay -= piece.byteLength
+      if (!this.#other.#released) this.#other.#received.push(piece)
       this.#room?.resolve()
     })
   }

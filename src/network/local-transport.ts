@@ -258,8 +258,8 @@ export class LocalTransport implements Transport {
     const there = this.#medium.wire(this.id, remote.id)
     const back = this.#medium.wire(remote.id, this.id)
     const [near, far] = localStream(this.id, remote.id, there, back)
-    this.#keep(remote.id, near)
-    remote.#keep(this.id, far)
+    this.#track(remote.id, near)
+    remote.#track(this.id, far)
     return [near, far]
   }
 
@@ -275,7 +275,7 @@ export class LocalTransport implements Transport {
     }
   }
 
-  #keep(peer: PeerId, end: LocalEnd): void {
+  #track(peer: PeerId, end: LocalEnd): void {
     const streams = this.#connections.get(peer)
     streams?.add(end)
     end.whenOver(() => streams?.delete(end))

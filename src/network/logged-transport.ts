@@ -31,7 +31,7 @@ export function withDebugLog(given: Transport, clock: Clock): Transport {
     for (const [name, { bytesSent, bytesReceived }] of bytes.totals())
       debug.traffic?.('%s: sent %d B, received %d B', name, bytesSent, bytesReceived)
   }
-  const keepLogging = async (): Promise<never> => {
+  const logRepeatedly = async (): Promise<never> => {
     for (; ; logTraffic()) await clock.sleep(TRAFFIC_EVERY_MS, stopped.signal, { ref: false })
   }
   return deriveTransport(transport, {
@@ -45,7 +45,7 @@ export function withDebugLog(given: Transport, clock: Clock): Transport {
         ),
       )
       stopped.signal.addEventListener('abort', unwatch)
-      keepLogging().catch(discard('logging traffic'))
+      logRepeatedly().catch(discard('logging traffic'))
       return given.start()
     },
     stop() {

@@ -72,11 +72,11 @@ export function chosenVariant(key: Key, value: unknown): Variant | undefined {
 export function keyAt(root: Key, path: readonly PropertyKey[], value: unknown): Key {
   let key = root
   let here = value
-  for (const part of path) {
-    const next = chosenVariant(key, here)?.keys.find(candidate => candidate.name === part) ?? key.entry
-    if (!next && typeof part !== 'number') return key
+  for (const segment of path) {
+    const next = chosenVariant(key, here)?.keys.find(candidate => candidate.name === segment) ?? key.entry
+    if (!next && typeof segment !== 'number') return key
     key = next ?? key
-    here = (here as Record<PropertyKey, unknown> | undefined)?.[part]
+    here = (here as Record<PropertyKey, unknown> | undefined)?.[segment]
   }
   return key
 }

@@ -136,16 +136,16 @@ function everyPath(key: Key): string[][] {
  * line.
  */
 function pathText(path: readonly PropertyKey[]): string {
-  return path.reduce<string>((text, part) => {
-    if (typeof part === 'number') return `${text}[${part}]`
-    const name = String(part)
+  return path.reduce<string>((text, segment) => {
+    if (typeof segment === 'number') return `${text}[${segment}]`
+    const name = String(segment)
     const plain = /^[\w-]{1,60}$/.test(name) ? name : shown(name)
     return text ? `${text}.${plain}` : plain
   }, '')
 }
 
 export function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
-  return path.reduce((here, part) => (here as Record<PropertyKey, unknown> | undefined)?.[part], value)
+  return path.reduce((here, segment) => (here as Record<PropertyKey, unknown> | undefined)?.[segment], value)
 }
 
 /** Shows a value on one short line. It avoids JSON for numbers, because NaN and infinity have names only in YAML. */

@@ -31,7 +31,7 @@ export class RollbackWatch {
    */
   isRollingBack(partner: string, values: Float32Array, half: Float32Array): boolean {
     const own = sampleOf(values)
-    const theirs = sampleOf(half).map((part, i) => own[i]! - 2 * part)
+    const theirs = sampleOf(half).map((value, i) => own[i]! - 2 * value)
     const share =
       (distanceBetween(own, this.#start) - distanceBetween(theirs, this.#start)) / distanceBetween(own, theirs)
     const shares = [...(this.#shares.get(partner) ?? []), share || 0].slice(-MEETINGS.most)

@@ -14,12 +14,12 @@ export class ValueSample {
   }
 
   /** Takes the sample's values from the next piece of the vector, which begins at `start`. Pass the pieces in order. */
-  take(part: Float32Array, start: number): void {
+  take(piece: Float32Array, start: number): void {
     const { values } = this
     for (; this.#taken < values.length; this.#taken++) {
       const at = Math.floor((this.#taken * this.#length) / values.length) - start
-      if (at >= part.length) return
-      values[this.#taken] = part[at]!
+      if (at >= piece.length) return
+      values[this.#taken] = piece[at]!
     }
   }
 }

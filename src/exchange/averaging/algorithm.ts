@@ -5,13 +5,13 @@ import type { NamedCodec } from '../compression/codecs.ts'
 import { Topology } from '../topology/topology.ts'
 
 /** The settings that run.yaml can only name, but for which a program may pass its own implementation. */
-interface OwnParts {
+interface OwnObjects {
   codec: NamedCodec
   topology: Topology
 }
 
-type WithOwnParts<Settings> = {
-  [Key in keyof Settings]: Settings[Key] | (Key extends keyof OwnParts ? OwnParts[Key] : never)
+type WithOwnObjects<Settings> = {
+  [Key in keyof Settings]: Settings[Key] | (Key extends keyof OwnObjects ? OwnObjects[Key] : never)
 }
 
 /**
@@ -20,19 +20,19 @@ type WithOwnParts<Settings> = {
  */
 export function algorithm<Settings extends z.ZodObject>(
   settings: Settings,
-  create: (settings: WithOwnParts<z.output<Settings>>) => AveragerFactory,
-): Configurable<Settings, AveragerFactory, WithOwnParts<z.input<Settings>>> {
+  create: (settings: WithOwnObjects<z.output<Settings>>) => AveragerFactory,
+): Configurable<Settings, AveragerFactory, WithOwnObjects<z.input<Settings>>> {
   const complete = configurable(settings, all => all)
-  const isOwn = ([key, value]: [string, unknown]) => key in settings.shape && isOwnPart(value)
-  const factory = (given: WithOwnParts<z.input<Settings>> = {} as never) => {
+  const isOwn = ([key, value]: [string, unknown]) => key in settings.shape && isOwnObject(value)
+  const factory = (given: WithOwnObjects<z.input<Settings>> = {} as never) => {
     const entries = Object.entries(given)
     const named = Object.fromEntries(entries.filter(entry => !isOwn(entry)))
     const own = Object.fromEntries(entries.filter(isOwn))
-    return create({ ...complete(named as z.input<Settings>), ...own } as WithOwnParts<z.output<Settings>>)
+    return create({ ...complete(named as z.input<Settings>), ...own } as WithOwnObjects<z.output<Settings>>)
   }
   return Object.assign(factory, { settings })
 }
 
-function isOwnPart(value: unknown): boolean {
+function isOwnObject(value: unknown): boolean {
   return value instanceof Topology || (typeof value === 'object' && value !== null && 'encoding' in value)
 }

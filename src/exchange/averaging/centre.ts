@@ -41,10 +41,10 @@ export function centre(
    */
   const training = (shard: string) => components.training(shard).filter(peer => !reputation.keepsFailing(peer))
   const buffers = new Map<string, Float32Array<SharedArrayBuffer>>()
-  const kept = new Map<string, Promise<Float32Array<SharedArrayBuffer>>>()
+  const held = new Map<string, Promise<Float32Array<SharedArrayBuffer>>>()
   const isKeptHere = (shard: string) => {
     const here = training(shard).every(peer => transport.id < peer)
-    if (!here) kept.delete(shard) // its present holder has started from new values
+    if (!here) held.delete(shard) // its present holder has started from new values
     return here
   }
   const begin = async ({ name, offset, length }: Shard) => {
@@ -55,9 +55,9 @@ export function centre(
     return buffer
   }
   const values = (shard: Shard) => {
-    const known = kept.get(shard.name) ?? begin(shard)
-    kept.set(shard.name, known)
-    known.catch(() => kept.delete(shard.name))
+    const known = held.get(shard.name) ?? begin(shard)
+    held.set(shard.name, known)
+    known.catch(() => held.delete(shard.name))
     return known
   }
   return {

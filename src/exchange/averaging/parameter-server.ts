@@ -212,16 +212,16 @@ class ParameterServer implements ExchangeProtocol {
   }
 
   async #take({ peer, shard, values, step }: Arrival): Promise<Taking> {
-    const kept = await this.#centre.values(shard)
+    const centreValues = await this.#centre.values(shard)
     const distance = rootMeanSquare(values)
-    requirePlausible(`peer ${peer}`, distance, rootMeanSquare(kept))
+    requirePlausible(`peer ${peer}`, distance, rootMeanSquare(centreValues))
     this.#usualSize.limit(values, shard.name)
     return {
       abandon: () => {},
       commit: async () => {
         this.#noteStep(peer, step)
-        addScaled(kept, values, this.#settings.serverLearningRate)
-        values.set(kept)
+        addScaled(centreValues, values, this.#settings.serverLearningRate)
+        values.set(centreValues)
         return { weight: this.#settings.serverLearningRate, distance, staleness: 0, inReturn: values }
       },
     }

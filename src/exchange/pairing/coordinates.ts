@@ -15,8 +15,11 @@ export function drawLength(length: number, fraction: number): number {
 export function drawCoordinates(seed: string, length: number, fraction: number, draw: number): Uint32Array {
   const count = drawLength(length, fraction)
   const stream = random(seed).fork(draw)
-  const start = (part: number) => Math.floor((part * length) / count)
-  return Uint32Array.from({ length: count }, (_, part) => start(part) + stream.integer(start(part + 1) - start(part)))
+  const start = (interval: number) => Math.floor((interval * length) / count)
+  return Uint32Array.from(
+    { length: count },
+    (_, interval) => start(interval) + stream.integer(start(interval + 1) - start(interval)),
+  )
 }
 
 /** Views of random coordinates of shards. All share one buffer as long as a shard: use one at a time. */

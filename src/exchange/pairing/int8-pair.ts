@@ -55,25 +55,25 @@ export class Int8Pair implements PairValues {
       if (!isEncoded) copyVector(own, values)
     }
     const { step } = (await channel.meter(() => view.peek?.(read))) ?? (await view.snapshot(own))
-    return { step, chunks: isEncoded ? chunksOf(sent, channel) : keptIn(sent, int8.encode(own)) }
+    return { step, chunks: isEncoded ? chunksOf(sent, channel) : copiedInto(sent, int8.encode(own)) }
   }
 
   async receive(channel: Channel, length: number, signal: AbortSignal): Promise<void> {
     let at = 0
-    const keep = (chunk: Uint8Array) => {
+    const store = (chunk: Uint8Array) => {
       copyBytes(this.#received, at, chunk)
       at += chunk.length
     }
-    await receiveChunks(channel, int8.encodedLength(length), keep, signal)
+    await receiveChunks(channel, int8.encodedLength(length), store, signal)
   }
 
   async difference(partner: PeerId, length: number): Promise<Difference> {
     const half = this.own.subarray(0, length)
     const sample = new ValueSample(length)
-    const { distance, size } = await correctInSlices(partner, half, this.#clock, (part, at) => {
-      const own = this.#slice.subarray(0, part.length)
-      const [start, end] = [int8.encodedLength(at), int8.encodedLength(at + part.length)]
-      this.#correct(this.#received.subarray(start, end), this.#sent.subarray(start, end), part, own)
+    const { distance, size } = await correctInSlices(partner, half, this.#clock, (piece, at) => {
+      const own = this.#slice.subarray(0, piece.length)
+      const [start, end] = [int8.encodedLength(at), int8.encodedLength(at + piece.length)]
+      this.#correct(this.#received.subarray(start, end), this.#sent.subarray(start, end), piece, own)
       sample.take(own, at)
       return own
     })
@@ -100,7 +100,7 @@ function encodeAtOnce(values: Float32Array, bytes: Uint8Array): boolean {
 }
 
 /** Passes chunks on, and copies them into `bytes`. */
-function* keptIn(bytes: Uint8Array, chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
+function* copiedInto(bytes: Uint8Array, chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
   let at = 0
   for (const chunk of chunks) {
     copyBytes(bytes, at, chunk)

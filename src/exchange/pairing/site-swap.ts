@@ -67,11 +67,11 @@ export class SiteSwap {
     if (bytes === 0) return
     const { received } = this.#moments.codes(length)
     let at = 0
-    const keep = (chunk: Uint8Array): void => {
+    const store = (chunk: Uint8Array): void => {
       received.set(chunk, at)
       at += chunk.length
     }
-    await receiveChunks(channel, bytes, keep, signal)
+    await receiveChunks(channel, bytes, store, signal)
   }
 
   /** How much of the way to the partner this site goes. */

@@ -175,8 +175,8 @@ export class SummingAverager implements Averager {
         this.#stepTimes = [...this.#stepTimes, clock.now() - this.#steppingSince].slice(-STEP_TIMES.count)
       const outcome = await this.#reduce(gradient, name, signal)
       this.failures = outcome ? 0 : this.failures + 1
-      const keepsOwn = !this.isSecure && !name?.overflows
-      const result = outcome ?? (keepsOwn ? { contributors: [this.#c.transport.id] } : { contributors: [] })
+      const usesOwn = !this.isSecure && !name?.overflows
+      const result = outcome ?? (usesOwn ? { contributors: [this.#c.transport.id] } : { contributors: [] })
       if (result.contributors.length === 0) gradient.fill(0)
       this.#steppingSince = clock.now()
       onOutcome?.(result)

@@ -127,8 +127,8 @@ function largestHidden(shares: readonly number[]): number {
 
 /** A site's share of what an averaging round adds to the model. */
 export function influenceOf(peer: PeerId, group: readonly Position[]): number {
-  const parts = boundedWeights(group).map((weight, i) => weight * group[i]!.fresh)
-  return parts[group.findIndex(each => each.peer === peer)]! / parts.reduce((sum, part) => sum + part)
+  const amounts = boundedWeights(group).map((weight, i) => weight * group[i]!.fresh)
+  return amounts[group.findIndex(each => each.peer === peer)]! / amounts.reduce((sum, amount) => sum + amount)
 }
 
 /**

@@ -279,9 +279,9 @@ export class SecureAverager implements Averager {
     const change = this.#buffers.values.subarray(0, own.length)
     this.#summands.requirePlausible(mean, own, change)
     // Steps that are in no sum yet wait for the next one, on top of the new mean.
-    const keepsChange = this.#fresh.parameters > 0
-    triad(change, mean, keepsChange ? (this.#mean.values ?? mean) : own, -1)
-    if (keepsChange) this.#summands.omitStatistics(change)
+    const retainsChange = this.#fresh.parameters > 0
+    triad(change, mean, retainsChange ? (this.#mean.values ?? mean) : own, -1)
+    if (retainsChange) this.#summands.omitStatistics(change)
     this.#mean.set(mean, { generation, step: this.#step })
     await parameters.apply(0, change, 1)
   }

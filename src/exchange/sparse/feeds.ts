@@ -129,7 +129,7 @@ export class Feeds {
     for (const site of sites.filter(each => !this.#feeds.has(each))) {
       const feed = { over: new AbortController(), confirmed: 0, confirmedAt: -Infinity, failures: 0, hasRefused: false }
       this.#feeds.set(site, feed)
-      this.#keepFeeding(site, feed).catch(discard('feeding sparse updates')) // no longer followed
+      this.#feedUntilStopped(site, feed).catch(discard('feeding sparse updates')) // no longer followed
     }
   }
 
@@ -155,7 +155,7 @@ export class Feeds {
     return this.#sum.count(this.#sum.own.id)
   }
 
-  async #keepFeeding(site: PeerId, feed: Feed): Promise<void> {
+  async #feedUntilStopped(site: PeerId, feed: Feed): Promise<void> {
     const { signal } = feed.over
     while (!signal.aborted) {
       if (feed.confirmed >= this.#published) await this.#sum.changed.wait(SILENCE_MS, signal)

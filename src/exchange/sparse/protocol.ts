@@ -141,10 +141,10 @@ export async function receiveBytes(
 ): Promise<Uint8Array<ArrayBuffer>> {
   const bytes = new Uint8Array(length)
   let at = 0
-  const keep = (chunk: Uint8Array): void => {
+  const store = (chunk: Uint8Array): void => {
     bytes.set(chunk, at)
     at += chunk.length
   }
-  await receiveChunks(channel, length, keep, signal)
+  await receiveChunks(channel, length, store, signal)
   return bytes
 }

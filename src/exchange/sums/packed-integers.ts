@@ -25,19 +25,19 @@ export function pack(values: Float32Array, words: Int32Array, { bits, unit, limi
   const [step, factor] = [fround(unit), fround(1 / unit)]
   let most = 0
   for (let at = 0, shift = 0; at < values.length; at += words.length, shift += bits) {
-    const part = values.subarray(at, at + words.length)
-    const loops = simdFor(part.length, part, words)?.loops
-    const done = loops ? part.length & ~3 : 0
+    const piece = values.subarray(at, at + words.length)
+    const loops = simdFor(piece.length, piece, words)?.loops
+    const done = loops ? piece.length & ~3 : 0
     if (loops)
       most = Math.max(
         most,
-        loops.packRounded(part.byteOffset, words.byteOffset, done, factor, limit, shift, keep, step),
+        loops.packRounded(piece.byteOffset, words.byteOffset, done, factor, limit, shift, keep, step),
       )
-    for (let i = done; i < part.length; i++) {
-      const whole = fround(Math.max(-limit, Math.min(limit, fround(part[i]! * factor))) + ROUNDER) - ROUNDER
-      most = Math.max(most, Math.abs(part[i]!))
+    for (let i = done; i < piece.length; i++) {
+      const whole = fround(Math.max(-limit, Math.min(limit, fround(piece[i]! * factor))) + ROUNDER) - ROUNDER
+      most = Math.max(most, Math.abs(piece[i]!))
       words[i]! += whole << shift
-      part[i] = keep * part[i]! - fround(whole * step)
+      piece[i] = keep * piece[i]! - fround(whole * step)
     }
   }
   return most
@@ -47,14 +47,14 @@ export function pack(values: Float32Array, words: Int32Array, { bits, unit, limi
 export function unpack(words: Int32Array, into: Float32Array, { bits, unit }: Pick<Rounding, 'bits' | 'unit'>): void {
   const step = fround(unit)
   for (let at = 0; at < into.length; at += words.length) {
-    const part = into.subarray(at, at + words.length)
-    const loops = simdFor(part.length, part, words)?.loops
-    const done = loops ? part.length & ~3 : 0
-    loops?.unpackLowest(words.byteOffset, part.byteOffset, done, bits, step)
-    for (let i = done; i < part.length; i++) {
+    const piece = into.subarray(at, at + words.length)
+    const loops = simdFor(piece.length, piece, words)?.loops
+    const done = loops ? piece.length & ~3 : 0
+    loops?.unpackLowest(words.byteOffset, piece.byteOffset, done, bits, step)
+    for (let i = done; i < piece.length; i++) {
       const whole = (words[i]! << (32 - bits)) >> (32 - bits)
       words[i] = (words[i]! - whole) >> bits
-      part[i] = whole * step
+      piece[i] = whole * step
     }
   }
 }

@@ -65,7 +65,7 @@ export async function scaledMean(summands: readonly Summand[], init: MeanInit): 
   const { sum, weight, scratch } = init
   await settleScales(summands, init)
   let end = summands.length
-  const parts = summands.map((summand, i) => {
+  const packed = summands.map((summand, i) => {
     const words = scratch.subarray(end, end + packedLength(summand.values.length, summand.bits)).fill(0)
     end += words.length
     scratch[i] = weight > 0 ? summand.scale.encode(encode(summand, weight, words), weight) : 0
@@ -73,7 +73,7 @@ export async function scaledMean(summands: readonly Summand[], init: MeanInit): 
   })
   await sum(scratch.subarray(0, end))
   for (const [i, summand] of summands.entries()) {
-    const [{ mean, bits, scale }, words, unit] = [summand, parts[i]!, unitOf(summand)]
+    const [{ mean, bits, scale }, words, unit] = [summand, packed[i]!, unitOf(summand)]
     if (bits < 32) unpack(words, mean, { bits, unit })
     else for (let at = 0; at < mean.length; at++) mean[at] = words[at]! * unit
     scale.update(scratch[i]!)

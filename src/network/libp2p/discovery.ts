@@ -116,7 +116,7 @@ export class Discovery {
       listening,
     )
     for (const each of this.#init.bootstrap) {
-      if (each.peer !== this.#transport.id) this.#run(this.#keepConnected(each.address, signal))
+      if (each.peer !== this.#transport.id) this.#run(this.#stayConnected(each.address, signal))
     }
     this.#run(this.#askNowAndThen(signal))
   }
@@ -143,7 +143,7 @@ export class Discovery {
    * Dials a bootstrap address until it answers, and again whenever the connection is lost. libp2p would dial it only
    * once.
    */
-  async #keepConnected(address: Multiaddr, signal: AbortSignal): Promise<void> {
+  async #stayConnected(address: Multiaddr, signal: AbortSignal): Promise<void> {
     for (let retryMs = FIRST_RETRY_MS; !signal.aborted; ) {
       try {
         const { remotePeer: id } = await this.#within(DIAL_MS, signal, until =>
@@ -191,9 +191,9 @@ export class Discovery {
   }
 
   async #askNowAndThen(signal: AbortSignal): Promise<void> {
-    for (let round = 1; !signal.aborted; round++) {
+    for (let tick = 1; !signal.aborted; tick++) {
       await this.#clock.sleep(this.#init.intervalMs * (2 / 3 + (this.#random.next() * 2) / 3), signal)
-      this.#run(this.#returnToKnown(round, signal))
+      this.#run(this.#returnToKnown(tick, signal))
       const connected = this.#transport.connected()
       const introducers = [...this.#introducers.values()].filter(peer => connected.includes(peer))
       const asked = new Set([...introducers, ...this.#random.shuffle(connected).slice(0, 1)])
@@ -205,9 +205,9 @@ export class Discovery {
    * Dials former neighbours again. After a partition, no current neighbour knows the other side, and the peer by which
    * this one joined may be gone.
    */
-  async #returnToKnown(round: number, signal: AbortSignal): Promise<void> {
+  async #returnToKnown(tick: number, signal: AbortSignal): Promise<void> {
     const isAlone = this.#wanted() === this.#init.neighbours
-    const wanted = isAlone ? this.#wanted() : Math.min(this.#wanted(), Number(round % RETURN_EVERY === 0))
+    const wanted = isAlone ? this.#wanted() : Math.min(this.#wanted(), Number(tick % RETURN_EVERY === 0))
     if (wanted === 0) return
     const { isMember = () => true } = this.#init
     const connected = this.#transport.connected()

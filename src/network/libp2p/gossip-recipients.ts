@@ -64,11 +64,11 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
   const lists = new WeakMap<RawMessage, string>()
   const isRecipient = (peer: PeerId, message: RawMessage | undefined): boolean =>
     message !== undefined && lists.get(message)?.includes(entryOf(peer)) === true
-  const keep = router.mcache.put.bind(router.mcache)
+  const putInCache = router.mcache.put.bind(router.mcache)
   router.mcache.put = (id, message, isValid) => {
     const list = message.from && listOf(printed(message.from), message.topic)
     if (list) lists.set(message, list)
-    return keep(id, message, isValid)
+    return putInCache(id, message, isValid)
   }
 
   /**

@@ -10,8 +10,8 @@ import { addKeyFile, readKeyFile, replaceKeyFile } from './key-file.ts'
  */
 export async function loadIdentity(path: string): Promise<PrivateKey> {
   try {
-    const kept = await readKeyFile(path)
-    if (kept) return requireKey(kept)
+    const stored = await readKeyFile(path)
+    if (stored) return requireKey(stored)
     const key = await generateKeyPair('Ed25519')
     await addKeyFile(path, privateKeyToProtobuf(key))
     return key

@@ -104,12 +104,12 @@ class Libp2pByteStream implements ByteStream {
   async #sendPaced(chunk: Uint8Array, window: SendWindow, signal: AbortSignal): Promise<void> {
     const onRoom = () => this.#state.onRoom()
     for (let at = 0; at < chunk.length; ) {
-      const part = chunk.subarray(at, at + window.room(onRoom))
-      at += part.length
-      if (part.length === 0) await this.#state.untilRoom(signal)
+      const piece = chunk.subarray(at, at + window.room(onRoom))
+      at += piece.length
+      if (piece.length === 0) await this.#state.untilRoom(signal)
       else {
-        await this.#send(part, signal)
-        window.onSent(part.length) // only now, so that a stream whose reader has paused holds none of the window
+        await this.#send(piece, signal)
+        window.onSent(piece.length) // only now, so that a stream whose reader has paused holds none of the window
       }
     }
   }

@@ -187,20 +187,20 @@ export class TlsStream implements ByteStream {
    */
   #onData(chunk: Buffer): void {
     this.#state.onArrival(chunk.length)
-    let isKept = false
+    let isQueued = false
     let at = 0
     while (at < chunk.length && !this.#ended.there) {
       if (this.#missing === 0) {
         at += this.#readHeader(chunk, at)
         continue
       }
-      const part = chunk.subarray(at, at + this.#missing)
-      this.#missing -= part.length
-      at += part.length
-      if (this.#state.received.push(part)) isKept = true
+      const piece = chunk.subarray(at, at + this.#missing)
+      this.#missing -= piece.length
+      at += piece.length
+      if (this.#state.received.push(piece)) isQueued = true
     }
     if (at < chunk.length) this.#onSurplus(chunk.subarray(at))
-    else if (!isKept) freeBytes(chunk)
+    else if (!isQueued) freeBytes(chunk)
     if (this.#ended.there) return
     if (this.broken.aborted && this.#state.moved > MAX_RESET_BYTES) this.#tls.destroy()
     else if (this.#state.received.memory >= BUFFER_BYTES) this.#tls.pause()

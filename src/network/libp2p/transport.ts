@@ -224,7 +224,7 @@ class Libp2pTransport implements Transport {
     await this.#relay.start(this.#stopping.signal)
     await this.#direct?.start(this.#stopping.signal)
     await this.#discovery.start(this.#stopping.signal)
-    this.#keepOwnersConnected().catch(discard("connecting to topics' owners")) // only stopping ends it
+    this.#seekOwnersRepeatedly().catch(discard("connecting to topics' owners")) // only stopping ends it
   }
 
   async stop(): Promise<void> {
@@ -324,7 +324,7 @@ class Libp2pTransport implements Transport {
     this.#connect(owner, this.#stopping.signal).catch(discard("connecting to a topic's owner"))
   }
 
-  async #keepOwnersConnected(): Promise<never> {
+  async #seekOwnersRepeatedly(): Promise<never> {
     for (;;) {
       for (const topic of this.#node.services.pubsub.getTopics()) this.#seekOwner(topic)
       await systemClock.sleep(SEEK_OWNER_MS, this.#stopping.signal)

@@ -145,7 +145,7 @@ class Network implements SimulatedNetwork, Medium {
 
   cut(a: PeerId, b: PeerId): void {
     this.#cuts.add(pairName(a, b))
-    this.#part(a, b)
+    this.#separate(a, b)
   }
 
   mend(a: PeerId, b: PeerId): void {
@@ -161,7 +161,7 @@ class Network implements SimulatedNetwork, Medium {
     this.#groups = new Map(groups.flatMap((group, i) => group.map(peer => [peer, i] as const)))
     for (const peer of this.#groups.keys()) {
       for (const other of this.#transports.get(peer)?.connected() ?? []) {
-        if (this.#isParted(peer, other)) this.#part(peer, other)
+        if (this.#isParted(peer, other)) this.#separate(peer, other)
       }
     }
   }
@@ -323,7 +323,7 @@ class Network implements SimulatedNetwork, Medium {
     return (one !== undefined && other !== undefined && one !== other) || this.#cuts.has(pairName(a, b))
   }
 
-  #part(a: PeerId, b: PeerId): void {
+  #separate(a: PeerId, b: PeerId): void {
     const [one, other] = [this.#transports.get(a), this.#transports.get(b)]
     if (one?.connectionTo(b)) this.#parted.set(pairName(a, b), [a, b])
     one?.disconnect(b, 'was cut')

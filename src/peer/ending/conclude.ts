@@ -192,8 +192,8 @@ function ownAbsence(self: string, member: SwarmMember, { progress, ending }: Con
 
 function partitionText(views: Views, { progress: { roster } }: ConcludeInit): string {
   const sides = sidesOf(views).map(side => `(${namesText(side.map(peer => roster.named(peer)))})`)
-  const parts = sides.length > 4 ? `${sides.length} groups` : sides.join(' and ')
-  return sides.length > 1 ? `The network was split into ${parts}. ` : ''
+  const listed = sides.length > 4 ? `${sides.length} groups` : sides.join(' and ')
+  return sides.length > 1 ? `The network was split into ${listed}. ` : ''
 }
 
 /** Sends this site's result to all at once, and waits for theirs as long as more arrive. This is for a large swarm. */

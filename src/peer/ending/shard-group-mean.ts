@@ -61,17 +61,17 @@ export class ShardGroupMean {
     if (this.#group.finished().length === 0) return { outcome: 'no-partner', peers: 1, members: [], distance: 0 }
     if (this.#length > MOST_IN_MEMORY) collectGarbage() // the last piece's vectors
     const values = new Float32Array(this.#length)
-    for (const [offset, part] of this.#parts(values)) await readRange(parameters, offset, part)
+    for (const [offset, piece] of this.#byShard(values)) await readRange(parameters, offset, piece)
     const size = rootMeanSquare(values)
     let taken = await this.#mean.take(values, signal, weight)
     if (taken.outcome === 'timed-out') taken = await this.#mean.take(values, signal, weight)
     await this.#mean.drain(signal)
     if (taken.outcome !== 'ok') return { ...taken, members: [] }
-    for (const [offset, part] of this.#parts(values)) await writeRange(parameters, offset, part)
+    for (const [offset, piece] of this.#byShard(values)) await writeRange(parameters, offset, piece)
     return size > 0 && taken.distance > furthest * size ? { ...taken, outcome: 'too-far' } : taken
   }
 
-  *#parts(values: Float32Array): Generator<[offset: number, values: Float32Array]> {
+  *#byShard(values: Float32Array): Generator<[offset: number, values: Float32Array]> {
     let at = 0
     for (const { offset, length } of this.#group.shards.toSorted((a, b) => a.offset - b.offset)) {
       yield [offset, values.subarray(at, at + length)]

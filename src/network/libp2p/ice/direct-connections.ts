@@ -182,7 +182,7 @@ export class DirectConnections {
         await negotiate(session, until)
         const { upgrader } = this.#node.services.internals
         const connection = await session.opened(until)
-        if (connection.link) this.#keepLink(peer, connection.link, session.ended)
+        if (connection.link) this.#registerLink(peer, connection.link, session.ended)
         if (direction === 'inbound') await upgrader.upgradeInbound(connection, { signal: until })
         else await upgrader.upgradeOutbound(connection, { signal: until })
       }).catch((error: unknown) => {
@@ -207,7 +207,7 @@ export class DirectConnections {
     }
   }
 
-  #keepLink(peer: PeerId, link: ResumableLink, ended: AbortSignal): void {
+  #registerLink(peer: PeerId, link: ResumableLink, ended: AbortSignal): void {
     this.#links.set(peer, link)
     ended.addEventListener('abort', () => this.#links.get(peer) === link && this.#links.delete(peer))
   }

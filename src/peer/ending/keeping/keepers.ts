@@ -55,7 +55,7 @@ export class Keepers {
   onKeeper(peer: PeerId): void {
     if (this.#known.includes(peer) || obstacleToWholeModel(this.#run)) return
     this.#known = [...this.#known, peer].slice(-MOST_KEEPERS)
-    if (!this.#isAsking) this.#keepAsking(this.#stopped.signal).catch(discard('asking keepers')) // stopped
+    if (!this.#isAsking) this.#askUntilFinal(this.#stopped.signal).catch(discard('asking keepers')) // stopped
   }
 
   /** Takes the run's final model from a keeper, if one has it. The trainer must be idle. */
@@ -118,7 +118,7 @@ export class Keepers {
     }
   }
 
-  async #keepAsking(signal: AbortSignal): Promise<void> {
+  async #askUntilFinal(signal: AbortSignal): Promise<void> {
     this.#isAsking = true
     // A site that has just started has not heard the others yet, and would take them for absent.
     await this.#c.clock.sleep(2000 * this.#run.heartbeat.interval, signal)

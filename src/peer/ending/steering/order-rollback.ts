@@ -57,8 +57,8 @@ export async function orderRollback(
   const version = progress?.modelVersion ?? { done: progress?.done, position: step, sites: {} }
   const entry = async (): Promise<string> => {
     const rollbacks = 1 + rollbacksIn(await readRevocations(paths), run)
-    const kept = { ...state, ...bareState(step), progress: { sites: [], modelVersion: { ...version, rollbacks } } }
-    const copy = await writeCheckpoint(join(paths.root, 'rollback'), kept, { keep: 1, replacesNewer: true })
+    const target = { ...state, ...bareState(step), progress: { sites: [], modelVersion: { ...version, rollbacks } } }
+    const copy = await writeCheckpoint(join(paths.root, 'rollback'), target, { keep: 1, replacesNewer: true })
     await copySiteState(stateFolderOf(path), stateFolderOf(copy.path))
     return rollbackOf(run, rollbacks, targetOf(state))
   }
