@@ -22,7 +22,7 @@ export interface Averager {
   /** Names of the shards this peer averages. */
   readonly hosts: readonly string[]
   readonly counters: AveragingCounters
-  /** Begins to answer partners. Call it once, before the first `onStep` or `exchange`. */
+  /** Begins to answer partners. Call it before the first `onStep` or `exchange`. */
   start(): Promise<void>
   /**
    * Begins nothing new, lets what is under way end, or cuts it short when the signal fires. Once it has resolved, the
