@@ -10,7 +10,7 @@ export type Verdict =
   | { allowed: false; status: 400 | 401 | 403 | 503; code: string; message: string }
 
 export interface Access {
-  /** @param isListed whether the request comes from an origin that CORS admits */
+  /** Decides whether to answer a request. @param isListed whether it comes from an origin that CORS admits */
   judge(request: IncomingMessage, url: URL, isListed?: boolean): Verdict
 }
 
@@ -23,8 +23,8 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
- * On loopback every program of this machine is admitted, a page of another site is not: its requests carry its own name as
- * their `Host` (DNS rebinding), or a header that they come from another site.
+ * The access rule on loopback, which admits every program of this machine but no page of another site. Such a page's
+ * requests carry its own name as their `Host` (DNS rebinding), or a header that they come from another site.
  */
 export function loopbackAccess(): Access {
   return {
@@ -39,7 +39,10 @@ export function loopbackAccess(): Access {
   }
 }
 
-/** Elsewhere a request needs the token: from the printed link, as a cookie, or as `Authorization: Bearer`. */
+/**
+ * The access rule off loopback, where a request needs the token: from the printed link, as a cookie, or as
+ * `Authorization: Bearer`. A check for bearer tokens alone, such as hono's, would refuse the first two.
+ */
 export function tokenAccess(token: string, port: () => number): Access {
   const expected = digest(token)
   const matches = (given: string | null | undefined) =>
@@ -67,14 +70,17 @@ export function tokenAccess(token: string, port: () => number): Access {
   }
 }
 
-/** Browsers send where a request comes from. A page of another site may link here; it may neither read nor post a form. */
+/**
+ * Refuses a request from a page of another site, which may link here, but may neither read nor post a form. Browsers
+ * say where a request comes from.
+ */
 function crossSite({ headers, method }: IncomingMessage, isListed = false): Verdict | undefined {
   const link = headers['sec-fetch-mode'] === 'navigate' && (method === 'GET' || method === 'HEAD')
   if (isListed || link || !isForeign(headers, method)) return undefined
   return { allowed: false, status: 403, code: 'CROSS_SITE', message: 'Refused: the request comes from another site' }
 }
 
-/** Another port of this host is the same site to a browser, but another application. */
+/** Whether a request comes from another application. To a browser, another port of this host is the same site. */
 function isForeign({ origin, host, ...headers }: IncomingMessage['headers'], method: string | undefined): boolean {
   const site = headers['sec-fetch-site']
   if (site !== undefined) return site === 'cross-site' || site === 'same-site'
@@ -89,7 +95,7 @@ function hostName(header: string | undefined): string | undefined {
   return /^(\[[0-9a-f:.]+\]|[^:[\]/@\s]+)(?::\d{1,5})?$/i.exec(header)?.[1]
 }
 
-/** Of equal length for any input, so that a comparison always takes the same time. */
+/** Hashes a token. Hashes have equal lengths, so that a comparison always takes the same time. */
 function digest(text: string): Buffer {
   return createHash('sha256').update(text).digest()
 }

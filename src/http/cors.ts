@@ -1,8 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 
 /**
- * Lets the page that sent a request read the response, if its origin is listed. Cookies are not allowed, so the page needs the key.
- * @param origins `*` stands for all @returns whether it is listed
+ * Lets the page that sent a request read the response, if its origin is listed. Cookies are not allowed, so the page
+ * needs the key.
+ * @param origins the listed origins; `*` stands for all
+ * @returns whether the request's origin is listed
  */
 export function shareWithOrigin(
   origins: readonly string[],

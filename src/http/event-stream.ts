@@ -3,7 +3,10 @@ import type { ServerResponse } from 'node:http'
 /** Bytes of earlier messages that may wait for a client when the next one comes; a client further behind is disconnected. */
 const MAX_WAITING = 4 << 20
 
-/** Server-sent events to one client. */
+/**
+ * Sends server-sent events to one client. hono's `streamSSE` is not used, because it encodes each message anew for each
+ * client, and buffers for a slow one.
+ */
 export class EventStream {
   readonly #response: ServerResponse
   readonly #closed = new AbortController()
@@ -31,14 +34,14 @@ export class EventStream {
     return this.#response.writableLength
   }
 
-  /** Whole events, each with its empty line. The same text may go to many clients. */
+  /** Sends whole events, each with its empty line. The same text may go to many clients. */
   sendText(text: string): void {
     if (this.closed.aborted) return
     if (this.waiting <= this.#allowed) this.#response.write(text)
     else this.cut()
   }
 
-  /** Of any size: the client may take its time until it has this. */
+  /** Sends a message of any size. Its length is added to what may wait, so the client can take its time with it. */
   sendLarge(text: string): void {
     this.#allowed = MAX_WAITING + text.length
     this.sendText(text)
@@ -54,7 +57,7 @@ export class EventStream {
     this.#closed.abort()
   }
 
-  /** Drops what is waiting. */
+  /** Disconnects the client, and drops what is waiting. */
   cut(): void {
     this.#response.destroy()
     this.#closed.abort()

@@ -22,23 +22,23 @@ export type Routes = Hono<{ Bindings: HttpBindings }>
 export interface HttpServerInit {
   /** Address or name to listen on. @default 127.0.0.1 */
   host?: string
-  /** 0 is any free port. */
+  /** The port to listen on; 0 means any free one. */
   port: number
-  /** Takes any free port if the one asked for is taken. @default false */
+  /** Whether to take any free port if the one asked for is taken. @default false */
   anyPort?: boolean
-  /** What every request must know. @default none on loopback, elsewhere 32 random bytes */
+  /** The token that every request must carry. @default none on loopback, elsewhere 32 random bytes */
   token?: string
   /** Judges requests in place of a token. @default by token, on loopback by host name */
   access?: Access
-  /** Origins whose pages may call it, or `*`. @default none */
+  /** The origins whose pages may call the server, or `*`. @default none */
   cors?: readonly string[] | undefined
-  /** With it the port also speaks HTTPS. */
+  /** With a certificate, the port also speaks HTTPS. */
   certificate?: Certificate
-  /** Open at the same time. Off this machine one address may have only a part of them. @default 256, of which 64 */
+  /** The most connections at a time, in all and from one address of another machine. @default 256 and 64 */
   connections?: { all: number; perAddress: number }
   /** Ends a connection on which nothing moved for so long. @default never, as an answer may take its time */
   idleMs?: number
-  /** What clients expect of an error. @default errorBody */
+  /** Builds an error's body in the form that clients expect. @default errorBody */
   errorBody?: (code: string, message: string) => object
 }
 
@@ -47,7 +47,11 @@ export type Upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer) =
 
 const CONNECTIONS = { all: 256, perAddress: 64 }
 
-/** Sent with every response: no other site may frame it or read it, no browser guesses its type. A route may allow caching. */
+/**
+ * These headers go with every response: no other site may frame or read it, and no browser guesses its type. A route
+ * may allow caching. hono's secure headers are not used, because their defaults add `Strict-Transport-Security`, which
+ * is wrong for plain HTTP on localhost.
+ */
 const HEADERS = {
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',
@@ -60,8 +64,9 @@ const HEADERS = {
 const NO_PATH: Verdict = { allowed: false, status: 400, code: 'ADDRESS_INVALID', message: 'Expected a path' }
 
 /**
- * An HTTP server for any routes. Access, limits and security headers are settled before a route sees the request, so no route
- * and no default of the router can weaken them.
+ * The HTTP server behind every page and API. hono handles routing, JSON, errors, ETags and compression. This class
+ * checks the `Host`, token and origin, sets the security headers and enforces limits before hono sees a request, so no
+ * route and no default of the library can weaken them.
  */
 export class HttpServer {
   readonly #host: string
@@ -72,7 +77,7 @@ export class HttpServer {
   readonly #cors: readonly string[]
   readonly #errorBody: (code: string, message: string) => object
   readonly #server: Server
-  /** Of all connections, also those that have not asked yet or were handed on. */
+  /** The sockets of all connections, also those that have sent no request yet or were upgraded. */
   readonly #sockets = new Set<Socket>()
   readonly #route: (request: IncomingMessage, response: ServerResponse) => Promise<void>
 
@@ -122,14 +127,21 @@ export class HttpServer {
     if (!isLoopback(host)) limitPerAddress(this.#server, connections.perAddress)
   }
 
-  /** @returns where to open it, with the token where one is needed. @throws MurmurError `PORT_IN_USE` */
+  /**
+   * Starts listening.
+   * @returns where to open the server, with the token where one is needed
+   * @throws MurmurError `PORT_IN_USE`
+   */
   async start(): Promise<{ url: string; port: number }> {
     await this.#listen(this.#port)
     const { port } = this.#address()
     return { url: this.#url(port), port }
   }
 
-  /** Requests for another protocol are not judged: their taker does that. Without one they are refused. */
+  /**
+   * Sets the handler of requests for another protocol, which must check their access itself. Without one they are
+   * refused.
+   */
   onUpgrade(upgrade: Upgrade): void {
     this.#server.on('upgrade', upgrade)
   }

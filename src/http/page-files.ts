@@ -13,7 +13,7 @@ interface PageFile {
 
 /** The files that the browser loads, from a list made at the start. */
 export interface PageFiles {
-  /** Undefined for a path that is not in the list. */
+  /** Returns a file, or undefined for a path that is not in the list. */
   file(path: string): Promise<PageFile | undefined>
 }
 
@@ -36,10 +36,10 @@ const MAX_FILES = 2000
 const REVALIDATE = { 'cache-control': 'no-cache' } as const
 
 /**
- * The page's folder, at `/`, and below `/modules/<package>/` the scripts and styles of those npm packages that its
- * pages name. TypeScript goes out with its types stripped. Imports that leave the page's folder work because a browser ignores
- * every `..` above the root.
- * @param folder absolute; without an index.html nothing is served
+ * Lists what a page may load: its folder at `/`, and below `/modules/<package>/` the scripts and styles of the npm
+ * packages that it names. TypeScript goes out with its types stripped, so this fixed list replaces a static file
+ * server. Imports that leave the page's folder work because a browser ignores every `..` above the root.
+ * @param folder an absolute path; without an index.html nothing is served
  * @param shared modules beside the page's folder, without their extension, that the page shares with the server
  */
 export async function pageFiles(folder: string, shared: readonly string[] = []): Promise<PageFiles> {
@@ -88,7 +88,7 @@ async function prepare(source: string, files: ReadonlyMap<string, string>): Prom
   return { text: html, headers: { ...headers, 'content-security-policy': contentSecurityPolicy(html) } }
 }
 
-/** Without Node's warning that this is experimental: Node runs these sources by the same function. */
+/** Strips types, and hides Node's warning that this is experimental: Node runs these sources by the same function. */
 function withoutTypes(source: string): string {
   const { emitWarning } = process
   process.emitWarning = () => {}
@@ -99,7 +99,7 @@ function withoutTypes(source: string): string {
   }
 }
 
-/** A built page has .js files in place of .ts. */
+/** Points a page at its entry script. A built page has .js files in place of .ts. */
 function withEntry(html: string, files: ReadonlyMap<string, string>): string {
   return html.replaceAll(/(<script[^>]*\bsrc="\/?)([\w./-]+)\.ts"/g, (whole, head: string, name: string) =>
     files.has(`/${name}.ts`) ? whole : `${head}${name}.js"`,
@@ -126,7 +126,9 @@ async function addImported(path: string, files: ReadonlyMap<string, string>, fou
   for (const [, name] of imports) await addImported(posix.join(dirname(path), name!), files, found)
 }
 
-/** Everything from this server, nothing inline but the import map, which the policy names by its hash. */
+/**
+ * Returns a policy that allows only this server's files, and nothing inline but the import map, which it names by hash.
+ */
 function contentSecurityPolicy(html: string): string {
   const maps = Array.from(html.matchAll(/<script type="importmap">([\s\S]*?)<\/script>/g), match => match[1]!)
   const hashes = maps.map(map => `'sha256-${createHash('sha256').update(map).digest('base64')}'`)
@@ -149,6 +151,7 @@ async function filesBelow(
   wanted: Readonly<Record<string, string>> | ReadonlySet<string>,
 ): Promise<string[]> {
   const has = (extension: string) => (wanted instanceof Set ? wanted.has(extension) : Object.hasOwn(wanted, extension))
+  // A missing folder has no files to serve.
   const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => [])
   return entries
     .filter(entry => entry.isFile() && has(extname(entry.name)) && !entry.name.endsWith('.d.ts'))

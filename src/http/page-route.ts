@@ -3,7 +3,10 @@ import { etag } from 'hono/etag'
 import { errorBody, type Routes } from './http-server.ts'
 import type { PageFiles } from './page-files.ts'
 
-/** The page's files; the last of the routes. @param index what `/` answers */
+/**
+ * Adds the routes of the page's files. Call it last, since they match every path. @param index the file that `/`
+ * answers
+ */
 export function addPage(routes: Routes, files: PageFiles, index: string): void {
   routes.get('*', etag({ weak: true }), async c => {
     if (c.req.query('token') !== undefined) return withoutToken(c)
@@ -15,7 +18,7 @@ export function addPage(routes: Routes, files: PageFiles, index: string): void {
   )
 }
 
-/** The server has set the link's token as a cookie: the address bar need not show it any longer. */
+/** Redirects to the address without its token, which the server has set as a cookie by now. */
 function withoutToken(c: Context): Response {
   const { pathname, searchParams } = new URL(c.req.url)
   searchParams.delete('token')

@@ -4,16 +4,16 @@ import { HttpServer, type Routes } from './http-server.ts'
 export interface Health {
   /** One word for people: `starting`, `training`, `broken`. */
   status: string
-  /** False if only a restart helps. */
+  /** Whether the process is alive. It is false if only a restart helps. */
   live: boolean
-  /** Whether it does its work now. */
+  /** Whether the process does its work now. */
   ready: boolean
 }
 
 /** A part of a process that a scheduler should know about. */
 export interface Probed {
   health(): Health
-  /** In Prometheus' text format. Served without a key, so nothing in it may be private. */
+  /** Returns metrics in Prometheus' text format. They are served without a key, so nothing in them may be private. */
   metrics?(): Promise<string>
 }
 
@@ -49,7 +49,7 @@ export class Probes {
     this.#parts.push(part)
   }
 
-  /** That of the worst part. */
+  /** Returns the health of the worst part. */
   #health(): Health {
     if (this.#stopping.aborted) return STOPPING
     const all = this.#parts.map(part => part.health())

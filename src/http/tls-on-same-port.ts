@@ -2,7 +2,7 @@ import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls'
 
-/** In PEM. */
+/** A private key and its certificate, both in PEM. */
 export interface Certificate {
   key: string
   cert: string

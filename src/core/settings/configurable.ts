@@ -11,7 +11,12 @@ export interface Configurable<Settings extends z.ZodType, Result, Given = z.inpu
 }
 
 /**
- * Attaches a schema of settings to a function.
+ * Attaches a schema of settings to a function. Each setting of run.yaml is declared in this way in the file of the
+ * algorithm or model that uses it, so adding one touches one file.
+ *
+ * The cost is that reading a specification loads all models and TensorFlow.js, even in `murmur inspect`: 410 ms of
+ * processor time instead of 175 (medians of 14 alternating starts on two busy cores). Loading TensorFlow.js lazily
+ * would split every model in two and save only 75 ms. `murmur --help` loads none of this.
  * @param create receives every setting, checked and with its default filled in
  */
 export function configurable<Settings extends z.ZodType, Result>(

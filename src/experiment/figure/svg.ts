@@ -1,4 +1,11 @@
-/** Writes SVG and HTML as text. All user text passes through `escapeText`. */
+/**
+ * Writes SVG and HTML as text. All user text passes through `escapeText`.
+ *
+ * Reports draw their charts with this folder's own code. Vega-Lite 6.5 would save about 400 lines, but installs 80
+ * packages (25 MB). Its light and dark colours work only in browsers, its legends are cut off on narrow pages, screen
+ * readers get a label per point instead of a sentence per chart, and the same records do not give the same bytes.
+ * Reconsider this when reports need a new kind of chart, or more interaction.
+ */
 
 export type Attributes = Readonly<Record<string, string | number | undefined>>
 

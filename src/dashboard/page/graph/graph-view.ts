@@ -31,34 +31,45 @@ export interface GraphElements {
   readonly exchanges: HTMLCanvasElement
 }
 
-/** The swarm on two canvases: peers and connections on one, exchanges in flight on the other. */
+/**
+ * Draws the swarm on two canvases: peers and connections on one, exchanges in flight on the other.
+ *
+ * The graph uses d3-force and its own canvas code. force-graph 1.52 would replace less than half of that, has no
+ * keyboard navigation or reduced-motion mode, restarts its layout whenever a peer comes or goes, and inserts `<style>`
+ * elements, which the content security policy forbids. It is slower too: with 1,000 peers and 2,000 edges at rest, a
+ * frame takes 21 to 64 ms against 15 to 19 (three alternating runs, headless Chromium with software rendering on two
+ * busy cores).
+ */
 export interface GraphView {
   readonly scene: Scene
   show(picture: Picture): void
-  /** An exchange, to be shown in so many milliseconds. Of unknown peers it shows nothing. */
+  /** Shows an exchange after a delay. An exchange with an unknown peer is not shown. */
   pulse(from: string, to: string, kind: PulseKind, delayMs: number): void
   emphasise(selection: Target | undefined, found: ReadonlySet<string> | undefined): void
   zoom(factor: number): void
   pan(dx: number, dy: number): void
   /** Shows all peers, and keeps doing so as peers join and leave. */
   fitAll(): void
-  /** Where peers are not placed. */
+  /** Sets the margins in which no peers are placed. */
   keepClear(covered: Covered): void
   /** Moves from the peer in focus, or the middle, to the next in a direction. */
   step(direction: Direction): void
   pointedPeer(): string | undefined
-  /** At a place of the element; `coarse` for fingers. */
+  /** Returns what is at a place of the element. `coarse` widens the reach for fingers. */
   pointAt(x: number, y: number, coarse: boolean): Target | undefined
   leave(): void
   zoomAround(factor: number, x: number, y: number): void
-  /** Colours and sizes have changed. */
+  /** Reads the page's colours and sizes again. Call it when they have changed. */
   restyle(): void
 }
 
 const PULSE_MS = 1100
 const MAX_PULSES = 600
 const FIT_MARGIN = 44
-/** Few peers are not blown up further than this at letters of 14 pixels; larger screens are looked at from farther away. */
+/**
+ * The greatest scale for a few peers, with letters of 14 pixels. It grows with the letters, since larger screens are
+ * looked at from farther away.
+ */
 const FIT_SCALE = 1.9
 const SETTLE_TICKS = 120
 
@@ -90,7 +101,7 @@ export function graphView(elements: GraphElements, events: GraphEvents, reducedM
     wake()
   }
 
-  /** All peers, with room for the names below them. */
+  /** Returns the view that shows all peers, with room for the names below them. */
   function wholeSwarm(): Viewport {
     const { top, right, bottom } = covered
     const free = { width: size.width - right, height: size.height - top - bottom - 2 * palette.rem }
