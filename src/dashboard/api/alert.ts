@@ -14,7 +14,10 @@ export type AlertKind =
 
 /** A condition that needs attention. It stands as long as its reason does. */
 export interface Alert {
-  /** Of this one occurrence: its kind, its peer and `since`. A peer that is lost a second time raises another alert. */
+  /**
+   * Identifies one occurrence by its kind, its peer and `since`. A peer that is lost a second time raises another
+   * alert.
+   */
   id: string
   kind: AlertKind
   level: 'warning' | 'critical'
@@ -30,7 +33,7 @@ export interface Alert {
 
 /** An alert that may no longer stand. */
 export interface PastAlert extends Alert {
-  /** When its reason ended, to five seconds; null while it stands. */
+  /** When the alert's reason ended, to within five seconds; null while it stands. */
   until: number | null
 }
 
@@ -42,15 +45,15 @@ export interface AlertHistory {
 
 /** When alerts are raised. docs/reference/dashboard.md has the reasons for the defaults. */
 export interface AlertThresholds {
-  /** Local steps; the run's own bound where its specification has one. */
+  /** The greatest staleness, in local steps. It is the run's own bound where the specification has one. */
   staleness: number
   /** Share of the recent exchanges that must succeed, in [0, 1]. */
   exchangeSuccess: number
   roundTripMs: number
   /** Share of memory in use, in [0, 1]. */
   memory: number
-  /** By how much the loss must fall from the third quarter of the run so far to the last, as a share of it, not to stagnate. */
+  /** The loss stagnates unless it falls by this share from the third quarter of the run so far to the last. */
   lossProgress: number
-  /** By how much the consensus distance may grow between the same quarters: a factor. */
+  /** The factor by which the consensus distance may grow from the third quarter of the run to the last. */
   consensusDistanceGrowth: number
 }

@@ -5,9 +5,12 @@
 export interface Curves {
   /** Beginnings of the buckets, ascending. */
   times: readonly number[]
-  /** Milliseconds of each. It doubles when the run outgrows the buckets, and never shrinks. */
+  /** The length of each bucket, in milliseconds. It doubles when the run outgrows the buckets, and never shrinks. */
   bucketMs: number
-  /** Most local steps that a peer had finished by each bucket, and the tokens of all peers: other horizontal axes. Never falling. */
+  /**
+   * The most local steps that a peer had finished by each bucket; the next field has the tokens of all peers. Both
+   * serve as horizontal axes, and never fall.
+   */
   steps: readonly number[]
   tokens: readonly number[]
   swarm: Readonly<Record<CurveName, Series>>
@@ -33,9 +36,9 @@ export type CurveName =
   | 'loss'
   /** Mean over the bucket's evaluations, nats per token. */
   | 'validationLoss'
-  /** Null for the last buckets, as long as a step in them may be under way. */
+  /** The swarm's speed. Null for the last buckets, as long as a step in them may be under way. */
   | 'tokensPerSecond'
-  /** As in `Totals`, over the bucket's exchanges. */
+  /** The consensus distance as in `Totals`, over the bucket's exchanges. */
   | 'consensusDistance'
   /** Share of the bucket's exchanges that succeeded, in [0, 1]. */
   | 'exchangeSuccess'
@@ -43,9 +46,9 @@ export type CurveName =
   | 'staleness'
   /** Mean over the bucket's exchanges, milliseconds. */
   | 'roundTripMs'
-  /** Null for the last buckets, as tokens per second are. */
+  /** The bytes sent per token. Null for the last buckets, as `tokensPerSecond` is. */
   | 'bytesPerToken'
-  /** In [0, 1]. */
+  /** The share of the time that went into steps, in [0, 1]. */
   | 'trainingShare'
   /** Peers with a record or heartbeat in the bucket or in the 10 s before; in a large swarm, within the time between two heartbeats. */
   | 'peers'

@@ -6,19 +6,19 @@ import type { ExchangeFailure } from '../../core/telemetry.ts'
  */
 export interface Exchange {
   kind: 'average' | 'calls' | 'answer'
-  /** The same on both sides. */
+  /** An id that is the same on both sides. */
   id: string
-  /** When it ended; it started `ms` earlier. */
+  /** When the exchange ended; it started `ms` earlier. */
   time: number
   /** The initiator and the responder. */
   from: string
   to: string
-  /** Of an answer, the model's name. */
+  /** The shard's name, or for an answer the model's name. */
   shard: string
   outcome: 'ok' | ExchangeFailure
-  /** Milliseconds from start to end; of a call, in the mean. */
+  /** The milliseconds from start to end; for calls, their mean. */
   ms: number
-  /** Both ways. */
+  /** The bytes in both directions. */
   bytes: number
   /** Local steps that the reporting peer made meanwhile. */
   staleness: number | null
@@ -26,11 +26,11 @@ export interface Exchange {
   consensusDistance: number | null
 }
 
-/** `GET /api/exchanges?from=<ms>&to=<ms>&limit=<n>`: those that ended in (from, to], oldest first. */
+/** `GET /api/exchanges?from=<ms>&to=<ms>&limit=<n>`: the exchanges that ended in (from, to], oldest first. */
 export interface ExchangePage {
   from: number
   to: number
   exchanges: readonly Exchange[]
-  /** How many more there were: the newest are kept. */
+  /** How many older exchanges in that time were left out. */
   omitted: number
 }

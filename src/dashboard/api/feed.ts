@@ -1,6 +1,6 @@
 /** A notable event, as one line. */
 export interface FeedEntry {
-  /** Unique, and the same in live and replay. */
+  /** An id that is unique, and the same in live view and replay. */
   id: string
   time: number
   peer: string
@@ -13,6 +13,6 @@ export interface FeedEntry {
 /** `GET /api/events?before=<ms>&limit=<n>`: entries before a moment (of the end, without it), newest first. */
 export interface FeedPage {
   entries: readonly FeedEntry[]
-  /** Whether there are earlier ones. */
+  /** Whether there are earlier entries. */
   more: boolean
 }

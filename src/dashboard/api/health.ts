@@ -6,10 +6,10 @@ export interface Health {
    */
   level: 'waiting' | 'healthy' | 'warning' | 'critical' | 'finished' | 'stopped'
   /**
-   * For people, such as "Healthy" or "2 peers lost at {since}". Readers put the time of `since`, in their own time zone, in the
-   * place of `{since}`. The reasons are the `alerts` beside it, the weightiest first.
+   * The verdict for people, such as "Healthy" or "2 peers lost at {since}". Readers put the time of `since`, in their
+   * own time zone, in the place of `{since}`. The reasons are the `alerts` beside it, the weightiest first.
    */
   sentence: string
-  /** Since when it is so; null where the sentence has no `{since}`. */
+  /** When this state began; null where the sentence has no `{since}`. */
   since: number | null
 }

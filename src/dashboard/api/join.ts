@@ -4,6 +4,6 @@
  */
 export interface JoinLink {
   url: string
-  /** Its QR code, as SVG; null for a link that works on this machine alone. */
+  /** The link's QR code, as SVG; null for a link that works on this machine alone. */
   code: string | null
 }

@@ -6,7 +6,7 @@ export interface PeerDetail {
   time: number
   peer: PeerState
   edges: readonly EdgeState[]
-  /** Training loss over all its steps as at most 128 means of `stride` steps each. */
+  /** The training loss over all the peer's steps, as at most 128 means of `stride` steps each. */
   lossCurve: { means: readonly (number | null)[]; stride: number }
   learningRate: number | null
   gradientNorm: number | null
@@ -14,7 +14,7 @@ export interface PeerDetail {
   stepMs: number | null
   validation: { first: number; best: number; last: number; metrics: Readonly<Record<string, number>> } | null
   staleness: StalenessDistribution
-  /** Exchanges that other peers initiated with it. */
+  /** The exchanges that other peers initiated with this one. */
   answered: ExchangeCounts
   checkpoint: { step: number; path: string; bytes: number } | null
   warnings: Readonly<Record<string, number>>

@@ -11,11 +11,11 @@ export interface RunInfo {
   version: string
   /** `live`: more records may come. `replay`: the run is over. */
   mode: 'live' | 'replay'
-  /** What it is called: the run's name, else where the records lie. */
+  /** The run's name, or else where its records lie. */
   title: string
   /** The run's id; null while it is unknown. */
   run: string | null
-  /** With all defaults, as in run.yaml; null while it is unknown. */
+  /** The specification with all defaults, as in run.yaml; null while it is unknown. */
   specification: Readonly<Record<string, unknown>> | null
   /**
    * Where this peer's model answers while it trains, with a page to chat; null where it does not. The host `localhost` stands for the
@@ -40,9 +40,9 @@ export interface RunInfo {
   thresholds: AlertThresholds
   /** The table that `murmur report` prints, as plain text; absent until a peer has finished. */
   result?: TextTable
-  /** Of more than 17 sites: the distribution of their scores. `result` then has the sites that stand out. */
+  /** The distribution of the sites' scores, if there are more than 17. `result` then has the sites that stand out. */
   resultDistribution?: TextTable
-  /** The rounds and members that `murmur status` prints; only for a run directory that has some. */
+  /** The training rounds and members that `murmur status` prints; only for a run directory that has some. */
   rounds?: TextTable
 }
 

@@ -15,11 +15,11 @@ export type RunState = 'live' | 'finished' | 'interrupted'
 
 /** One run in a line of the list, from the first and the last lines of its records. */
 export interface RunSummary {
-  /** Its folder below the directory: names the run in addresses. */
+  /** The run's folder below the directory, which names it in addresses. */
   id: string
   /** The run's id; null while no record names it. */
   run: string | null
-  /** From its specification. */
+  /** The name in the run's specification. */
   name: string | null
   state: RunState
   /** First and latest event of any peer. */
@@ -32,21 +32,21 @@ export interface RunSummary {
   totalSteps: number | null
   /** Share of the run that is done, in [0, 1]; null if its length is unknown. */
   done: number | null
-  /** Of the peers that recorded here. */
+  /** The tokens that the peers which recorded here have trained on. */
   tokens: number
   /** What `tokens` counts. */
   unit: DataUnit
   /** Mean of the peers' latest evaluations, nats per token. */
   validationLoss: number | null
-  /** The run that it continues, if any: its folder, or its run id if it is not in this directory. */
+  /** The run that this one continues, if any: its folder, or its run id if it is not in this directory. */
   parent: string | null
 }
 
 /** `GET /api/runs/record?run=<id>`: what a comparison needs of one run. */
 export interface RunRecord {
   summary: RunSummary
-  /** As in its run.yaml; null where there is none. */
+  /** The specification as it stands in the run's run.yaml; null where there is none. */
   specification: Readonly<Record<string, unknown>> | null
-  /** Without those of single peers. */
+  /** The swarm's curves, without those of single peers. */
   curves: Curves
 }

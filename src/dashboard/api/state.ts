@@ -7,14 +7,14 @@ import type { Overview } from './overview.ts'
 
 /** `GET /api/state?at=<ms>`: the swarm at one moment; without `at`, the latest. */
 export interface SwarmState {
-  /** The moment this is the state of. */
+  /** The moment that this state describes. */
   time: number
   health: Health
-  /** In the order in which they appeared, as far as there is room; those that left or were lost too. */
+  /** The peers in the order in which they appeared, as far as there is room, including those that left or were lost. */
   peers: readonly PeerState[]
   edges: readonly EdgeState[]
   totals: Totals
-  /** Only of a large swarm. */
+  /** The distributions over the peers, which only a large swarm has. */
   overview?: Overview
   alerts: readonly Alert[]
 }
@@ -27,7 +27,7 @@ export type Presence = 'live' | 'lost' | 'left'
 
 /** What a peer knows of the other sites, where each has its own data. */
 interface SitesState {
-  /** The site that it waits for most. */
+  /** The site that this peer waits for most. */
   slowest: { name: string; isAway: boolean } | null
   mostlyWaits: boolean
   /** Names of the sites that the run goes on without, or that its model lacks. */
@@ -49,70 +49,83 @@ interface WaitingShares {
 }
 
 export interface PeerState {
-  /** What to do, if it mostly waits for the network. */
+  /** What to do if the peer mostly waits for the network. */
   linkRemedy?: string
-  /** Whether the model overfitted, and whether best/ holds a clearly better one. For people. */
+  /** A sentence on whether the model overfitted, and whether best/ holds a clearly better one. */
   modelNote?: string
   sites?: SitesState
-  /** Only under `sparse`. `limitText` is for people, such as "lab-b's link"; null without a limit. */
+  /**
+   * What the site delivers, only under `sparse`. `limitText` is for people, such as "lab-b's link"; null without a
+   * limit.
+   */
   delivery?: DeliveryEvent['delivery'] & { limitText: string | null }
-  /** Present while it stands still for other sites. */
+  /** The current wait, while the peer stands still for other sites. */
   wait?: WaitState
   id: string
-  /** Short, and unique among the peers: the folder of its records, else the end of its id. */
+  /** A short name that is unique among the peers: the folder of the peer's records, or else the end of its id. */
   name: string
-  /** Where its state comes from: its own records, its heartbeats, or only its partners' reports. */
+  /** Where the peer's state comes from: its own records, its heartbeats, or only its partners' reports. */
   known: 'events' | 'status' | 'partners'
   presence: Presence
-  /** Time of its latest event or heartbeat, or of the latest report by a partner. */
+  /** The time of the peer's latest event or heartbeat, or of the latest report by a partner. */
   lastSeenAt: number
-  /** When it left, or when it was last seen before it was lost; null while it is live. */
+  /** When the peer left, or when it was last seen before it was lost; null while it is live. */
   missingSince: number | null
   state: StateEvent['state'] | 'joining' | 'leaving' | 'unknown'
   detail: string | null
   /** Progress of what the detail describes, in [0, 1]. */
   fraction: number | null
-  /** What runs its training steps, such as `onnx-cpu`. */
+  /** What runs the peer's training steps, such as `onnx-cpu`. */
   backend: string | null
-  /** Names of the shards it hosts, or is known to have exchanged. */
+  /** The names of the shards that the peer hosts, or is known to have exchanged. */
   shards: readonly string[]
   /** Who keeps a copy of a stage, slice or expert, as this peer last recorded it. */
   shardCopies?: readonly { shard: string; holder: string | null; time: number }[]
   /** Local steps finished. A later stage or slice shows those of the furthest first one. */
   step: number
-  /** Only of a later stage or slice: its own updates, whose number depends on how many peers it serves. */
+  /**
+   * The own updates of a later stage or slice, whose number depends on how many peers it serves. Absent for other
+   * peers.
+   */
   updates?: number
   tokens: number
-  /** Over about the last 20 steps. */
+  /** The speed over about the last 20 steps. */
   tokensPerSecond: number | null
   /** Training loss, nats per token: mean of the recent steps, up to about 20. */
   loss: number | null
   validationLoss: number | null
-  /** Median of the last 32 exchanges that it initiated, in local steps. */
+  /** The median staleness of the last 32 exchanges that the peer initiated, in local steps. */
   staleness: number | null
-  /** Local steps between two exchanges of a shard, over the last 32 that it initiated. */
+  /** The local steps between two exchanges of a shard, over the last 32 that the peer initiated. */
   exchangePeriod: number | null
-  /** Local steps for which it used its last copy of an expert that others train, before it got the next one. */
+  /**
+   * The local steps for which the peer used its last copy of an expert that others train, before it got the next one.
+   */
   copyAge: number | null
-  /** Root mean square difference of its parameters to its partners': mean of about the last 8 exchanges. */
+  /**
+   * The root mean square difference between the peer's parameters and its partners', over about the last 8 exchanges.
+   */
   consensusDistance: number | null
   /** Share of the wall time after warm-up that went into steps, in [0, 1]. */
   trainingShare: number | null
-  /** Absent without records, and where nobody has waited. */
+  /** The shares of time spent waiting. Absent without records, and where nobody has waited. */
   waitingShares?: WaitingShares
-  /** Those that it initiated. Without its records or heartbeats: those that its partners recorded. */
+  /**
+   * The exchanges that the peer initiated. Without its records or heartbeats, they are those that its partners
+   * recorded.
+   */
   exchanges: ExchangeCounts
   bytesSent: number
   bytesReceived: number
   memory: MemoryState | null
-  /** Null without its records, and for an external trainer. */
+  /** What the peer's training has cost. Null without its records, and for an external trainer. */
   cost: Cost | null
   warnings: number
   lastWarning: string | null
 }
 
 export interface MemoryState {
-  /** Bytes of its process. */
+  /** The resident bytes of the peer's process. */
   resident: number
   /** Share of the machine's or container's memory in use, in [0, 1]. */
   used: number
@@ -125,9 +138,9 @@ export interface EdgeState {
   /** Exchanges that succeeded, and that failed. */
   ok: number
   failed: number
-  /** Initiated by `a`; the rest by `b`. */
+  /** How many exchanges `a` initiated; `b` initiated the rest. */
   initiatedByA: number
-  /** Both ways, micro-batches included. */
+  /** The bytes in both directions, micro-batches included. */
   bytes: number
   lastAt: number
   /** Whether their latest traffic crossed a relay; null if unknown. */
@@ -139,13 +152,16 @@ export interface EdgeState {
   callBytesPerSecond?: number
   /** Questions of one of them that the other's model answered. */
   answers: number
-  /** Of the latest successful exchange; null before the first. */
+  /** The duration of the latest successful exchange; null before the first. */
   roundTripMs: number | null
   staleness: number | null
   consensusDistance: number | null
 }
 
-/** Of all peers together; per-peer means are over those that are live, and at the end over those that left in order. */
+/**
+ * The figures of all peers together. Means per peer are over the live ones, and at the end over those that left in
+ * order.
+ */
 export interface Totals {
   live: number
   lost: number
@@ -155,7 +171,7 @@ export interface Totals {
   /** Length of the run, if the specification is known: local steps of each peer, or tokens of all together. */
   totalSteps: number | null
   totalTokens: number | null
-  /** Share of it that is done, in [0, 1]: of its steps, the mean over the peers. */
+  /** The share of the run that is done, in [0, 1]. For a length in steps, it is the mean over the peers. */
   done: number | null
   /** Milliseconds until the last live peer has finished, at the speed of the last half minute. Without any records, heartbeats give the speed. */
   millisecondsLeft: number | null
@@ -167,7 +183,7 @@ export interface Totals {
   meanTokensPerSecond?: number
   /** The peer that holds the others up; null if their speeds are similar, and absent if they cannot be compared. */
   slowest?: SlowestPeer | null
-  /** Means over the peers. */
+  /** The training loss and, in the next field, the validation loss, as means over the peers. */
   loss: number | null
   validationLoss: number | null
   /** The mean of the peers' first evaluations. */
@@ -176,7 +192,7 @@ export interface Totals {
   metrics?: readonly { name: string; first: number | null; last: number }[]
   /** The share of all peers' wall time after warm-up that went into steps. */
   trainingShare: number | null
-  /** Absent without records, and where nobody has waited. */
+  /** The shares of time spent waiting. Absent without records, and where nobody has waited. */
   waitingShares?: WaitingShares
   /**
    * Root mean square distance of the peers' parameters to their mean, estimated from the latest difference d of each of
@@ -185,14 +201,14 @@ export interface Totals {
   consensusDistance: number | null
   /** Whether `consensusDistance` is no estimate, but what the peers measured when they took their final mean. */
   isBeforeFinalMean?: boolean
-  /** Each exchange once. */
+  /** All exchanges, each counted once. */
   exchanges: ExchangeCounts
-  /** Of the last 32 exchanges that each peer initiated, the share that succeeded. */
+  /** The share that succeeded of the last 32 exchanges that each peer initiated. */
   recentSuccess: number | null
   staleness: StalenessDistribution
   bytesSent: number
   bytesPerToken: number | null
-  /** Of the peers whose cost is known. */
+  /** The cost of the peers whose cost is known. */
   cost: Cost | null
   warnings: number
 }
@@ -200,27 +216,27 @@ export interface Totals {
 export interface SlowestPeer {
   id: string
   name: string
-  /** How it was found, for people, such as "sets the pace". */
+  /** Why the peer counts as the slowest, for people, such as "sets the pace". */
   reason: string
 }
 
-/** Of all successful exchanges, in the initiator's local steps. */
+/** The staleness of all successful exchanges, in the initiator's local steps. */
 export interface StalenessDistribution {
   p50: number
   p95: number
   max: number
-  /** Contiguous; `to` is included. At most 32. */
+  /** At most 32 contiguous bins, each of which includes its `to`. */
   bins: readonly { from: number; to: number; count: number }[]
 }
 
 export interface WaitState {
   reason: 'away' | 'behind' | 'quorum' | 'secure-group'
-  /** Whom it waits for and why, to follow "Waiting for". */
+  /** Whom the peer waits for and why, as words that follow "Waiting for". */
   text: string
   /** Names of the awaited sites, as far as they are known. */
   sites: string[]
   /** When the wait began. */
   since: number
-  /** Milliseconds after which it gives up; null if that depends on progress. */
+  /** The milliseconds after which the peer gives up; null if that depends on progress. */
   limitMs: number | null
 }

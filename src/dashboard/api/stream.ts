@@ -15,15 +15,15 @@ import type { EdgeState, PeerState, SwarmState, Totals } from './state.ts'
  * new `snapshot`, whose `missed` has what happened since.
  */
 export interface StreamEvents {
-  /** First of all, and after each reconnection. */
+  /** The whole state, which is sent first, and after each reconnection. */
   snapshot: {
     run: RunInfo
     state: SwarmState
     missed: { exchanges: readonly Exchange[]; entries: readonly FeedEntry[] }
   }
-  /** About four times a second while something changes. */
+  /** The changes, which are sent about four times a second while there are any. */
   delta: Delta
-  /** When the run's information changed: its range, its sources, how much of it is indexed. */
+  /** The run's information, which is sent when it changes: its range, its sources, how much of it is indexed. */
   run: RunInfo
   /** A replay has reached the end. The server closes the stream; the browser must close it too, or it reconnects. */
   end: { time: number }
@@ -33,19 +33,19 @@ export interface Delta {
   /** The delta is complete up to here: the time to show. */
   time: number
   health: Health
-  /** New and changed ones, whole. */
+  /** The whole states of the peers that are new or have changed. */
   peers: readonly PeerState[]
   edges: readonly EdgeState[]
-  /** Forgotten for lack of room: peers by id, and pairs as both ids, the lesser first, with `|` between. */
+  /** What was forgotten for lack of room: peers by id, and pairs as both ids, the lesser first, with `|` between. */
   forgotten: readonly string[]
-  /** Since the delta before, at most 256; the oldest are left out. */
+  /** The exchanges since the last delta, at most 256; the oldest are left out. */
   exchanges: readonly Exchange[]
   exchangesOmitted: number
   entries: readonly FeedEntry[]
   totals: Totals
-  /** Only of a large swarm. */
+  /** The distributions over the peers, which only a large swarm has. */
   overview?: Overview
-  /** All that stand. */
+  /** All alerts that stand. */
   alerts: readonly Alert[]
 }
 

@@ -31,7 +31,7 @@ export function metricsPage(mesh?: Registry): MetricsPage {
   }
 }
 
-/** Made anew for each request, so that the series of a peer that left end. */
+/** Builds the swarm's metrics. They are made anew for each request, so that the series of a peer that left end. */
 function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
   const registry = new Registry()
   const registers = [registry]

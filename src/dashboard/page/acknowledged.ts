@@ -1,7 +1,7 @@
 import { recall, remember } from '../../browser/browser-memory.ts'
 
 const KEY = 'murmuration-acknowledged'
-/** Acknowledged alerts that are remembered, the latest. */
+/** How many of the latest acknowledged alerts are remembered. */
 const MOST = 1024
 
 /** The alerts that the reader has acknowledged, by their ids, remembered in this browser. */

@@ -48,6 +48,7 @@ async function get<T>(path: string, query: Query, signal: AbortSignal): Promise<
   for (const [name, value] of Object.entries(query)) if (value !== undefined) fields.set(name, String(value))
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)])
   const response = await fetch(fields.size > 0 ? `${path}?${fields}` : path, { signal: deadline })
+  // A body that is no JSON, such as a proxy's error page, becomes a failure below.
   const body: unknown = await response.json().catch(() => undefined)
   if (response.ok && body !== undefined) return body as T
   const error = (body as ApiError | undefined)?.error

@@ -10,10 +10,11 @@ export interface Attention {
   readonly health: Health
   readonly alerts: readonly Alert[]
   readonly acknowledged: readonly Alert[]
-  /** A lost peer counts as one that left once its loss is acknowledged. */
+  /** Returns a peer's status. A lost peer counts as one that left once its loss is acknowledged. */
   statusOf(peer: PeerState): PeerStatus
 }
 
+/** Separates the alerts that the reader has acknowledged, and derives the verdict and statuses from the others. */
 export function attentionOf(model: SwarmModel, isAcknowledged: (alert: string) => boolean): Attention {
   const { finalStep } = momentOf(model)
   const alerts = model.alerts.filter(({ id }) => !isAcknowledged(id))

@@ -1,4 +1,7 @@
-/** The address from where the dashboard is seen, under the name `here`; undefined if it cannot be reached from there. */
+/**
+ * Returns the chat's address for a browser that reaches the dashboard under the host name `here`, or undefined if that
+ * browser cannot reach it.
+ */
 export function chatAddress(given: string | null | undefined, here: string): string | undefined {
   if (!given) return undefined
   const address = new URL(given)

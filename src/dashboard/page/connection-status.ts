@@ -5,7 +5,7 @@ import type { SwarmModel } from './swarm-model.ts'
 
 /**
  * Shows whether the server answers, what went wrong, and what the page waits for while there are no peers.
- * @param problem of the moment that is asked for
+ * @param problem why the requested moment cannot be shown, if it cannot
  */
 export function showConnection(
   connection: Connection,

@@ -5,7 +5,7 @@ export function cpuPerToken(cost: PeerState['cost']): string {
   return cost?.cpuSecondsPerToken ? `${quantity(1000 * cost.cpuSecondsPerToken)} ms` : NONE
 }
 
-/** "3.6 mJ estimated" */
+/** Describes the energy per token, as in "3.6 mJ estimated". */
 export function energyPerToken(cost: PeerState['cost']): string | undefined {
   const { joulesPerToken, estimated } = cost?.energy ?? {}
   return joulesPerToken ? `${scaled(joulesPerToken, 'J')} ${estimated ? 'estimated' : 'measured'}` : undefined

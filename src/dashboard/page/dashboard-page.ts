@@ -35,13 +35,13 @@ import { timeBar } from './time-bar.ts'
 import { tabTitle, verdict } from './verdict.ts'
 import { vitals } from './vitals.ts'
 
-/** Lists are read, not watched: they are written anew at most this often, milliseconds. */
+/** Lists are redrawn at most this often, in milliseconds, so that they can be read. */
 const LISTS_MS = 1000
 
-/** From so many peers on one looks for one by its name. */
+/** The search field appears from this many peers on. */
 const MANY_PEERS = 9
 
-/** Brings the parts of the page together: the model in, what people do out. */
+/** Creates the dashboard's page: it passes the model to each panel, and the reader's actions back to the player. */
 export function dashboardPage(): { start(): void } {
   const memory = linkMemory(next => go(next))
   let link = memory.read()
@@ -146,7 +146,7 @@ export function dashboardPage(): { start(): void } {
     refresh()
   })
 
-  /** After a seek, or when a peer joins, the lists are updated at once. */
+  /** Schedules a redraw. After a seek, or when a peer joins, the lists are updated at once. */
   function modelChanged(): void {
     const { peers, time: moment } = source.model
     const sought = source.phase === 'paused' && moment !== listedMoment
@@ -156,7 +156,7 @@ export function dashboardPage(): { start(): void } {
     refresh()
   }
 
-  /** Many messages, one painting. */
+  /** Schedules a redraw, so that many messages cause only one painting. */
   function refresh(): void {
     if (frame === 0) frame = requestAnimationFrame(show)
   }
@@ -217,7 +217,7 @@ export function dashboardPage(): { start(): void } {
     memory.write({ ...link, at: source.phase === 'paused' ? (model.time ?? link.at) : undefined })
   }
 
-  /** A measure that no peer has cannot colour the graph. */
+  /** Offers only the measures that some peer has for colouring the graph. */
   function offerColours(): void {
     const peers = [...source.model.peers.values()]
     for (const [name, { value }] of Object.entries(measures)) {
@@ -239,7 +239,7 @@ export function dashboardPage(): { start(): void } {
     if (!byId('overview', HTMLElement).hidden) lists.open('peers')
   }
 
-  /** What the user did shows at once. */
+  /** Redraws at once, because the reader has done something. */
   function showNow(): void {
     listedAt = Number.NEGATIVE_INFINITY
     refresh()
@@ -263,7 +263,7 @@ export function dashboardPage(): { start(): void } {
     showCard(source.model, pointed, selectedPeer(), announce)
   }
 
-  /** To the view of a link, the first one or one that was pasted later. */
+  /** Goes to the view that a link describes, be it the first or one that was pasted later. */
   function go(next: LinkState): void {
     link = next
     showLink()

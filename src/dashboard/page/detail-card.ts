@@ -7,7 +7,7 @@ import { connectionKey } from './graph/picture.ts'
 import type { Selection } from './link-state.ts'
 import { momentOf, type SwarmModel } from './swarm-model.ts'
 
-/** Everything about the selection, over the graph: what hovering shows, without a pointer. */
+/** The card over the graph that describes the selection. It shows what hovering does, but needs no pointer. */
 export interface DetailCard {
   show(model: SwarmModel, selection: Selection | undefined): void
 }
@@ -97,7 +97,7 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
   }
 }
 
-/** All peers that it exchanged with, the latest first. */
+/** Lists the peers that a peer exchanged with, the latest first. */
 function partners(model: SwarmModel, id: string): HTMLElement[] {
   const edges = [...model.edges.values()].filter(edge => edge.a === id || edge.b === id)
   if (edges.length === 0) return []

@@ -56,7 +56,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
   return facts.filter(([, text]) => text !== NONE)
 }
 
-/** How many, and which experts; the stage or slice of a model that is cut. */
+/** Describes a peer's shards: how many, which experts, or its stage or slice of a split model. */
 function shardsText(shards: readonly string[]): string {
   if (partOf(shards)) return shards[0]!
   const { experts, others } = apart(shards)

@@ -25,7 +25,7 @@ export type FigureName =
   | 'bytesPerToken'
   | 'trainingShare'
 
-/** A figure that does not apply to the run, or is not known yet, is undefined. */
+/** Returns the swarm's figures. One that does not apply to the run, or is not known yet, is undefined. */
 export function swarmFigures(totals: Totals): Record<FigureName, Figure | undefined> {
   const { unit, exchanges, staleness, slowest, live, lost, left } = totals
   const [metric] = totals.metrics ?? []
@@ -84,7 +84,7 @@ function change(title: string, first: Maybe, last: Maybe, format: (value: Maybe)
   return figure(title, last, format, format(first ?? last) === format(last) ? '' : `from ${format(first)}`)
 }
 
-/** There is room for one cause of waiting; a peer's card has both. */
+/** Names the main cause of waiting. There is room for one; a peer's card has both. */
 function waitingNote({ waitingShares: shares }: Totals): string {
   if (!shares || Math.max(shares.network, shares.sites) < 0.01) return 'of wall time'
   return shares.network > shares.sites ? `${percent(shares.network)} network` : `${percent(shares.sites)} for sites`
@@ -101,7 +101,7 @@ export function finalStepOf({ totalSteps, totalTokens, done }: Totals): number {
   return totalSteps ?? Number.POSITIVE_INFINITY
 }
 
-/** @param ofTokens whether `accuracy` counts single tokens, and not answers or images */
+/** Names a metric for people. @param ofTokens whether `accuracy` counts single tokens, and not answers or images */
 export function metricTitle(name: string, ofTokens: boolean): string {
   if (name === 'exactMatch') return 'exact match'
   return ofTokens && name === 'accuracy' ? 'token accuracy' : name

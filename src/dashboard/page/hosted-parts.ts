@@ -5,7 +5,7 @@ import { momentOf, type SwarmModel } from './swarm-model.ts'
 /** A stage, slice or expert of the model. */
 export interface HostedPart {
   readonly name: string
-  /** What it lacks, such as "no copy"; empty if nothing, as far as the records tell. */
+  /** What the part lacks, such as "no copy"; empty if nothing, as far as the records tell. */
   readonly lack: string
 }
 
@@ -14,17 +14,19 @@ const MOST_NAMED = 4
 
 const partsIn = (shards: readonly string[]): string[] => (partOf(shards) ? [shards[0]!] : apart(shards).experts)
 
-/** "stage-1", "expert-0, 2", "12 experts"; empty for a peer of a model that is not split. */
+/**
+ * Names a peer's parts, as in "stage-1", "expert-0, 2" or "12 experts". The text is empty if the model is not split.
+ */
 export function partsText({ shards }: Pick<PeerState, 'shards'>): string {
   const names = partsIn(shards)
   return names.length > MOST_NAMED ? `${names.length} experts` : names.join().replaceAll(',expert-', ', ')
 }
 
-/** What the first of a peer's parts lacks that lacks anything. */
+/** Returns what a peer's parts lack. If several lack something, the first one counts. */
 export const lackOf = ({ shards }: Pick<PeerState, 'shards'>, parts: readonly HostedPart[]): string =>
   parts.find(({ name, lack }) => lack && shards.includes(name))?.lack ?? ''
 
-/** In the model's order, with those that no peer has hosted yet. */
+/** Lists the model's parts in their order, including those that no peer has hosted yet. */
 export function hostedParts(model: SwarmModel): HostedPart[] {
   const peers = [...model.peers.values()]
   const seen = peers.flatMap(({ shards }) => partsIn(shards))

@@ -2,7 +2,10 @@ import { byId, element } from '../../browser/element.ts'
 import type { RunInfo } from '../api/run.ts'
 import { api } from './api-client.ts'
 
-/** A card with the link by which browsers join, and its QR code, fetched as it opens. @returns shows its button where there is one */
+/**
+ * Creates the card with the link by which browsers join, and its QR code, which are fetched as it opens.
+ * @returns a function that shows the card's button if a run can be joined
+ */
 export function joinCard(button: HTMLElement): (run: Pick<RunInfo, 'joinable'> | undefined) => void {
   const card = byId('join-card', HTMLElement)
   card.addEventListener('toggle', async event => {

@@ -9,7 +9,7 @@ const STATUSES: readonly PeerStatus[] = ['live', 'finished', 'warning', 'critica
 const MOST_PARTS = 8
 const PATHS = ['direct', 'relayed'] as const
 
-/** What the graph's colours, letters and rings mean: of those, what there is to see. */
+/** Creates the legend, which explains those of the graph's colours, letters and rings that are in view. */
 export function legend(root: HTMLElement): (colourBy: ColourBy, domain: Domain | undefined, picture: Picture) => void {
   let shown = ''
   return (colourBy, domain, picture) => {
@@ -32,7 +32,9 @@ function isAlone({ peers: [first, second] }: Picture): boolean {
   return first !== undefined && second === undefined && !['finished', 'lost', 'left'].includes(first.status)
 }
 
-/** A part without a host may have no node. Of many parts, only those that lack something. */
+/**
+ * Lists the model's parts, since one without a host may have no node. Of many, it lists only those that lack something.
+ */
 function partsLine({ parts = [] }: Picture): HTMLElement[] {
   const wanted = parts.length > MOST_PARTS ? parts.filter(({ lack }) => lack) : parts
   if (wanted.length === 0) return []
@@ -50,7 +52,7 @@ function ramp(colourBy: ColourBy, domain: Domain | undefined): HTMLElement[] {
   return [element('span', { class: 'ramp' }, format(domain.low), element('i'), `${format(domain.high)} ${unit}`)]
 }
 
-/** By their classes in the style. */
+/** Returns the legend's entries for the marks in the picture. Their CSS classes draw the symbols. */
 function marks({ peers, shards, connections, omitted, sizeMeans = 'speed' }: Picture): HTMLElement[] {
   const statuses = STATUSES.filter(status => peers.some(peer => peer.status === status))
   const part = peers.map(({ shards: own }) => partOf(own)).find(found => found)

@@ -18,7 +18,7 @@ const noLinkState: LinkState = { at: undefined, selection: undefined, colourBy: 
 /** Longest search and id that a link may bring in. */
 const MAX_TEXT = 256
 
-/** Reads a URL's hash. What it does not understand it leaves out. */
+/** Reads a URL's hash, and leaves out whatever is not understood. */
 export function parseLink(hash: string): LinkState {
   const fields = new URLSearchParams(hash.replace(/^#/, ''))
   const text = (name: string) => fields.get(name)?.slice(0, MAX_TEXT) ?? ''

@@ -61,7 +61,10 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
   }
 }
 
-/** A peer records only its own exchanges, so an edge between two peers without records is unknown. An overview says so itself. */
+/**
+ * Notes that the graph may lack edges: a peer records only its own exchanges, so an edge between two peers without
+ * records is unknown. An overview says so itself.
+ */
 function ownEdgesNote({ run, peers }: SwarmModel): string[] | undefined {
   const recorded = [...peers.values()].filter(({ known }) => known === 'events')
   const isFromFiles = run?.sources.every(({ kind }) => kind === 'events')

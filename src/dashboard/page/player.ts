@@ -32,21 +32,21 @@ const FEED_LENGTH = 200
 /** How far back the latest exchange of a pair is looked for, at a moment that was sought. */
 const RECENT_MS = 60_000
 const WATCH_MS = 2000
-/** Until the beginning of large records is read. */
+/** How soon to ask again, in milliseconds, until the beginning of large records is read. */
 const FIRST_WATCH_MS = 100
-/** Behind the end by less than this, what plays a live run has caught up. */
+/** The replay of a live run has caught up once it is less than this far behind the end. */
 const CAUGHT_UP_MS = 1500
 /** Deltas come this often, or less often with many peers. */
 const DELTA_MS = { least: 250, most: 1000 }
 /** Exchanges of a time without connection that are shown once there is one again, and in how many milliseconds. */
 const MISSED = { most: 256, ms: 1000 }
 
-/** Brings the model to the moment to be shown. */
+/** Follows, replays or seeks in a run, and so brings the page's model to the moment to be shown. */
 export class Player {
   readonly #events: PlayerEvents
   model: SwarmModel = emptyModel
   phase: Phase = 'paused'
-  /** Times as fast as it happened. Until one is chosen, a whole run takes up to a minute. */
+  /** The replay's speed, as a multiple of real time. Until one is chosen, a whole run takes up to a minute. */
   speed = 1
   #speedChosen = false
   #stream: { close(): void } | undefined
@@ -56,7 +56,7 @@ export class Player {
   /** The moment still to be loaded; the latest request wins. */
   #wanted: number | undefined
   #loading = false
-  /** The moment shown comes from the newest records alone; it is requested again once all are read. */
+  /** Whether the moment shown comes from the newest records alone. It is requested again once all are read. */
   #partial = false
   #opened = false
 
@@ -159,7 +159,7 @@ export class Player {
     if (time >= Math.max(run.to, Date.now() - 10 * CAUGHT_UP_MS) - CAUGHT_UP_MS) this.#setPhase('following')
   }
 
-  /** While no stream is open: asks what there is, and whether the server is still there. */
+  /** Polls the run's information while no stream is open, which also tells whether the server is still there. */
   #watchRun(): void {
     clearTimeout(this.#watch)
     const { signal } = this.#asking

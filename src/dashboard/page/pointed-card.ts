@@ -5,12 +5,12 @@ import { hoverCard } from './graph/hover-card.ts'
 import { connectionKey } from './graph/picture.ts'
 import { momentOf, type SwarmModel } from './swarm-model.ts'
 
-/** Facts shown on hover; the card of the selected peer has all. */
+/** How many facts are shown on hover; the card of the selected peer has all. */
 const BRIEF = 9
 
 /**
  * Describes what the pointer or the keyboard is on in the graph: in a card beside it, and in words for screen readers.
- * @param words what they read out as it changes
+ * @param words the element that screen readers read out as it changes
  */
 export function pointedCard(
   card: HTMLElement,

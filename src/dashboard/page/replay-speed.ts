@@ -1,4 +1,4 @@
-/** A whole run takes at most this long on screen, and a long one at least half of it. Milliseconds. */
+/** A whole run takes at most this many milliseconds on screen, and a long one at least half as many. */
 const MOST_MS = 60_000
 
 /** The speed at which a run is played unless another one is chosen: times as fast as it happened, a power of two. */

@@ -2,7 +2,9 @@ import type { StreamEvents } from '../api/stream.ts'
 import { type StreamInit, streamAddress } from './stream-address.ts'
 
 export type StreamHandlers = { readonly [Name in keyof StreamEvents]: (message: StreamEvents[Name]) => void } & {
-  /** `open`: messages come. `lost`: they do not, and it tries again by itself. */
+  /**
+   * Is called with `open` while messages come, and with `lost` when they stop. The stream then reconnects by itself.
+   */
   readonly connection: (state: 'open' | 'lost') => void
 }
 

@@ -5,8 +5,8 @@ export interface StreamInit {
 }
 
 /**
- * Where to listen. Pure.
- * @param last the id of the latest message, empty before the first one; a replay's begin with `replay`
+ * Returns the URL of the stream to open.
+ * @param last the id of the latest message, which is empty before the first one. A replay's ids begin with `replay`.
  */
 export function streamAddress({ at, speed }: StreamInit, last: string): string {
   const plays = at !== undefined && speed !== undefined && (last === '' || last.startsWith('replay.'))

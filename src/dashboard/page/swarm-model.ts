@@ -14,16 +14,16 @@ import { connectionKey } from './graph/picture.ts'
  */
 export interface SwarmModel {
   readonly run: RunInfo | undefined
-  /** Undefined before the first snapshot. */
+  /** The moment shown. Undefined before the first snapshot. */
   readonly time: number | undefined
-  /** In the order in which they appeared. */
+  /** The peers by id, in the order in which they appeared. */
   readonly peers: ReadonlyMap<string, PeerState>
-  /** By `connectionKey`. */
+  /** The edges by `connectionKey`. */
   readonly edges: ReadonlyMap<string, EdgeState>
   readonly totals: Totals | undefined
   readonly overview?: Overview | undefined
   readonly alerts: readonly Alert[]
-  /** Newest first, bounded. */
+  /** A bounded number of the feed's entries, the newest first. */
   readonly feed: readonly FeedEntry[]
   /** The latest exchange of each connection that the page received, bounded. */
   readonly latest: ReadonlyMap<string, Exchange>
@@ -59,7 +59,7 @@ export function momentOf({ time, totals }: SwarmModel): {
   }
 }
 
-/** The whole state anew. What the feed had stays, if it is of the past of that moment. */
+/** Replaces the model's whole state. The feed's entries stay if they lie before the new moment. */
 export function applyState(model: SwarmModel, state: SwarmState): SwarmModel {
   return {
     ...model,
@@ -115,7 +115,7 @@ export function addExchanges(model: SwarmModel, exchanges: readonly Exchange[]):
   return { ...model, latest }
 }
 
-/** In any order; each entry once. */
+/** Adds entries to the feed. They may come in any order, and repeats are ignored. */
 export function addEntries(model: SwarmModel, entries: readonly FeedEntry[]): SwarmModel {
   if (entries.length === 0) return model
   const known = new Set(model.feed.map(entry => entry.id))
@@ -125,7 +125,7 @@ export function addEntries(model: SwarmModel, entries: readonly FeedEntry[]): Sw
   return { ...model, feed }
 }
 
-/** What another moment must not inherit. */
+/** Drops what belongs to the current moment, and another moment must not inherit. */
 export function forgetPassing(model: SwarmModel): SwarmModel {
   return { ...model, feed: [], latest: new Map() }
 }

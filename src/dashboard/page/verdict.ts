@@ -12,10 +12,13 @@ export interface VerdictEvents {
   undo(alerts: readonly string[]): void
 }
 
-/** More peers than these are in the list of alerts. */
+/** The most peers that the verdict names. The others are in the list of alerts. */
 const MAX_NAMED = 3
 
-/** On top of the page: whether the swarm is healthy, or what is wrong and since when, with a way to each peer concerned. */
+/**
+ * Creates the line on top of the page that says whether the swarm is healthy, or what is wrong and since when, with a
+ * link to each peer concerned.
+ */
 export function verdict(
   root: HTMLElement,
   cause: HTMLElement,
@@ -65,7 +68,7 @@ export function verdict(
   }
 }
 
-/** A problem comes first, without its time: a tab in the background shows only the first words. */
+/** Returns the tab's title. A problem comes first, without its time: a background tab shows only the first words. */
 export function tabTitle(run: string | undefined, { sentence, since }: Health): string {
   const problem = since === null ? undefined : sentence.replace(/ (?:at|since) \{since\}/, '')
   const parts = problem === undefined ? [run, 'Murmuration'] : [problem, run ?? 'Murmuration']

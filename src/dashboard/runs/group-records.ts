@@ -7,7 +7,10 @@ export interface PeerRecords {
   readonly digest: PeerDigest
 }
 
-/** Milliseconds a peer that did not stop may have lived after its latest event: it samples its memory every ten seconds. */
+/**
+ * How long a peer that did not stop may have lived after its latest event, in milliseconds. It records its memory every
+ * five seconds.
+ */
 const UNRECORDED_MS = 12_000
 
 /**
@@ -29,8 +32,8 @@ export function groupRecords(records: readonly PeerRecords[]): PeerRecords[][] {
 }
 
 /**
- * The folder that names a run: the one that has all of its records and nobody else's, else that of its first record.
- * @param all records of the directory
+ * Returns the folder that names a run: the one with all of its records and nobody else's, or else its first record's.
+ * @param all every record in the directory
  */
 export function folderOf(group: readonly PeerRecords[], all: readonly PeerRecords[]): string {
   const common = commonFolder(group)
@@ -38,7 +41,7 @@ export function folderOf(group: readonly PeerRecords[], all: readonly PeerRecord
   return others ? group.map(({ file }) => file.folder).sort()[0]! : common
 }
 
-/** Its files, with their folders below the one that has all of them: these name its peers. */
+/** Returns a run's files, with their folders relative to the one that holds them all. These folders name the peers. */
 export function filesOf(group: readonly PeerRecords[]): EventFile[] {
   const common = commonFolder(group)
   return group.map(({ file }) => ({ ...file, folder: file.folder.slice(common.length).replace(/^\//, '') }))

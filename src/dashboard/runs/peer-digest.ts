@@ -9,10 +9,10 @@ export interface PeerDigest {
   readonly to: number
   readonly step: number
   readonly tokens: number
-  /** Of all peers, as this one counted them; its own where the run's length is in steps. */
+  /** The tokens of all peers, as this one counted them; only its own where the run's length is in steps. */
   readonly swarmTokens: number
   readonly validationLoss: number | undefined
-  /** The peer ended its run in order; a killed one has no time to record that. */
+  /** Whether the peer ended its run in order. A killed one has no time to record that. */
   readonly stopped: boolean
   /** Ids of the peers that these lines name, this one included: others may have recorded elsewhere. */
   readonly peers: ReadonlySet<string>
@@ -24,7 +24,12 @@ const HEAD = 32 << 10
 /** Bytes read from the end: more only if the latest step or evaluation is further back. A large swarm's farewells need the last. */
 const TAILS = [32 << 10, 256 << 10, 4 << 20]
 
-/** @param size of the file in bytes. @returns undefined if it has no event. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Summarises a peer from the ends of its file of events.
+ * @param size the file's size in bytes
+ * @returns undefined if the file has no event
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function readPeerDigest(path: string, size: number): Promise<PeerDigest | undefined> {
   const head = (await readBytes(path, 0, HEAD)).toString()
   const first = eventsOf(head.split('\n'), path).next().value
@@ -39,12 +44,14 @@ export async function readPeerDigest(path: string, size: number): Promise<PeerDi
   return undefined
 }
 
-/** Members, publishers of statuses and partners. Unparsed: to check each line would take most of a list's time. */
+/**
+ * Finds the ids of members, publishers of statuses and partners. Parsing each line would take most of a list's time.
+ */
 function peersNamed(lines: string): string[] {
   return Array.from(lines.matchAll(/"(?:peer|partner)":"([^"*]+)"/g), ([, id]) => id!)
 }
 
-/** @param lines the latest first */
+/** Builds a digest from a file's first event and its last lines. @param lines those lines, the latest first */
 function digestOf(first: Recorded, lines: readonly string[], path: string): Omit<PeerDigest, 'peers'> {
   const latest: { [Type in Recorded['type']]?: Extract<Recorded, { type: Type }> } = {}
   let progress: Pick<StepEvent, 'step' | 'tokens' | 'swarmTokens'> | undefined

@@ -13,6 +13,7 @@ export class RunCurves {
   /** Reads what was recorded since the last call. @throws MurmurError `STORAGE_FAILED`; the signal's reason */
   async upToNow({ files }: RecordedRun, signal: AbortSignal): Promise<Curves> {
     for (const { path } of files) this.#log.addFile(path)
+    // Reads take turns. An earlier one's failure has reached its own caller.
     this.#reading = this.#reading.catch(() => {}).then(() => this.#readOn(signal))
     await this.#reading
     return this.#buckets.curves()

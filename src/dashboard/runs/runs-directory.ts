@@ -19,7 +19,7 @@ export interface RecordedRun {
 const FRESH_MS = 2000
 const FRESH_TIMES = 20
 
-/** A run in which nothing was recorded for this long is over. Milliseconds. */
+/** A run in which nothing was recorded for this many milliseconds is over. */
 const OVER_MS = 60_000
 
 /** The runs that are recorded in a directory and below. Reads the ends of each record, and again only those that grew. */
@@ -36,7 +36,7 @@ export class RunsDirectory {
     this.#path = path
   }
 
-  /** The newest first. @throws MurmurError `STORAGE_FAILED` */
+  /** Lists the runs, the newest first. @throws MurmurError `STORAGE_FAILED` */
   async runs(): Promise<readonly RecordedRun[]> {
     if (!this.#looking || this.#clock.now() > this.#freshUntil) {
       const begin = this.#clock.now()
@@ -128,7 +128,7 @@ export class RunsDirectory {
     return complete ? 'finished' : 'interrupted'
   }
 
-  /** As it stands there: one that another version wrote is shown too. */
+  /** Reads a run's specification as it stands in its file, so that one that another version wrote is shown too. */
   async #specificationOf({ path, run }: EventFile): Promise<ShownSpecification | undefined> {
     const key = `${path} ${run}`
     if (!this.#specifications.has(key)) this.#specifications.set(key, await readShownSpecification(path))

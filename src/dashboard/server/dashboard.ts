@@ -5,7 +5,7 @@ import { RunService, type RunServiceComponents } from './run-service.ts'
 import { RunsService, type RunsServiceComponents } from './runs-service.ts'
 
 export interface DashboardInit extends Omit<HttpServerInit, 'port'> {
-  /** 0 is any free port. @default 8787 */
+  /** The port to listen on; 0 means any free one. @default 8787 */
   port?: number
   /** The release of murmur that serves. */
   version: string
@@ -18,10 +18,10 @@ export type DashboardComponents = Omit<RunServiceComponents, 'files'> | Omit<Run
 
 const DASHBOARD_PORT = 8787
 const PAGE = fileURLToPath(new URL('../page', import.meta.url))
-/** What the page and the server share. */
+/** The modules that both the page and the server import. */
 export const SHARED_MODULES = ['view/health']
 
-/** Serves what there is to see of one run, or of several. */
+/** The dashboard's server, which serves the page and the API for one run or for several. */
 export class Dashboard {
   readonly #components: DashboardComponents
   readonly #init: DashboardInit
@@ -34,7 +34,11 @@ export class Dashboard {
     this.#init = init
   }
 
-  /** @returns where to open it, with the token where one is needed. @throws MurmurError `PORT_IN_USE` */
+  /**
+   * Starts listening.
+   * @returns where to open the dashboard, with the token where one is needed
+   * @throws MurmurError `PORT_IN_USE`
+   */
   async start(): Promise<{ url: string; port: number }> {
     const { page = PAGE, port = DASHBOARD_PORT } = this.#init
     const files = await pageFiles(page, SHARED_MODULES)
@@ -56,7 +60,7 @@ export class Dashboard {
     }
   }
 
-  /** Serves another source at the same address, once it has started. Open pages connect again by themselves. */
+  /** Serves another source at the same address. Call it only after `start`. Open pages connect again by themselves. */
   async show(source: RunServiceComponents['source']): Promise<void> {
     const before = this.#service
     this.#service = new RunService({ ...this.#components, source, files: this.#files! }, this.#init)

@@ -10,7 +10,7 @@ import { eventText } from './event-text.ts'
 export interface LiveHubComponents {
   clock: Clock
   view: RunView
-  /** Part of every message's id: another server, or this one after a restart, numbers its messages anew. */
+  /** A prefix of every message's id, because another server, or this one after a restart, numbers its messages anew. */
   session: string
 }
 
@@ -43,7 +43,7 @@ export class LiveHub {
     this.#session = session
   }
 
-  /** Adds a client until it disconnects. @param since the id of the last message it had, if it reconnects */
+  /** Adds a client until it disconnects. @param since the id of the last message that it got, if it reconnects */
   join(stream: EventStream, since: string | undefined): void {
     if (stream.closed.aborted) return
     // The snapshot holds all changes up to now: the others get these first, so that no delta repeats them.
@@ -54,12 +54,13 @@ export class LiveHub {
     this.#sendSnapshot(stream, since)
   }
 
-  /** Resolves when it has stopped, after the signal fired. */
+  /** Sends deltas until the signal fires, and resolves once it has stopped. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       if (this.#streams.size > 0) this.#tick()
       const many = this.#view.latest().swarm.peers.size > MANY_PEERS
-      await this.#clock.sleep(many ? SLOW_TICK_MS : TICK_MS, signal).catch(() => {}) // stopped
+      // The sleep rejects only when the signal fires, which ends this loop.
+      await this.#clock.sleep(many ? SLOW_TICK_MS : TICK_MS, signal).catch(() => {})
     }
     // A command may stop right after its result, which open pages should still get.
     if (this.#streams.size > 0) this.#tick()
@@ -102,7 +103,7 @@ export class LiveHub {
     for (const stream of this.#streams) stream.keepAlive()
   }
 
-  /** The run after the delta: its id says that all changes up to then were sent. */
+  /** Sends the delta, and only then the run's information, whose id says that all changes up to then were sent. */
   #sendChanges(): void {
     const { swarm, at } = this.#view.latest()
     const delta = this.#changes.take(swarm, at, this.#view.context())
@@ -137,7 +138,7 @@ export class LiveHub {
   }
 }
 
-/** Without the end of the range, which moves with every delta. */
+/** Serialises the run's information for comparison, without the end of its range, which moves with every delta. */
 function infoText(info: RunInfo): string {
   return JSON.stringify({ ...info, to: null, lastActive: null, indexed: Math.floor(info.indexed * 50) })
 }

@@ -21,11 +21,11 @@ export interface RunRoutesInit {
   files: PageFiles
   /** What `/metrics` answers; without it the path does not exist. */
   metrics: MetricsPage | undefined
-  /** Leading parts of each path that are not the run's own, such as two of `/run/alone/api/state`. @default 0 */
+  /** How many leading parts of each path are not the run's own, such as two of `/run/alone/api/state`. @default 0 */
   skip?: number
 }
 
-/** All that is answered about one run: the API, metrics and the page. */
+/** Creates all routes about one run: the API, metrics and the page. */
 export function runRoutes({ view, stream, files, metrics, skip }: RunRoutesInit): Routes {
   const routes = newRoutes(skip)
   routes.use(compress())

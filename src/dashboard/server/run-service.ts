@@ -11,7 +11,7 @@ import { StreamRoute } from './stream-route.ts'
 
 export interface RunServiceComponents {
   clock: Clock
-  /** Started, and stopped by its creator. */
+  /** The run's source, which the caller has started and also stops. */
   source: Source
   files: PageFiles
   /** What `/metrics` answers. */
@@ -27,7 +27,7 @@ export interface RunServiceInit {
   skip?: number
 }
 
-/** All that is served of one run: the page, its API and metrics. */
+/** Serves one run: the page, its API and metrics. */
 export class RunService {
   readonly routes: Routes
   readonly #stopping = new AbortController()

@@ -20,17 +20,18 @@ export interface RunsServiceComponents {
   files: PageFiles
 }
 
-/** Dashboards held open; one of a large run takes some 300 MB. */
+/** The most dashboards that are held open; that of a large run takes some 300 MB. */
 const MAX_OPEN = 6
 
-/** Runs whose curves are held, in about a megabyte each. */
+/** The most runs whose curves are held, in about a megabyte each. */
 const MAX_CURVES = 32
 
-/** All that is served of a directory with several runs: their list, their curves, and the dashboard of each below `/run/<id>/`. */
+/** Serves a directory with several runs: their list, their curves, and the dashboard of each below `/run/<id>/`. */
 export class RunsService {
   readonly routes: Routes
   readonly #components: RunsServiceComponents
   readonly #version: string
+  // A dashboard that failed to open has told its client, and leaves nothing to close.
   readonly #dashboards = new Recent<Promise<OpenRun>>(MAX_OPEN, run => void run.then(close, () => {}))
   readonly #curves = new Recent<RunCurves>(MAX_CURVES)
 

@@ -3,11 +3,11 @@ import { isErrno, storageError } from '../../core/storage.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import { MAX_LINE, parseEvent } from '../../run/records/read-events.ts'
 
-/** After a whole line of a file. */
+/** A place in a file of events, just after a whole line. */
 export interface FilePosition {
-  /** Bytes. */
+  /** The offset in bytes. */
   readonly offset: number
-  /** Of the latest event before it: a clock that was set back does not turn the order round. */
+  /** The time of the latest event before this place, so that a clock that was set back does not reverse the order. */
   readonly time: number
   /** How often the file had been compacted since it was first read. That moves its lines. @default 0 */
   readonly compactions?: number
@@ -23,10 +23,10 @@ export interface ReadEvent {
 
 interface ReadPart {
   events: ReadEvent[]
-  /** After the last whole line that was read, valid or not. */
+  /** The place after the last whole line that was read, valid or not. */
   position: FilePosition
   damaged: number
-  /** Nothing whole is left to read for now. */
+  /** Whether no whole line is left to read for now. */
   ended: boolean
 }
 
@@ -111,7 +111,7 @@ export async function offsetAfter(path: string, size: number, time: number): Pro
   return events.findLast(({ event }) => event.time <= time)?.position.offset ?? low
 }
 
-/** Bytes; 0 for a file that was removed, which has nothing more. @throws MurmurError `STORAGE_FAILED` */
+/** Returns a file's size in bytes, or 0 if it was removed. @throws MurmurError `STORAGE_FAILED` */
 export async function fileSize(path: string): Promise<number> {
   return (await fileStatus(path))?.size ?? 0
 }

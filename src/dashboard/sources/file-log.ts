@@ -8,7 +8,7 @@ export type FilesPosition = ReadonlyMap<string, FilePosition>
 
 /** Bytes of all files together to read at a time, and of each at least: parsing blocks all requests. */
 const TOTAL_CHUNK = 256 << 10
-/** Enough to look up a moment, and to read through. */
+/** The fewest bytes to read of each file at a time, when looking up a moment and when reading through. */
 const LEAST_CHUNK = { look: 8 << 10, through: 32 << 10 }
 
 /** Observations handed on at a time, at least. */
@@ -19,16 +19,16 @@ const MOST_HELD = 1024
 
 /** Events that a read returned; it may not have needed all of them. */
 interface Held {
-  /** Where the first of them starts. */
+  /** The offset at which the first of these events starts. */
   begin: number
   events: readonly ReadEvent[]
 }
 
 interface Cursor {
   readonly path: string
-  /** After what was taken. */
+  /** The place after the events that were taken. */
   taken: FilePosition
-  /** After what was read. */
+  /** The place after the events that were read. */
   read: FilePosition
   waiting: ReadEvent[]
   ended: boolean
@@ -48,7 +48,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
     return true
   }
 
-  /** Knows of another file. */
+  /** Adds a file to the log. */
   addFile(path: string): void {
     this.#paths.add(path)
   }
@@ -120,7 +120,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
     return true
   }
 
-  /** @returns bytes read */
+  /** Reads more events for a cursor. @returns the number of bytes read */
   async #fill(cursor: Cursor, chunk: number): Promise<number> {
     const size = await this.#relocate(cursor)
     const begin = cursor.read.offset
@@ -141,7 +141,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
     return cursor.read.offset - begin
   }
 
-  /** Finds the cursor's place again, if the peer has replaced the file by a compacted one. @returns its size */
+  /** Finds the cursor's place again, if the peer has replaced the file by a compacted one. @returns the file's size */
   async #relocate(cursor: Cursor): Promise<number> {
     const { path, read } = cursor
     const status = await fileStatus(path)
@@ -156,7 +156,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
     return status.size
   }
 
-  /** What is read again is not counted again. */
+  /** Counts damaged lines, but not those that are read a second time. */
   #countDamaged(path: string, from: number, damaged: number, upTo: number): void {
     const known = this.#damaged.get(path) ?? { count: 0, upTo: 0 }
     if (from < known.upTo) return
@@ -174,7 +174,7 @@ function readUpTo(cursors: readonly Cursor[]): number {
   return time
 }
 
-/** Lets others have theirs. @throws the signal's reason, not what Node makes of it */
+/** Yields to the event loop. @throws the signal's own reason, rather than Node's `AbortError` */
 async function turn(signal: AbortSignal): Promise<void> {
   await nextTurn()
   signal.throwIfAborted()

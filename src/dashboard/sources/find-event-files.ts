@@ -5,9 +5,9 @@ import { isErrno, storageError } from '../../core/storage.ts'
 import { ROUNDS, runPaths, runStorageError } from '../../run/checkpoint/run-directory.ts'
 
 export interface EventFile {
-  /** Absolute. */
+  /** The file's absolute path. */
   path: string
-  /** Its folder, relative to the directory shown; empty for the directory itself. */
+  /** The file's folder, relative to the directory shown; empty for the directory itself. */
   folder: string
   /** The id of the run that its folder names; undefined where it names none. */
   run: string | undefined
@@ -15,7 +15,7 @@ export interface EventFile {
 
 const EVENTS = basename(runPaths('.').events)
 
-/** Folders below the directory that are looked into, and files of events that are taken. */
+/** Limits on the depth of the folders that are searched, and on the files of events that are taken. */
 const MAX_DEPTH = 4
 const MAX_FILES = 4096
 
@@ -32,7 +32,10 @@ export async function findEventFiles(path: string): Promise<EventFile[]> {
   return await Promise.all(found.map(file => eventFile(file, root)))
 }
 
-/** @throws MurmurError `STORAGE_FAILED`; `USAGE` if the files are of several runs */
+/**
+ * Finds the files of events below a path, which must all belong to one run.
+ * @throws MurmurError `STORAGE_FAILED`; `USAGE` if the files are of several runs
+ */
 export async function findRecordsOfOneRun(path: string): Promise<EventFile[]> {
   const files = await findEventFiles(path)
   requireOneRun(files, path)
@@ -74,7 +77,7 @@ async function eventFile(path: string, root: string): Promise<EventFile> {
   return { path, folder: relative(root, folder), run: await runOf(runPaths(folder).specification) }
 }
 
-/** The run's id stands in the first line that murmur writes. */
+/** Reads a run's id from the first line of its specification, where murmur writes it. */
 async function runOf(specification: string): Promise<string | undefined> {
   try {
     await using file = await open(specification)

@@ -11,7 +11,7 @@ import type { Source } from './source.ts'
 
 export interface LiveSourceInit {
   kind: 'status' | 'local'
-  /** Where it comes from. */
+  /** A name for where the observations come from. */
   name: string
   run?: string
   specification?: ShownSpecification
@@ -34,9 +34,9 @@ export class LiveSource implements Source, RecordSink {
   #received = false
   run: string | undefined
   specification: ShownSpecification | undefined
-  /** To be set once a peer of this command answers. */
+  /** The address of the chat page. Set it once a peer of this command answers. */
   chat: string | undefined
-  /** To be set once browsers can join. */
+  /** The link by which browsers join. Set it once they can. */
   joinUrl: string | undefined
   comparison: string | undefined
 
@@ -84,7 +84,7 @@ export class LiveSource implements Source, RecordSink {
     this.#add({ type: 'heartbeat', time: this.#clock.date(), by: peer, status })
   }
 
-  /** Nothing more will come. */
+  /** Marks the source as ended. Call it when nothing more will come. */
   end(): void {
     this.#ended = true
   }

@@ -20,7 +20,7 @@ import type { Provisional, Source } from './source.ts'
 export interface RunDirectorySourceInit {
   /** A peer's run directory, a swarm's with a folder for each peer, or a file of events. */
   path: string
-  /** Finds its records, anew from time to time. @default all in the directory and below */
+  /** Finds the run's records, and is called again from time to time. @default all in the directory and below */
   find?(): Promise<readonly EventFile[]>
 }
 
@@ -117,6 +117,7 @@ export class RunDirectorySource implements Source {
     await this.#search()
     if (this.#files.size === 0) {
       const report = join(this.#path, 'report.html')
+      // An experiment's report only changes the error's advice, so it may well be missing.
       const experiment = await stat(report).catch(() => undefined)
       throw new MurmurError({
         code: 'STORAGE_FAILED',
@@ -144,7 +145,10 @@ export class RunDirectorySource implements Source {
     await this.#reading
   }
 
-  /** A file that is empty or in which a first line is being written may be that of a run that starts. */
+  /**
+   * Refuses files without events. One that is empty, or whose first line is being written, may be that of a starting
+   * run.
+   */
   #requireEvents(): void {
     const damaged = Array.from(this.#files.keys()).filter(path => this.#log.damaged(path) > 0)
     if (this.timeline.range !== undefined || damaged.length === 0) return
@@ -185,8 +189,8 @@ export class RunDirectorySource implements Source {
   }
 
   /**
-   * The newest part of every file: enough for the latest state, long before all is read. Not where all is read as soon.
-   * @returns bytes there are
+   * Reads the newest part of every file, which gives the latest state long before all is read. Small files skip this.
+   * @returns the size of all files together
    */
   async #readTail(signal: AbortSignal): Promise<number> {
     const sizes = await Promise.all(
@@ -250,7 +254,7 @@ export class RunDirectorySource implements Source {
     return this.timeline.head.peers.get(this.#log.author(path) ?? '')?.summary?.report
   }
 
-  /** The demo leaves its comparison with every peer that finished. */
+  /** Reads the demo's comparison, which it leaves with every peer that finished. */
   async #readComparison(): Promise<void> {
     const path = this.#files.keys().find(each => this.#reportIn(each))
     if (path === undefined) return

@@ -4,7 +4,7 @@ import * as z from 'zod'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readBytes } from './event-file.ts'
 
-/** No run.yaml is longer; bytes. */
+/** The largest run.yaml that is read, in bytes. */
 const MAX_BYTES = 256 << 10
 
 const text = z.string().optional().catch(undefined)

@@ -13,27 +13,27 @@ export interface Source {
   readonly timeline: Timeline<unknown>
   /** Share of the records that the timeline holds, in [0, 1]. */
   readonly indexed: number
-  /** Until all records are read: the state from the newest part alone. */
+  /** The state from the newest records alone, until all are read. */
   readonly provisional: Provisional | undefined
   /** Whether more is to come. */
   readonly live: boolean
-  /** Nothing more is to come, though some peers never left: they vanished. */
+  /** Whether nothing more is to come, though some peers never left: they vanished. */
   readonly abandoned: boolean
   readonly run: string | undefined
   readonly specification: ShownSpecification | undefined
   /** See `RunInfo`. */
   readonly chat?: string
-  /** See `RunInfo`. Whoever knows the run's directory sets it. */
+  /** The training rounds, as in `RunInfo`. Whoever knows the run's directory sets them. */
   rounds?: TextTable | undefined
   /** See `JoinLink`. */
   readonly joinUrl?: string
-  /** What it is called if the run has no name. */
+  /** The title to show if the run has no name. */
   readonly title: string
   nameOf(peer: string): string
   sources(): SourceInfo[]
   /** Starts reading; resolves when a first state is available, and continues until `stop`. @throws MurmurError */
   start(signal: AbortSignal): Promise<void>
-  /** Idempotent. */
+  /** Stops reading. Calling it again does nothing. */
   stop(): Promise<void>
 }
 

@@ -1,7 +1,7 @@
-/** Peers that get a loss curve of their own. */
+/** The most peers that get a loss curve of their own. */
 export const MAX_CURVES = 64
 
-/** Peers whose presence in a bucket is counted, and whose tokens are. */
+/** The most peers whose presence and tokens in a bucket are counted. */
 export const MAX_COUNTED = 4096
 
 /** Sums of a stretch of time, which add up. */
@@ -23,7 +23,7 @@ export interface Bucket {
   bytes: number
   stepMs: number
   wallMs: number
-  /** One bit for each peer. */
+  /** The peers that were present, with one bit for each. */
   peers: Uint32Array
   peerLoss: Mean[]
 }
@@ -57,7 +57,7 @@ export function emptyBucket(): Bucket {
   }
 }
 
-/** A training loss of one peer, by its index. */
+/** Adds one peer's training loss to a bucket. `peer` is its index. */
 export function addLoss(bucket: Bucket, peer: number, loss: number): void {
   if (!Number.isFinite(loss)) return
   addTo(bucket.loss, loss)

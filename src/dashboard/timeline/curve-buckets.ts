@@ -41,7 +41,7 @@ const STOPPED_AFTER = 3
 /** A peer's latest report of its tokens. */
 interface TokenCount {
   tokens: number
-  /** When, and in how many milliseconds the latest of them were trained on. */
+  /** When the peer reported, and (in the next field) how many milliseconds its latest tokens took. */
   time: number
   took: number
 }
@@ -52,20 +52,25 @@ interface TokenCount {
  */
 export class CurveBuckets {
   #bucketMs = FIRST_BUCKET_MS
-  /** By number, counted from the epoch. */
+  /** The buckets by their numbers, which count from the epoch. */
   #buckets = new Map<number, Bucket>()
   #first = Number.POSITIVE_INFINITY
-  /** Of each counted peer; after the first `MAX_CURVES`, in order of their latest observation. */
+  /**
+   * The index of each counted peer. After the first `MAX_CURVES`, peers are in the order of their latest observation.
+   */
   readonly #indices = new Map<string, number>()
   #hasForgotten = false
   readonly #tokens = new Map<string, TokenCount>()
   readonly #reporters = new ExchangeReporters()
-  /** Recording hosts of later stages, whose updates are not steps of the run. */
+  /** The hosts of later stages that write records. Their updates are not steps of the run. */
   readonly #serving = new Set<string>()
   readonly #metrics = new Set<string>()
   #tokensSoFar = 0
   #latest = 0
-  /** Grows in a large swarm, whose peers are heard minutes apart. */
+  /**
+   * How long a peer counts as present after an observation. It grows in a large swarm, whose peers are heard minutes
+   * apart.
+   */
   #presentMs = PRESENT_MS
 
   add(observation: Observation): void {
@@ -196,7 +201,7 @@ export class CurveBuckets {
     return peer !== ALL_PEERS && !this.#reporters.hears(peer)
   }
 
-  /** @returns the peer's index */
+  /** Marks a peer as present in a bucket. @returns the peer's index */
   #markPresent(bucket: Bucket, peer: string): number {
     const index = this.#indexOf(peer)
     bucket.peers[index >> 5]! |= 1 << (index & 31)
@@ -262,7 +267,10 @@ export class CurveBuckets {
     return upTo
   }
 
-  /** Spreads them over the milliseconds in which they were trained on: a step may be longer than a bucket. May join buckets. */
+  /**
+   * Spreads a peer's tokens over the time in which it trained on them, since a step may be longer than a bucket. This
+   * may join buckets.
+   */
   #addTokens(by: string, tokens: number, time: number, took: number, presumed = 0): void {
     const before = this.#tokens.get(by)
     this.#tokens.set(by, { tokens, time, took })
@@ -313,7 +321,10 @@ export class CurveBuckets {
     return bucket
   }
 
-  /** What happened before the beginning, by a clock that was late, counts as its beginning. */
+  /**
+   * Returns the number of a time's bucket. A time before the beginning, by a clock that was late, counts as the
+   * beginning.
+   */
   #numberOf(time: number): number {
     return Math.max(this.#first, Math.floor(time / this.#bucketMs))
   }
@@ -331,7 +342,7 @@ export class CurveBuckets {
   }
 }
 
-/** What was reached so far; a peer that resumes an earlier checkpoint takes nothing back. */
+/** Returns the running maximum, so that a peer that resumes an earlier checkpoint takes nothing back. */
 function rising(values: Series): number[] {
   let most = 0
   return values.map(value => {

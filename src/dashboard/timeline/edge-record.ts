@@ -7,7 +7,7 @@ interface Report {
   readonly counts: ExchangeCounts
   readonly bytes: number
   readonly lastAt: number
-  /** The latest successful one. */
+  /** The latest successful exchange. */
   readonly last: { time: number; ms: number; staleness: number; distance: number } | undefined
 }
 
@@ -28,15 +28,15 @@ export interface EdgeRecord {
   readonly fromB: Direction
   /** Micro-batches that one peer sent to the other, as each of them reports them. */
   readonly calls: CallReports
-  /** Answers that the model of one peer gave to the other, in the same way. */
+  /** The answers that one peer's model gave to the other, as each of them reports them. */
   readonly answers: CallReports
-  /** The latest that either reported. */
+  /** The latest path that either peer reported. */
   readonly route?: { readonly path: NonNullable<EdgeState['path']>; readonly time: number }
 }
 
 type CallReports = Readonly<Partial<Record<CallReporter, CallReport>>>
 
-/** One of the two, and its role. */
+/** Names one of the two peers, and its role in the calls. */
 type CallReporter = `${CallsEvent['role']} ${'a' | 'b'}`
 
 interface CallReport {
@@ -44,7 +44,7 @@ interface CallReport {
   readonly failed: number
   readonly bytes: number
   readonly lastAt: number
-  /** Milliseconds that the latest ones took, in the mean. */
+  /** The mean milliseconds that the latest calls took. */
   readonly ms: number
   /** The bytes since the first report and the time that they took. Both sums fade, so that their ratio is a recent rate. */
   readonly recent: { readonly bytes: number; readonly ms: number }
@@ -121,7 +121,7 @@ function newEdge({ by, partner }: { by: string; partner: string }): EdgeRecord {
   return { a, b, fromA: {}, fromB: {}, calls: {}, answers: {} }
 }
 
-/** Each once: the caller's report, or that of the peer that answered if there is no other. */
+/** Returns one report for each direction: the caller's, or that of the peer that answered if there is no other. */
 function eachOnce(reports: CallReports): CallReport[] {
   const both = [reports['initiator a'] ?? reports['responder b'], reports['initiator b'] ?? reports['responder a']]
   return both.filter(report => report !== undefined)
@@ -195,7 +195,7 @@ export function edgeState(edge: EdgeRecord): EdgeState {
   }
 }
 
-/** JSON has no NaN and no infinity: null for both, and for what is unknown. */
+/** Returns null for NaN and infinities, which JSON lacks, and for what is unknown. */
 export function finite(value: number | null | undefined): number | null {
   return value !== undefined && value !== null && Number.isFinite(value) ? value : null
 }

@@ -5,8 +5,8 @@ import type { Observation } from './observation.ts'
 const MAX_PEERS = 16_384
 
 /**
- * Which peers report the exchanges that they initiate: their partners' reports of these are duplicates. A peer that publishes to
- * all cannot know its receivers; these report.
+ * Tracks which peers report the exchanges that they initiate, since their partners' reports of those are duplicates. A
+ * peer that publishes to all cannot know its receivers, so they report instead.
  */
 export class ExchangeReporters {
   readonly #seen = new Set<string>()

@@ -6,8 +6,8 @@ import type { Observation } from './observation.ts'
 const ORDINARY: ReadonlySet<ExchangeEvent['outcome']> = new Set(['ok', 'busy', 'cancelled', 'no-partner'])
 
 /**
- * The feed's line for an observation; undefined for those that only change totals. Pure.
- * @param count observations of its author up to then: what makes the id unique
+ * Returns the feed's line for an observation, or undefined for one that only changes totals.
+ * @param count how many observations its author has made so far, which makes the id unique
  */
 export function feedEntry(
   observation: Observation,
@@ -51,7 +51,7 @@ function lineOf(event: Recorded, nameOf: (peer: string) => string): Line | undef
   }
 }
 
-/** What another peer wrote, in bounds. */
+/** Cuts a text that another peer wrote to a bounded length. */
 export function shortened(text: string): string {
   return text.length <= LONGEST ? text : `${text.slice(0, LONGEST)}…`
 }

@@ -1,7 +1,7 @@
 import type { IncidentMark } from '../api/curves.ts'
 import type { Observation } from './observation.ts'
 
-/** Of each kind, so that restarts displace no rollback. */
+/** The most marks of each kind, so that restarts displace no rollback. */
 const MOST_MARKS = 128
 
 /** Milliseconds within which several peers record one incident. */

@@ -15,7 +15,7 @@ const LEAST_KEPT = 4
 const BUDGET = 96 * 2 ** 20
 
 export interface KeyframesInit<Position> {
-  /** Weight between two snapshots, at first: it doubles each time they are thinned. Must be > 0. */
+  /** The weight between two snapshots at first. It doubles each time they are thinned. Must be > 0. */
   every: number
   /** Whether the observations after a position are still held: else its snapshot is of no use. */
   usable(position: Position): boolean
@@ -36,7 +36,10 @@ export class Keyframes<Position> {
     this.#every = init.every
   }
 
-  /** Keeps a copy of the swarm if enough was added since the last one. @param weight of what was added since the last call */
+  /**
+   * Stores a copy of the swarm if enough was added since the last one.
+   * @param weight the weight of what was added since the last call
+   */
   offer(time: number, position: Position, swarm: Swarm, weight: number): void {
     this.#weight += weight
     if (this.#weight < this.#every) return
@@ -48,7 +51,7 @@ export class Keyframes<Position> {
     this.#every *= 2
   }
 
-  /** The latest one at or before a time. */
+  /** Returns the latest snapshot at or before a time. */
   before(time: number): Keyframe<Position> | undefined {
     return this.#kept.findLast(kept => kept.time <= time && this.#init.usable(kept.position))
   }

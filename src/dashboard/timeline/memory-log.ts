@@ -1,16 +1,16 @@
 import type { Observation } from './observation.ts'
 import type { ObservationLog } from './observation-log.ts'
 
-/** How many observations came before. */
+/** A place in a `MemoryLog`: the number of observations that came before it. */
 export type MemoryPosition = number
 
 /** Observations dropped at a time: so many, or fewer if they are long, as heartbeats (untrusted input) may be. */
 const CHUNK = 1024
-/** Bytes of them, as JSON. */
+/** The most bytes in a chunk, measured as JSON. */
 const CHUNK_BYTES = 1 << 20
 
 interface Chunk {
-  /** Number of its first observation. */
+  /** The number of the chunk's first observation. */
   readonly begin: number
   readonly observations: Observation[]
   bytes: number
@@ -23,7 +23,7 @@ export class MemoryLog implements ObservationLog<MemoryPosition> {
   #end = 0
   #latest = 0
 
-  /** @param capacity most observations, in whole chunks of 1024; each chunk keeps at most 1 MiB */
+  /** @param capacity the most observations to hold, in whole chunks of 1024; each chunk holds at most 1 MiB */
   constructor(capacity: number) {
     this.#most = Math.max(2, Math.ceil(capacity / CHUNK))
   }
@@ -36,7 +36,7 @@ export class MemoryLog implements ObservationLog<MemoryPosition> {
     return this.begin === 0
   }
 
-  /** After the newest. */
+  /** The position after the newest observation. */
   get end(): MemoryPosition {
     return this.#end
   }

@@ -9,9 +9,9 @@ export type Observation = Recorded | Heartbeat
 /** A peer's status as the dashboard received it. */
 export interface Heartbeat {
   type: 'heartbeat'
-  /** When it was received, milliseconds since the Unix epoch. */
+  /** When the heartbeat was received, in milliseconds since the Unix epoch. */
   time: number
   by: string
-  /** An observer adds whom the peer waits for, and now and then what it delivers. */
+  /** The peer's status. An observer adds whom the peer waits for, and now and then what it delivers. */
   status: Status & { wait?: Wait | undefined; delivery?: SiteDelivery | undefined }
 }

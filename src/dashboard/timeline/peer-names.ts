@@ -1,7 +1,7 @@
 import { distinctName } from '../../core/peer-name.ts'
 import type { Observation } from './observation.ts'
 
-/** All Ed25519 ids begin alike: their ends differ. */
+/** The fewest characters of an id in a name. They come from its end, because all Ed25519 ids begin alike. */
 const SHORTEST = 6
 
 /** Names that are remembered; beyond it peers are called by their ids. */
@@ -32,7 +32,7 @@ export class PeerNames {
     }
   }
 
-  /** What to call a peer that has no name of its own. */
+  /** Suggests a name for a peer, which applies unless it has one of its own. */
   suggest(peer: string, name: string): void {
     if (!this.#names.has(peer)) this.#call(peer, name)
   }
@@ -45,7 +45,7 @@ export class PeerNames {
     this.#peers.set(name, (this.#peers.get(name) ?? new Set()).add(peer))
   }
 
-  /** A name that no peer has any longer is forgotten: a peer may take any number of names. */
+  /** Takes a name from a peer, and forgets it once no peer has it: a peer may take any number of names. */
   #release(name: string, peer: string): void {
     const peers = this.#peers.get(name)!
     peers.delete(peer)

@@ -31,27 +31,30 @@ interface Traffic {
 
 /** The exchanges that a peer's heartbeats report, since the first one received. */
 interface ReportedTotals extends ExchangeTotals {
-  /** Tokens it had trained on before. */
+  /** The tokens that the peer had trained on before that first heartbeat. */
   readonly tokensBefore: number
 }
 
 /** A peer's exchanges as its partners recorded them: all that is known of those, given only other peers' directories. */
 interface Witnessed extends Traffic {
-  /** Those that it initiated. */
+  /** The exchanges that the peer initiated. */
   readonly exchanges: ExchangeCounts
-  /** Of the latest successful ones, newest first, in whatever order they were read. */
+  /** The distances in the latest successful exchanges, newest first, in whatever order they were read. */
   readonly distances: readonly { time: number; distance: number }[]
 }
 
 /** What a peer published about itself. */
 interface Published {
   readonly time: number
-  /** Without addresses if another peer recorded it. */
+  /** The status, which lacks addresses if another peer recorded it. */
   readonly status: Omit<StatusEvent, 'type' | 'peer'> &
     Partial<Pick<Status, 'addresses' | 'intervalMs' | 'sequence'>> & { wait?: Wait | undefined }
-  /** Whether it was received here: then each of its heartbeats is, and silence means something. */
+  /** Whether the status was received here. Then each of the peer's heartbeats is, and silence means something. */
   readonly direct: boolean
-  /** In a large swarm: the usual interval at that time. A newcomer announces a short one, but its statuses spread no faster. */
+  /**
+   * A large swarm's usual interval between heartbeats at that time. A newcomer announces a short one, but its statuses
+   * spread no faster.
+   */
   readonly usualIntervalMs?: number
   /** When a member first said, after this status, that it cannot reach the peer. */
   readonly suspectedAt?: number
@@ -67,29 +70,29 @@ export interface Sighting {
 /** What is known of one peer, from its own records, its heartbeats and its partners. Bounded however long the run. */
 export interface PeerRecord {
   readonly id: string
-  /** Of the first observation that mentions it, by any peer. */
+  /** The time of the first observation, by any peer, that mentions this one. */
   readonly firstTime: number
-  /** Its own observations so far. */
+  /** The number of the peer's own observations so far. */
   readonly observations: number
-  /** Of its own events. */
+  /** The summary of the peer's own events. */
   readonly summary: PeerSummary | undefined
   readonly trainer: TrainerEvent | undefined
   readonly memory: Recorded<MemoryEvent> | undefined
   readonly heartbeat: Published | undefined
-  /** What it last told another peer, or an observer. */
+  /** The delivery that the peer last told another peer, or an observer. */
   readonly told?: { readonly time: number; readonly delivery: SiteDelivery }
-  /** Undefined if its own events are known, and before its first heartbeat. */
+  /** The totals from the peer's heartbeats. Undefined if its own events are known, and before its first heartbeat. */
   readonly reported: ReportedTotals | undefined
-  /** Of the exchanges that other peers initiated with it, as they report them. */
+  /** The traffic of the exchanges that other peers initiated with this one, as they report it. */
   readonly answered: Traffic
   readonly witnessed: Witnessed
-  /** Of the other peers that recorded something about it last, one each, the latest first. */
+  /** One sighting from each of the other peers that last recorded something about this one, the latest first. */
   readonly sightings: readonly Sighting[]
-  /** When another peer last reported a successful exchange with it. */
+  /** When another peer last reported a successful exchange with this one. */
   readonly partnerSeenAt: number
-  /** Shards it exchanged, in order of their names. */
+  /** The shards that the peer exchanged, in order of their names. */
   readonly shards: readonly string[]
-  /** Its latest word on each shard. */
+  /** The peer's latest record of who keeps a copy of each shard. */
   readonly shardCopies?: readonly Pick<Recorded<ShardCopyEvent>, 'shard' | 'holder' | 'time'>[]
   /** Exponential mean over the steps of `lossWindow`. */
   readonly recentLoss: number | undefined
@@ -97,17 +100,19 @@ export interface PeerRecord {
   readonly recentStepMs?: number
   /** The latest warning of each reason since the peer last started, the newest last. */
   readonly warnings?: readonly Recorded<WarningEvent>[]
-  /** Of its latest successful exchanges as initiator, in local steps; as receiver, if it publishes to all peers. */
+  /**
+   * The staleness of the peer's latest successful exchanges as initiator, or as receiver if it publishes to all peers.
+   */
   readonly recentStaleness: readonly number[]
-  /** Milliseconds of its latest successful exchanges with one partner, as initiator. */
+  /** The milliseconds of the peer's latest successful exchanges with one partner, as initiator. */
   readonly recentMs: readonly number[]
-  /** Whether the latest exchanges that it initiated succeeded. */
+  /** Whether each of the latest exchanges that the peer initiated succeeded. */
   readonly recentOutcomes: readonly boolean[]
-  /** Local steps finished at the latest exchanges that it initiated. */
+  /** The local steps that the peer had finished at the latest exchanges that it initiated. */
   readonly exchangeSteps: readonly number[]
-  /** Exponential mean over about the last 8 exchanges. */
+  /** The exponential mean of the distance over about the last 8 exchanges. */
   readonly recentDistance: number | undefined
-  /** Of all its exchanges: shows whether the distance grows. */
+  /** The distances in all of the peer's exchanges, which show whether the distance grows. */
   readonly distances: Curve
 }
 

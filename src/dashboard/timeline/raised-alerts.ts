@@ -3,7 +3,7 @@ import type { Alert, PastAlert } from '../api/alert.ts'
 /** Milliseconds between two evaluations of the alerts: the precision of their beginnings and ends. */
 const LOOK_EVERY_MS = 5000
 
-/** Alerts remembered, the newest. */
+/** How many of the newest alerts are remembered. */
 const MAX_ALERTS = 256
 
 /** Alerts raised so far, oldest first. Part of the fold over a swarm's observations: the same live, played and sought. */
@@ -19,7 +19,10 @@ export function raisedAt(raised: RaisedAlerts, { kind, peer }: Pick<Alert, 'kind
   return raised.findLast(alert => alert.until === null && alert.kind === kind && alert.peer === peer)?.since
 }
 
-/** The alerts after another evaluation. @param last the latest observation's time: what no longer stands ended about then. Pure. */
+/**
+ * Returns the alerts after another evaluation.
+ * @param last the latest observation's time: an alert that no longer stands ended about then
+ */
 export function afterLook(raised: RaisedAlerts, standing: readonly Alert[], last: number): RaisedAlerts {
   const ids = new Set(standing.map(({ id }) => id))
   const known = new Set(raised.map(({ id }) => id))

@@ -30,7 +30,7 @@ export function reportedExchanges(observation: Observation): Recorded<ExchangeEv
   })
 }
 
-/** Those of them that two peers had. Pure. */
+/** Returns the exchanges between two peers that an observation reports. Pure. */
 export function pairExchanges(observation: Observation): Recorded<ExchangeEvent>[] {
   return reportedExchanges(observation).filter(({ partner, by }) => partner !== ALL_PEERS && partner !== by)
 }

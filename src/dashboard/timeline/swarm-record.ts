@@ -26,7 +26,7 @@ import { pairExchanges } from './reported-exchanges.ts'
 export interface Swarm {
   readonly peers: Map<string, PeerRecord>
   readonly edges: Map<string, EdgeRecord>
-  /** Of the latest observation; 0 before the first. */
+  /** The time of the latest observation; 0 before the first. */
   time: number
   alerts: RaisedAlerts
 }
@@ -35,14 +35,14 @@ export interface Swarm {
 export interface Touched {
   peer(id: string): void
   edge(id: string): void
-  /** Forgotten for lack of room. */
+  /** Is called for a peer or edge that was forgotten for lack of room. */
   forgotten(id: string): void
 }
 
 export interface SwarmLimits {
-  /** Peers kept; those seen last. */
+  /** The most peers to hold. Those that were seen last stay. */
   peers: number
-  /** Edges kept; those used last. */
+  /** The most edges to hold. Those that were used last stay. */
   edges: number
 }
 

@@ -33,7 +33,7 @@ const MAX_ENTRIES = 8192
 const MAX_EXCHANGE_ENTRIES = 2048
 const MAX_RECENT = 4096
 
-/** Readers of the past at a time: from a thousand files each takes some 50 MB. */
+/** The most readers of the past at a time. With a thousand files, each takes some 50 MB. */
 const MAX_READING = 2
 
 /** A swarm's state at any moment that is still held, its curves and its feed, from its observations. */
@@ -74,7 +74,7 @@ export class Timeline<Position> {
     return this.#lastActive
   }
 
-  /** Adds what the log holds up to the position. @param weight of it, in the unit of `keyframeEvery` */
+  /** Adds the observations that the log holds up to a position. @param weight theirs, in the unit of `keyframeEvery` */
   add(observations: readonly Observation[], position: Position, weight: number): void {
     for (const observation of observations) {
       this.names.learn(observation)

@@ -9,7 +9,7 @@ import type { Swarm } from '../timeline/swarm-record.ts'
 import { MOST_LOST } from './health.ts'
 import { medianStaleness } from './peer-state.ts'
 
-/** For runs whose specification sets no bound. docs/reference/dashboard.md gives the reasons. */
+/** The thresholds for runs whose specification sets no bound. docs/reference/dashboard.md gives the reasons. */
 const defaults: AlertThresholds = {
   staleness: 100,
   exchangeSuccess: 0.9,
@@ -19,7 +19,10 @@ const defaults: AlertThresholds = {
   consensusDistanceGrowth: 1.5,
 }
 
-/** Local steps: algorithms that exchange at every step are always some steps late. */
+/**
+ * The lowest threshold for staleness, in local steps: algorithms that exchange at every step are always some steps
+ * late.
+ */
 const LEAST_STALENESS = 20
 
 /** Exchanges before which a share of success, a median or a growth means nothing. */
@@ -116,7 +119,7 @@ function diverged({ id, recentLoss }: PeerRecord, name: string): Condition | und
   return { kind: 'loss-diverged', level: 'critical', peer: id, message, value: 0, threshold: 0 }
 }
 
-/** Sites find these themselves, and tell each other. */
+/** Returns the condition for a kind of alert that sites find themselves, and tell each other. */
 function concern(live: readonly PeerRecord[], kind: Alert['kind'], level: Alert['level']): Condition | undefined {
   const found = live.flatMap(({ summary }) => summary?.concerns ?? []).find(({ reason }) => reason === kind)
   return found && { kind, level, peer: null, message: shortened(found.message), value: 0, threshold: 0 }
@@ -205,7 +208,7 @@ function drifting(live: readonly PeerRecord[], threshold: number): Condition | u
 
 interface Quarter {
   mean: number
-  /** Of that mean. */
+  /** The variance of that mean. */
   variance: number
 }
 

@@ -14,7 +14,7 @@ import { presenceAt } from './presence.ts'
 import { type SwarmViewContext, withPlannedSteps } from './swarm-state.ts'
 import { swarmTotals } from './totals.ts'
 
-/** More than all that can be kept. */
+/** A bound on the forgotten ids in a delta, which exceeds all peers and edges that a swarm can hold. */
 const MAX_FORGOTTEN = 65_536
 
 const MAX_EXCHANGES = 256

@@ -6,7 +6,7 @@ import type { PeerState } from '../api/state.ts'
 export interface Sample {
   peer: PeerState
   time: number
-  /** Null if only some of its exchanges are known. */
+  /** The number of the peer's partners. Null if only some of its exchanges are known. */
   partners: number | null
 }
 
@@ -29,7 +29,10 @@ const MEASURES: readonly Measure[] = [
 /** Peers are compared in groups of at least this size, which span at least this time. */
 const COHORT = { peers: 16, ms: 10_000 }
 
-/** Figures may be minutes old. So an outlier must also stand out among the peers that were heard at about the same time. Pure. */
+/**
+ * Returns each measure's distribution over the peers. Figures may be minutes old, so an outlier must also stand out
+ * among the peers that were heard at about the same time. Pure.
+ */
 export function distributionsOf(samples: readonly Sample[]): Distribution[] {
   const byTime = samples.toSorted((a, b) => a.time - b.time || (a.peer.id < b.peer.id ? -1 : 1))
   return MEASURES.flatMap(([measure, of, badness]) => {
@@ -47,7 +50,9 @@ export function distributionsOf(samples: readonly Sample[]): Distribution[] {
   })
 }
 
-/** A long gap ends even a small cohort: the few peers before it have nobody to be compared with. */
+/**
+ * Groups samples by time. A long gap ends even a small cohort: the few peers before it have nobody to be compared with.
+ */
 function cohortsOf(byTime: readonly Sample[]): Sample[][] {
   const cohorts: Sample[][] = []
   for (const [i, sample] of byTime.entries()) {

@@ -8,17 +8,20 @@ interface RunTotal {
   readonly totalTokens?: number | null | undefined
 }
 
-/** Lost peers that have an alert, those lost last: as they stay lost, they would in time leave no room for other alerts. */
+/**
+ * The most lost peers that have an alert, which are those lost last. As they stay lost, they would in time leave no
+ * room for other alerts.
+ */
 export const MOST_LOST = 64
 
 /** Losses within this many milliseconds happened "at" one time. */
 const TOGETHER_MS = 60_000
 
 /**
- * One verdict on the swarm. Pure, and free of what a browser lacks: the page gives the same one on the alerts that its reader
- * has not acknowledged.
- * @param alerts that stand, the weightiest first
- * @param run its length, if that is known
+ * Returns one verdict on the swarm. The function is pure and runs in browsers too: the page gives the same verdict on
+ * the alerts that its reader has not acknowledged.
+ * @param alerts the alerts that stand, the weightiest first
+ * @param run the run's length, if that is known
  */
 export function healthOf(states: readonly PeerState[], alerts: readonly Alert[], run: RunTotal): Health {
   if (states.length === 0) return verdict('waiting', 'Waiting for the first peer')
@@ -72,7 +75,10 @@ const HEALTHY = 'Healthy'
 /** A verdict ends with these words if earlier warnings are all that it has to report. */
 export const WARNED_EARLIER = 'warned earlier'
 
-/** Nothing tells whether the cause of an earlier warning is gone, so a swarm that has one is not called healthy. */
+/**
+ * Returns the verdict on a running swarm without faults. Nothing tells whether the cause of an earlier warning is gone,
+ * so the sentence does not call a swarm that has one healthy.
+ */
 function withoutFaults(live: readonly PeerState[], warnings: readonly Alert[]): Health {
   if (warnings[0]) return { ...reason(live, warnings, warnings[0]), level: 'warning' }
   const [first, ...others] = live.filter(peer => peer.warnings > 0)
@@ -128,7 +134,7 @@ function verdict(level: Health['level'], sentence: string): Health {
   return { level, sentence, since: null }
 }
 
-/** All peers that were not lost have left. */
+/** Returns the verdict once all peers that were not lost have left. */
 function ended(
   states: readonly PeerState[],
   left: readonly PeerState[],

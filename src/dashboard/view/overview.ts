@@ -7,12 +7,12 @@ import { partnersOf, topologyText } from './topology.ts'
 
 /** Heartbeats that have grown further apart than this, in milliseconds, show a large swarm before its peers were heard. */
 const SMALL_SWARM_INTERVAL_MS = 6000
-/** A heartbeat comes up to a tenth late. */
+/** The factor by which a heartbeat may come late: up to a tenth. */
 const JITTER = 1.1
 
 const duration = (ms: number): string => prettyMilliseconds(1000 * Math.max(1, Math.ceil(ms / 1000)), { unitCount: 2 })
 
-/** Nothing for a small swarm. @param states in any order. Pure. */
+/** Returns the overview of a large swarm, and nothing for a small one. @param states the peers, in any order */
 export function overviewOf(
   swarm: Swarm,
   states: readonly PeerState[],

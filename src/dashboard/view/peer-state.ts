@@ -26,7 +26,7 @@ export interface ViewContext {
   /** The run's heartbeat timeout, in milliseconds. */
   timeoutMs: number
   totalSteps: number | undefined
-  /** Where the run's length is in tokens of all peers. */
+  /** The run's length, if that is in tokens of all peers. */
   totalTokens?: number | undefined
   unit?: DataUnit
   algorithm?: string | undefined
@@ -197,7 +197,7 @@ function exchangePeriod({ exchangeSteps, shards, summary, heartbeat }: PeerRecor
   return (shards.length * (last - first)) / (exchangeSteps.length - 1)
 }
 
-/** Of the exchanges that it initiated, by its own records or else its heartbeats. */
+/** Returns the staleness of the exchanges that a peer initiated, by its own records or else its heartbeats. */
 export function stalenessOf({ summary, reported }: PeerRecord): StalenessCounts {
   return summary?.staleness ?? reported?.staleness ?? noStaleness
 }

@@ -5,7 +5,7 @@ import { lastSeenAt, ownLastTime, type Swarm } from '../timeline/swarm-record.ts
 
 export interface PresenceAt {
   presence: Presence
-  /** When it left, or was last seen before it was lost. */
+  /** When the peer left, or was last seen before it was lost. */
   since: number | null
 }
 
@@ -23,7 +23,7 @@ export function presenceAt(swarm: Swarm, record: PeerRecord, at: number, timeout
   return at >= lostFrom(swarm, record, at, timeoutMs) ? { presence: 'lost', since: own } : LIVE
 }
 
-/** From when on all peers that have not left by the end of the records count as lost. */
+/** Returns the time from which all peers that have not left by the end of the records count as lost. */
 export function allLostFrom(swarm: Swarm, end: number, timeoutMs: number): number {
   const vanished = Array.from(swarm.peers.values()).filter(
     record => ownLastTime(record) > 0 && leftAt(record) === undefined,
@@ -31,7 +31,7 @@ export function allLostFrom(swarm: Swarm, end: number, timeoutMs: number): numbe
   return Math.max(end, ...vanished.map(record => lostFrom(swarm, record, end, timeoutMs)))
 }
 
-/** When it left, by its own message or another peer's report, unless it was seen since. */
+/** Returns when a peer left, by its own message or another peer's report, unless it was seen since. */
 function leftAt(record: PeerRecord): number | undefined {
   const { summary, heartbeat, sightings } = record
   // A peer that was frozen may record another's status long after that one left.
@@ -41,7 +41,10 @@ function leftAt(record: PeerRecord): number | undefined {
   return latest?.change === 'left' && latest.time >= lastSeenAt(record) ? latest.time : undefined
 }
 
-/** From when on a peer that reports itself counts as lost: after silence, or at once when the others have lost it. */
+/**
+ * Returns the time from which a peer that reports itself counts as lost: after silence, or as soon as the others have
+ * lost it.
+ */
 function lostFrom(swarm: Swarm, record: PeerRecord, at: number, timeoutMs: number): number {
   const own = ownLastTime(record)
   const lost = lostBy(record, witnesses(swarm, record, at, timeoutMs))

@@ -37,14 +37,17 @@ export function slowestPeer(swarm: Swarm, states: readonly PeerState[]): Found {
 
 const found = ({ id, name }: PeerState, reason: string): Found => ({ slowest: { id, name, reason } })
 
-/** All stages or slices pass the same batches on, so the bottleneck is the host that waits least. */
+/** Finds the host that waits least, which is the bottleneck, because all stages or slices pass the same batches on. */
 function busiest(peers: readonly PeerState[]): Found {
   if (peers.length < 2 || peers.some(({ trainingShare }) => trainingShare === null)) return {}
   const peer = peers.reduce((a, b) => (b.trainingShare! > a.trainingShare! ? b : a))
   return found(peer, `${percent(peer.trainingShare)} busy`)
 }
 
-/** Waits are left out, because peers that wait for a slow one make no more steps than it does. The speed is 0 during warm-up. */
+/**
+ * Returns a peer's speed without its waits, because peers that wait for a slow one make no more steps than it does. The
+ * speed is 0 during warm-up.
+ */
 function computingSpeed(record: PeerRecord | undefined, { presence }: PeerState): number {
   const pace = record?.summary?.pace
   if (!pace?.stepMs || !record?.recentStepMs) return 0

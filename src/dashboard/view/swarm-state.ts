@@ -36,7 +36,7 @@ export function viewContext(run: {
   }
 }
 
-/** A run of epochs grows with its largest site. */
+/** Updates the run's length from the peers' plans: a run of epochs grows with its largest site. */
 export function withPlannedSteps(swarm: Swarm, context: SwarmViewContext): SwarmViewContext {
   const planned = Array.from(swarm.peers.values(), ({ summary }) => summary?.progress?.steps ?? 0)
   return { ...context, totalSteps: context.totalSteps && Math.max(context.totalSteps, ...planned) }

@@ -5,7 +5,7 @@ import type { Swarm } from '../timeline/swarm-record.ts'
 
 type Partners = ReadonlyMap<string, readonly string[]>
 
-/** For each of these peers, the others among them with which it has exchanged. */
+/** Maps each of these peers to the others among them with which it has exchanged. */
 export function partnersOf({ edges }: Swarm, peers: readonly PeerState[]): Partners {
   const partners = new Map<string, string[]>(peers.map(({ id }) => [id, []]))
   for (const edge of edges.values()) {
@@ -17,7 +17,7 @@ export function partnersOf({ edges }: Swarm, peers: readonly PeerState[]): Partn
   return partners
 }
 
-/** Only the records of all peers can show that the graph is split. */
+/** Describes the graph of exchanges in a sentence. Only the records of all peers can show that it is split. */
 export function topologyText(partners: Partners, peers: readonly PeerState[]): string {
   const linked = [...partners.values()].filter(({ length }) => length > 0)
   const count = linked.reduce((sum, { length }) => sum + length, 0) / 2

@@ -14,7 +14,7 @@ import { stalenessOf, type ViewContext } from './peer-state.ts'
 import { slowestPeer } from './slowest-peer.ts'
 import { stalenessDistribution } from './staleness-distribution.ts'
 
-/** Of all peers together. @param states of the swarm's peers, in any order. Pure. */
+/** Returns the figures of all peers together. @param states the swarm's peers, in any order */
 export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context: ViewContext): Totals {
   const records = Array.from(swarm.peers.values())
   const live = states.filter(({ presence }) => presence === 'live')
@@ -89,7 +89,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   }
 }
 
-/** Of all peers, as one of them counts them: some may have left before the records begin. */
+/** Returns the tokens of all peers as one of them counts them, since some may have left before the records begin. */
 function countedTokens({ lastStep }: PeerSummary): number {
   return lastStep?.swarmTokens ?? 0
 }
@@ -141,14 +141,16 @@ function timeLeftByHeartbeats(
   )
 }
 
-/** Peers without records are taken to have trained for as long as those with records. */
+/**
+ * Returns the swarm's mean speed. Peers without records are taken to have trained for as long as those with records.
+ */
 function meanSpeed(recorded: readonly PeerSummary[], all: readonly PeerState[]): Pick<Totals, 'meanTokensPerSecond'> {
   const { tokens, tokensPerSecond } = summarizeSwarm(recorded)
   const speed = finite(tokensPerSecond.total * (all.reduce((sum, peer) => sum + peer.tokens, 0) / tokens))
   return speed ? { meanTokensPerSecond: speed } : {}
 }
 
-/** The final mean measures the distance exactly, while the estimate from recent exchanges lags behind. */
+/** Returns the distance that the final mean measured exactly. The estimate from recent exchanges lags behind. */
 function finalDistance(recorded: readonly PeerSummary[]): Partial<Totals> {
   if (!recorded.every(({ result, finalMean }) => result && finalMean)) return {}
   const squared = mean(recorded.map(({ finalMean }) => square(finalMean!.distance)))

@@ -6,7 +6,7 @@ interface BarChart {
   show(rows: readonly Bar[], note: string): void
 }
 
-/** A card of horizontal bars, which is absent while it has none. @param kind its class in the style */
+/** Creates a card of horizontal bars, which is hidden while it has none. @param kind its CSS class */
 export function barChart(title: string, kind: 'outcomes' | 'pipeline'): BarChart {
   const figures = element('small')
   const bars = element('div', { class: 'bars' })

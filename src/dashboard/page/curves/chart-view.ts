@@ -1,9 +1,9 @@
 /** How all curves are drawn, as this browser remembers it. */
 export interface ChartView {
   readonly over: ChartAxis
-  /** Logarithmic vertical axes, except of shares. */
+  /** Whether vertical axes are logarithmic, except those of shares. */
   readonly log: boolean
-  /** 0 draws what was measured; see `smoothed`. */
+  /** The strength of smoothing, where 0 draws what was measured; see `smoothed`. */
   readonly smoothing: number
 }
 
@@ -13,7 +13,7 @@ export const MOST_SMOOTHING = 0.98
 
 const usual: ChartView = { over: 'time', log: false, smoothing: 0 }
 
-/** What the browser kept, or the usual view if it is no longer understood. */
+/** Parses the view that the browser stored. Returns the default view if it is no longer understood. */
 export function parseView(text: string | undefined): ChartView {
   try {
     const { over, log, smoothing } = JSON.parse(text ?? '{}') as Partial<Record<keyof ChartView, unknown>>

@@ -17,18 +17,18 @@ import { swarmPlots } from './swarm-plots.ts'
 /** All curves beside the graph. */
 export interface CurvesPanel {
   show(curves: Curves, selected: string | undefined): void
-  /** Figures of the moment; one that is the end is not marked in the curves. */
+  /** Shows the figures of the model's moment, and marks that moment in the curves unless it is the end. */
   moveTo(model: SwarmModel, atEnd: boolean, selected: string | undefined): void
   restyle(): void
 }
 
-/** More single lines than these make a band instead. */
+/** With more peers than this, their single lines are replaced by a band. */
 const MAX_SINGLE = 40
 
 /** Most points of a curve: more of them in a small plot are noise. */
 const MAX_POINTS = 128
 
-/** So many of the task's own metrics get a chart. */
+/** The most of the task's own metrics that get a chart. */
 const MAX_METRICS = 4
 
 export function curvesPanel(root: HTMLElement): CurvesPanel {
@@ -89,7 +89,7 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
     }
   }
 
-  /** The run's algorithm, unit and metrics may become known after its first curves. */
+  /** Updates the charts' names: the run's algorithm, unit and metrics may become known after its first curves. */
   function nameCharts(model: SwarmModel): void {
     const names = model.totals?.metrics?.map(({ name }) => name) ?? metricNames
     const averaging = settingOf(model.run, 'averaging', 'algorithm')
@@ -152,7 +152,10 @@ function figureOf(totals: Totals, curve: CurveName): Figures[string] {
   return totals[curve]
 }
 
-/** Each peer faintly, or their band where they are many; the mean, the validation and the selected peer above them. */
+/**
+ * Returns the loss chart's lines: each peer's faintly, or a band for many, and above them the mean, the validation loss
+ * and the selected peer's.
+ */
 function lossLines(
   { swarm, lossRange, peers }: Curves,
   selected: string | undefined,

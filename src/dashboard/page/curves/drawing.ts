@@ -4,16 +4,16 @@ import type { Values } from './series.ts'
 export interface Line {
   readonly label: string
   readonly values: Values
-  /** A custom property of the style, without its `--`. */
+  /** The name of a CSS custom property, without its `--`. */
   readonly colour: string
   readonly faint?: boolean
   readonly width?: number
   readonly dash?: readonly number[]
-  /** Filled to the line after it. */
+  /** Whether the area down to the next line is filled. */
   readonly band?: boolean
-  /** Few values far apart are dots too: what lies between them was not measured. */
+  /** Whether a few values far apart are drawn as dots too, since what lies between them was not measured. */
   readonly dots?: boolean
-  /** Noisy: with smoothing, the measured curve is drawn faintly behind the smoothed one. */
+  /** Whether the measured curve is drawn faintly behind the smoothed one, when smoothing is on. */
   readonly noisy?: boolean
 }
 
@@ -34,7 +34,7 @@ export interface PlotInit {
   /** Names of the series whose values the heading shows. Without them, a card at the pointer shows all. */
   readonly headed?: readonly string[]
   readonly format: (value: number | null) => string
-  /** Shorter, for the ticks. */
+  /** A shorter format, for the ticks. */
   readonly axisFormat?: (value: number | null) => string
   /** Fixed ends of the vertical axis, where they are known; it is then never logarithmic. */
   readonly range?: readonly [number, number]

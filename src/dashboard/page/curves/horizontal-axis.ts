@@ -8,7 +8,7 @@ export interface HorizontalAxis {
   readonly steps: readonly number[]
   ticks(from: number, to: number, step: number): number[]
   labels(ticks: readonly number[], step: number): string[]
-  /** A single position, in full. */
+  /** Formats a single position in full. */
   format(x: number): string
 }
 
@@ -28,7 +28,9 @@ const countAxis = (unit: string): HorizontalAxis => ({
   format: x => `${unit} ${whole(x)}`,
 })
 
-/** Several runs began at different times: they are compared from their beginnings on. */
+/**
+ * Chooses the horizontal axis. Several runs began at different times, so they are compared from their beginnings on.
+ */
 export function horizontalAxis(over: ChartAxis, fromBeginning = false, unit = 'token'): HorizontalAxis {
   if (over === 'time') return fromBeginning ? elapsedAxis : clockAxis
   return countAxis(over === 'steps' ? 'step' : unit)
@@ -39,7 +41,7 @@ function multiples(from: number, to: number, step: number): number[] {
   return Array.from({ length: Math.max(0, Math.floor(to / step) - first + 1) }, (_, i) => (first + i) * step)
 }
 
-/** 800, 1.5k, 20M */
+/** Abbreviates a tick's value, as in 800, 1.5k or 20M. */
 function short(value: number): string {
   const [scale, unit] = value >= 1e9 ? [1e9, 'G'] : value >= 1e6 ? [1e6, 'M'] : value >= 1e3 ? [1e3, 'k'] : [1, '']
   return `${Number((value / scale).toPrecision(4))}${unit}`

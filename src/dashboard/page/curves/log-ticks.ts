@@ -1,6 +1,6 @@
 /**
- * Round values on a logarithmic axis: 1, 2 and 5 of each power of ten, or equal steps where the axis is shorter than that. Pure.
- * @param most of them
+ * Returns round values for a logarithmic axis: 1, 2 and 5 of each power of ten, or equal steps on a shorter axis.
+ * @param most the most ticks to return
  */
 export function logTicks(from: number, to: number, most: number): number[] {
   const decades = Math.log10(to / from)

@@ -16,7 +16,7 @@ export function outcomeBars(tally: PeerState['exchanges'] | undefined): Bar[] {
   }))
 }
 
-/** The largest first, the smallest together as "other". */
+/** Returns the commonest failures first, and the rarest together as "other". */
 function largestFailures(failed: PeerState['exchanges']['failed']): (readonly [outcome: string, count: number])[] {
   const kinds = Object.entries(failed)
     .filter(([, n]) => n > 0)

@@ -8,7 +8,7 @@ export interface PlotOptions extends Pick<Drawing, 'lines' | 'axis' | 'log'> {
   zoomed(): boolean
 }
 
-/** More than these are a line again. */
+/** With more points than this, a line has no dots. */
 const MAX_DOTS = 40
 
 /** What uPlot needs to draw the lines into an area, in the page's own letters and colours. */
@@ -77,7 +77,7 @@ export function plotOptions(init: PlotInit, { lines, axis, log, zoomed }: PlotOp
   return options
 }
 
-/** In CSS. */
+/** Returns a line's colour as a CSS value. */
 export function colourOf({ colour, faint }: Pick<Line, 'colour' | 'faint'>): string {
   return faint ? `color-mix(in srgb, var(--${colour}) 32%, transparent)` : `var(--${colour})`
 }

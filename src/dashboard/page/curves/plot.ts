@@ -11,7 +11,7 @@ import { valuesCard } from './values-card.ts'
 export interface Plot {
   readonly root: HTMLElement
   show(drawing: Drawing): void
-  /** The position that the page shows, undefined at the end; what comes after it is dimmed. */
+  /** Marks the position that the page shows, which is undefined at the end, and dims what comes after it. */
   moveTo(position: number | undefined, figures?: Figures): void
   rename(title: string): void
   restyle(): void

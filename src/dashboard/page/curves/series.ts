@@ -12,8 +12,8 @@ export interface Points {
 }
 
 /**
- * At most `most` points, or a few more. A point spans a power of two, so that a growing run seldom changes its looks.
- * @param positions of the buckets, ascending
+ * Joins buckets into about `most` points. A point spans a power of two, so that a growing run seldom changes its looks.
+ * @param positions the buckets' positions, ascending
  */
 export function pointsOf(curves: Curves, positions: readonly number[], most: number): Points {
   const range = (positions.at(-1) ?? 0) - (positions[0] ?? 0)
@@ -37,7 +37,7 @@ function meanOf(values: Values): number | undefined {
   return known.length === 0 ? undefined : known.reduce((sum, value) => sum + value, 0) / known.length
 }
 
-/** Where the buckets lie. @param from what time is counted from: 0 is the epoch */
+/** Returns the buckets' positions on an axis. @param from the time that is position 0; by default the epoch */
 export function positionsOf(curves: Curves, over: ChartAxis, from = 0): readonly number[] {
   if (over !== 'time') return curves[over]
   // The wait for other peers may be longer than the training: all of it becomes one point.

@@ -1,6 +1,6 @@
 import type { Values } from './series.ts'
 
-/** Parts of the horizontal axis, after each of which an earlier value has `smoothing` times its weight. */
+/** The horizontal axis has this many parts, after each of which an earlier value has `smoothing` times its weight. */
 const PARTS = 100
 
 /**

@@ -21,7 +21,9 @@ export function timeTicks(from: number, to: number, step: number): number[] {
   return Array.from({ length: Math.max(0, Math.floor((to - first) / step) + 1) }, (_, i) => first + i * step)
 }
 
-/** 14:03:20 where less than a minute lies between them, else 14:03, and the date at midnight. */
+/**
+ * Labels ticks as 14:03:20 where less than a minute lies between them, or else as 14:03, and with the date at midnight.
+ */
 export function timeLabels(ticks: readonly number[], step: number): string[] {
   return ticks.map(tick => {
     const date = new Date(tick)

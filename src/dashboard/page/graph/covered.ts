@@ -5,7 +5,10 @@ export interface Covered {
   readonly bottom: number
 }
 
-/** The switch lies along the upper side, the legend along the lower one, and the card beside the peers, or over the page. */
+/**
+ * Measures what covers the graph. The switch lies along the upper side, the legend along the lower one, and the card
+ * beside the peers, or over the page.
+ */
 export function coveredBy(
   sky: HTMLElement,
   { colours, legend, card }: Readonly<Record<'colours' | 'legend' | 'card', HTMLElement>>,

@@ -27,7 +27,7 @@ export interface Tie extends SimulationLinkDatum<Body> {
 }
 
 export interface Connection {
-  /** The same from both ends. */
+  /** A key that is the same from both ends. */
   readonly key: string
   readonly a: string
   readonly b: string
@@ -42,7 +42,7 @@ const COLUMN = { width: 170, pull: 0.6 }
 const PULL = 0.5
 /** How strongly peers push each other away, and half the distance that they keep: room for a node and its name. */
 const PUSH = { strength: -160, radius: 40 }
-/** Towards the middle, across and down together: their ratio gives the swarm its shape. */
+/** The pull towards the middle, summed over both directions. Their ratio gives the swarm its shape. */
 const GRAVITY = 0.1
 /** Least and greatest width over height: longer ones would be lines. */
 const ASPECT = { least: 0.5, most: 3 }
@@ -52,7 +52,9 @@ const RESTLESS = 0.5
 const HEAT = { first: 1, shape: 0.5, peer: 0.18, connection: 0.04 }
 
 /** Where the peers stand. Peers that stay keep their places: a change stirs the swarm only a little. */
-/** Deterministic: the same swarm in the same order of changes stands in the same places. */
+/**
+ * Places the peers by d3-force. It is deterministic: the same swarm with the same changes stands in the same places.
+ */
 export class Layout {
   bodies: Body[] = []
   ties: Tie[] = []
@@ -62,7 +64,7 @@ export class Layout {
   /** Connections added or removed since the layout last moved. */
   #unsettled = 0
   #aspect = 0
-  /** Of each peer that has one, from 0. */
+  /** The column of each peer that has one, counted from 0. */
   #columns: ReadonlyMap<string, number> = new Map()
   readonly #links: ForceLink<Body, Tie>
   readonly #simulation: Simulation<Body, Tie>
@@ -84,7 +86,7 @@ export class Layout {
     this.shape(1)
   }
 
-  /** Spreads the swarm as its place is: width over height. */
+  /** Spreads the swarm to the aspect ratio of its area: width over height. */
   shape(aspect: number): void {
     const next = Math.min(ASPECT.most, Math.max(ASPECT.least, aspect))
     if (Math.abs(next / this.#aspect - 1) < 0.1) return
@@ -140,7 +142,7 @@ export class Layout {
     else if (this.#unsettled > RESTLESS * this.ties.length) this.#heat(HEAT.connection)
   }
 
-  /** One step of the layout; false once it is at rest. */
+  /** Advances the layout by one step. Returns false once it is at rest. */
   tick(): boolean {
     if (this.calm) return false
     this.#simulation.tick()

@@ -1,7 +1,7 @@
 import type { GraphEvents, GraphView } from './graph-view.ts'
 import type { Direction } from './nearest.ts'
 
-/** A pointer that moved less than this meant what it touched, pixels. */
+/** A pointer that moved less than this many pixels has clicked, not dragged. */
 const CLICK_SLOP = 5
 const ZOOM_STEP = 1.25
 const PAN_STEP = 60

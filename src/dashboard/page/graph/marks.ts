@@ -1,14 +1,14 @@
 import type { PeerStatus } from './picture.ts'
 
-/** All that a node's looks depend on. */
+/** Everything that a node's looks depend on. */
 export interface Look {
-  /** 0 to LEVELS - 1, UNKNOWN, or STATE. */
+  /** The colour level: 0 to LEVELS - 1, UNKNOWN, or STATE. */
   readonly level: number
-  /** `marks.ringOf` */
+  /** The ring's segments, as `ringOf` writes them. */
   readonly ring: string
-  /** `marks.orbitOf` */
+  /** The satellites' places, as `orbitOf` writes them. */
   readonly orbit: string
-  /** One letter, or none. */
+  /** The letter inside the node, if any. */
   readonly mark: string
   readonly status: PeerStatus
 }

@@ -5,9 +5,9 @@ import { bounds } from './viewport.ts'
 
 /** Most labels at a time: more could not be read. */
 const MAX_LABELS = 72
-/** Pixels between neighbours from which all are named. */
+/** All peers are named if their neighbours are at least this many pixels away. */
 const ROOM = 46
-/** Of the page's letters. */
+/** The labels' size, relative to the page's letters. */
 const SIZE = 0.82
 
 interface Rectangle {

@@ -9,7 +9,7 @@ export interface PulsePainting {
   readonly viewport: Viewport
   readonly palette: Palette
   readonly now: number
-  /** Nothing travels: the edge lights up and goes out. */
+  /** Whether to avoid motion: the edge then only lights up and goes out. */
   readonly still: boolean
   /** A peer's radius on the screen: a pulse leaves and arrives at the rim. */
   readonly rim: (id: string) => number
@@ -60,7 +60,7 @@ function diamond(context: CanvasRenderingContext2D, x: number, y: number, size: 
   context.lineTo(x - size, y)
 }
 
-/** Among small nodes a dot is smaller, though never too small to be seen. */
+/** Returns the scale of a pulse's dot, which is smaller among small nodes, though never too small to be seen. */
 function fineness({ viewport }: PulsePainting): number {
   return Math.min(1, Math.max(0.65, nodeScale(viewport.scale)))
 }
@@ -113,7 +113,7 @@ function screenY(painting: PulsePainting, pulse: Pulse, part: number): number {
   return (from.y + (to.y - from.y) * betweenRims(painting, pulse, part)) * painting.viewport.scale + painting.viewport.y
 }
 
-/** A part of the way from rim to rim as a part of the way from centre to centre. */
+/** Converts a share of the way from rim to rim into a share of the way from centre to centre. */
 function betweenRims({ viewport, rim }: PulsePainting, { from, to }: Pulse, part: number): number {
   const length = Math.hypot(to.x - from.x, to.y - from.y) * viewport.scale
   const start = rim(from.id)

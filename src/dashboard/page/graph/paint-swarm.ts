@@ -31,7 +31,7 @@ const DASHES = [6, 5]
 /** Half the length of an arrowhead, in pixels. */
 const ARROW = 6
 const FAINT = 0.16
-/** So few lines are drawn wider. */
+/** Up to this many connections are drawn with wider lines. */
 const FEW_TIES = 300
 /** Segments in one path: a software rasteriser takes one huge path worse than several smaller ones. */
 const BATCH = 256
@@ -66,7 +66,7 @@ function paintTies(painting: SwarmPainting, scene: Scene, emphasis: Emphasis): v
   )
 }
 
-/** Not in the middle, where the connections between two stages cross. */
+/** Paints the arrowheads between stages. They lie off the middle, where the connections between two stages cross. */
 function paintArrows({ context, viewport, palette }: SwarmPainting, scene: Scene): void {
   context.fillStyle = palette.muted
   for (const [from, to] of scene.arrows) {
@@ -85,12 +85,12 @@ function paintArrows({ context, viewport, palette }: SwarmPainting, scene: Scene
   }
 }
 
-/** Many lines are drawn fainter, so that the peers stay in front of them. */
+/** Returns the lines' opacity. Many lines are drawn fainter, so that the peers stay in front of them. */
 function thinning(ties: number): number {
   return Math.min(1, Math.max(0.15, Math.sqrt(150 / Math.max(1, ties))))
 }
 
-/** Relayed connections are dashed. */
+/** Strokes the chosen connections. Relayed ones are dashed. */
 function strokeTies(painting: SwarmPainting, scene: Scene, includes: (tie: Tie) => boolean): void {
   painting.context.setLineDash(DASHES)
   strokeBatches(painting, scene, tie => scene.isRelayed(tie) && includes(tie))
@@ -113,7 +113,7 @@ function strokeBatches(painting: SwarmPainting, scene: Scene, includes: (tie: Ti
   context.stroke()
 }
 
-/** False where the line lies wholly to one side of the screen. */
+/** Adds a line to the path. Returns false, and adds nothing, if it lies wholly to one side of the screen. */
 function line({ context, viewport, size }: SwarmPainting, ax: number, ay: number, bx: number, by: number): boolean {
   const x1 = ax * viewport.scale + viewport.x
   const y1 = ay * viewport.scale + viewport.y
@@ -159,7 +159,9 @@ function stamp({ context, viewport, size, sprites }: SwarmPainting, node: Node):
   context.drawImage(image, x - half, y - half, 2 * half, 2 * half)
 }
 
-/** A double ring marks the selected peer, a single one the hovered peer and outliers. */
+/**
+ * Draws a ring around a peer: a double one for the selected peer, and a single one for the hovered peer and outliers.
+ */
 function halo({ context, viewport, palette }: SwarmPainting, node: Node, selected: boolean): void {
   const x = node.body.x * viewport.scale + viewport.x
   const y = node.body.y * viewport.scale + viewport.y

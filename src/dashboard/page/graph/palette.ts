@@ -2,7 +2,7 @@ import { rampColours } from './scales.ts'
 
 /** The graph's colours, taken from the page's style, so that light and dark are defined in one place. */
 export interface Palette {
-  /** Of each level, low to high. */
+  /** The colour of each level, from low to high. */
   readonly levels: readonly string[]
   readonly live: string
   readonly warning: string
@@ -15,7 +15,7 @@ export interface Palette {
   readonly accent: string
   readonly pulse: string
   readonly failed: string
-  /** Pixels of the page's letters: the graph's grow with them. */
+  /** The size of the page's letters in pixels. The graph's letters grow with it. */
   readonly rem: number
 }
 

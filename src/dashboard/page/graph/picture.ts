@@ -9,13 +9,13 @@ export interface Picture {
   readonly sizeMeans?: string
   readonly peers: readonly PicturedPeer[]
   readonly connections: readonly PicturedConnection[]
-  /** Connections that are not drawn: too many lines hide each other. */
+  /** How many connections are not drawn, because too many lines hide each other. */
   readonly omitted: number
-  /** Of a large swarm: its topology in words, and what the picture lacks. */
+  /** Sentences on a large swarm's topology, and on what the picture lacks. */
   readonly notes?: readonly string[] | undefined
   /** Ids of the peers that are named even in a crowd. */
   readonly outliers?: readonly string[]
-  /** Of the values; undefined where colours show the peers' states. */
+  /** The range of the peers' values; undefined where colours show their states. */
   readonly range: Range | undefined
   /** Names of all shards of the run, in order: what a full ring stands for. */
   readonly shards: readonly string[]
@@ -29,21 +29,21 @@ interface PicturedPeer {
   /** Tokens per second; null where unknown. Gives the node its size. */
   readonly throughput: number | null
   readonly status: PeerStatus
-  /** Shown by the node's colour and fill level if there is a range; null where unknown. */
+  /** The measure that the node's colour and fill level show, if there is a range; null where unknown. */
   readonly value: number | null
-  /** Written under the name where there is room. */
+  /** The text under the peer's name, where there is room. */
   readonly caption: string
-  /** Its stage, slice or experts, and what they lack. Written with the caption. */
+  /** The peer's stage, slice or experts, and what they lack. This is written with the caption. */
   readonly hosts?: string
   readonly lack?: string
   readonly shards: readonly string[]
-  /** Such as `cpu`; empty where unknown. */
+  /** The peer's backend, such as `cpu`; empty where unknown. */
   readonly backend: string
 }
 
-/** Between two peers, whichever of them dialled. */
+/** A connection between two peers, whichever of them dialled. */
 export interface PicturedConnection {
-  /** `connectionKey` of both. */
+  /** The `connectionKey` of the two peers. */
   readonly key: string
   readonly a: string
   readonly b: string

@@ -10,11 +10,11 @@ export const PULSES = { average: 'exchange', calls: 'call', answer: 'answer' } a
   PulseKind
 >
 
-/** On its way. */
+/** An exchange that is being animated on its way between two peers. */
 export interface Pulse {
   from: Body
   to: Body
-  /** On the page's clock, milliseconds. */
+  /** When the pulse starts, in milliseconds of the page's clock. */
   startedAt: number
   kind: PulseKind
 }
@@ -45,7 +45,10 @@ export class Pulses {
     this.shown++
   }
 
-  /** Calls for each in flight, with its progress in [0, 1). Returns how many there were, those about to begin included. */
+  /**
+   * Calls `draw` for each pulse in flight, with its progress in [0, 1). Returns how many there were, those about to
+   * begin included.
+   */
   each(now: number, draw: (pulse: Pulse, progress: number) => void): number {
     let alive = 0
     for (const slot of this.#slots) {

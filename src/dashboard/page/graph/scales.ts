@@ -3,10 +3,10 @@
 /** Levels of colour: few enough that every look of a node is drawn once and then copied. */
 export const LEVELS = 16
 
-/** No value: drawn hollow. */
+/** The level of a peer without a value, which is drawn hollow. */
 export const UNKNOWN = -1
 
-/** No measure is shown: the colour is that of the peer's state. */
+/** The level for when no measure is shown, so that the colour is that of the peer's state. */
 export const STATE = -2
 
 export interface Domain {
@@ -16,9 +16,9 @@ export interface Domain {
 
 /** Which values get colours of their own. */
 export interface Range {
-  /** Where it begins; without it at the least value. */
+  /** Where the range begins. @default the least value */
   readonly from?: number
-  /** How far it reaches at least: values that differ by much less look alike. */
+  /** The least extent of the range, so that values that differ by much less look alike. */
   readonly least: number
 }
 

@@ -10,7 +10,7 @@ export interface Node {
   readonly caption: string
   readonly hosts: string
   readonly lack: string
-  /** Pixels at scale 1. */
+  /** The radius in pixels at scale 1. */
   readonly radius: number
   readonly look: Look
 }
@@ -35,7 +35,7 @@ export class Scene {
   outliers: readonly string[] = []
   /** Connections from a stage to the next. */
   arrows: (readonly [from: Body, to: Body])[] = []
-  /** Of the values that the colours show; undefined where no peer has one. */
+  /** The span of the values that the colours show; undefined where no peer has one. */
   domain: Domain | undefined
   readonly #byId = new Map<string, Node>()
   /** Looks that are equal are one object, so that their sprites are found without making a key. */

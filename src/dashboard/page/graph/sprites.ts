@@ -16,11 +16,11 @@ export interface Sprites {
 
 /** Radii are drawn in steps of 8%, so that zooming does not draw every node anew in every frame. */
 const STEP = Math.log(1.08)
-/** Looks kept before all are forgotten. */
+/** How many looks are cached before all are forgotten. */
 const CAPACITY = 4096
 
 export function nodeSprites(palette: Palette, pixelRatio: number): Sprites {
-  /** By identity: a scene keeps one object for each look. */
+  /** The sprites by look and radius. Looks are compared by identity: a scene has one object for each. */
   const kept = new Map<Look, Map<number, Sprite>>()
   let count = 0
   return {
@@ -57,7 +57,7 @@ function draw(look: Look, radius: number, palette: Palette, pixelRatio: number):
   return { image, half }
 }
 
-/** The fill rises with the value, so that colour is not its only sign. */
+/** Draws a node's disc. Its fill rises with the value, so that colour is not the only sign of it. */
 function disc(context: CanvasRenderingContext2D, look: Look, radius: number, palette: Palette): void {
   circle(context, radius)
   context.fillStyle = palette.paper

@@ -11,7 +11,7 @@ export type Target = { kind: 'peer'; id: string } | { kind: 'connection'; a: str
 export interface Place {
   readonly x: number
   readonly y: number
-  /** 1 if the line falls to the right, -1 if it rises, 0 where there is none. */
+  /** The line's direction: 1 if it falls to the right, -1 if it rises, and 0 where there is none. */
   readonly slope: number
 }
 
@@ -36,7 +36,9 @@ export function targetAt(
   return tie && { kind: 'connection', a: tie.source.id, b: tie.target.id }
 }
 
-/** Where a card about it belongs: at a peer, or at the middle of a connection. Undefined once it is no longer shown. */
+/**
+ * Returns where a target's card belongs: at a peer, or at the middle of a connection. Undefined once it is not shown.
+ */
 export function placeBeside(layout: Layout, viewport: Viewport, target: Target): Place | undefined {
   const a = layout.body(target.kind === 'peer' ? target.id : target.a)
   const b = target.kind === 'peer' ? a : layout.body(target.b)

@@ -21,9 +21,9 @@ const titles: Readonly<Record<AlertKind, string>> = {
 
 export interface AlertsElements {
   readonly pane: HTMLElement
-  /** Beside the tab's name. */
+  /** The count beside the tab's name. */
   readonly count: HTMLElement
-  /** Read out by screen readers as it changes. */
+  /** The element that screen readers read out as it changes. */
   readonly announcements: HTMLElement
 }
 

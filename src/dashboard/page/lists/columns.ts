@@ -97,12 +97,12 @@ export const columns: readonly Column[] = [
   numeric('sent', 'Sent', peer => peer.bytesSent, bytes, { room: 'full' }),
 ]
 
-/** `percent` stops at 0.1%. */
+/** Formats a density, which may lie below the 0.1% at which `percent` stops. */
 export function densityWords(density: number | null): string {
   return density === null ? NONE : `${quantity(100 * density)}%`
 }
 
-/** "training", "compiling 40%", "lost 1 min 5 s ago", "finished", "left" */
+/** Describes a peer's state, as in "training", "compiling 40%", "lost 1 min ago", "finished" or "left". */
 export function stateWords(peer: PeerState, { now, finalStep }: Moment): string {
   if (peer.presence === 'lost') return `lost ${ago(peer.missingSince ?? peer.lastSeenAt, now)}`
   if (peer.presence === 'left') return peer.step >= finalStep ? 'finished' : 'left'

@@ -24,7 +24,7 @@ export function overviewPanel(
   }
 }
 
-/** Elements are reused, so that focus stays while numbers change. */
+/** Creates one measure's card. Its elements are reused, so that focus stays while numbers change. */
 function card(
   title: string,
   format: (value: number) => string,

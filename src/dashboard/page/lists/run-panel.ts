@@ -3,7 +3,7 @@ import { percent, whole } from '../../../browser/format.ts'
 import type { RunInfo } from '../../api/run.ts'
 import { flatSettings, isTable } from '../flat-settings.ts'
 
-/** An external training loop decides these itself. */
+/** The settings that an external training loop decides itself. */
 const ENGINE_SETTINGS = ['data', 'batch', 'optimizer', 'schedule', 'gradientClip', 'seed']
 
 /** What is being looked at: the specification, with its defaults, and where the records come from. */

@@ -76,7 +76,7 @@ export function sortedTable<T, Context = void>(
     setText(range, `${whole(page * ROWS + 1)} to ${whole(page * ROWS + rows.length)} of ${whole(shown.length)}`)
   }
 
-  /** Rows are reused, so that focus stays while numbers change. */
+  /** Fills the table's rows. They are reused, so that focus stays while numbers change. */
   function fill(rows: readonly T[]): void {
     while (body.rows.length > rows.length) body.deleteRow(-1)
     rows.forEach((each, i) => {

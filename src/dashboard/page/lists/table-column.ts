@@ -1,4 +1,7 @@
-/** @typeParam Context what a text depends on beside the row, such as the moment shown */
+/**
+ * A column of a sorted table.
+ * @typeParam Context what a cell's text depends on beside the row, such as the moment shown
+ */
 export interface TableColumn<T, Context = void> {
   readonly key: string
   readonly label: string
@@ -6,11 +9,11 @@ export interface TableColumn<T, Context = void> {
   labelIn?(context: Context): string
   /** Longer words for the heading, where the label is short. */
   readonly title?: string
-  /** Text aligns to the left, and sorts from A to Z first. */
+  /** Whether the column holds text, which aligns to the left, and sorts from A to Z first. */
   readonly words?: boolean
-  /** How wide the table must be to show it: see the style. Without, it is always shown. */
+  /** How wide the table must be to show the column: see the style sheet. @default it is always shown */
   readonly room?: 'medium' | 'wide' | 'full'
-  /** Hidden while no row has a value. */
+  /** Whether the column is hidden while no row has a value. */
   readonly optional?: boolean
   sortBy(row: T): number | string | null
   text(row: T, context: Context): string
@@ -22,7 +25,7 @@ export interface Order {
   readonly descending: boolean
 }
 
-/** Sorted; unknown values come last either way, equals keep their order. */
+/** Returns the rows sorted. Unknown values come last in either direction, and equal ones retain their order. */
 export function sortRows<T>(
   rows: readonly T[],
   columns: readonly Pick<TableColumn<T>, 'key' | 'sortBy'>[],

@@ -3,7 +3,7 @@ import { flatSettings } from '../flat-settings.ts'
 /** A setting and its value in each run; undefined where the run's specification does not have it. */
 export type DifferingSetting = readonly [path: string, values: readonly (string | undefined)[]]
 
-/** Not settings that anybody compares: the columns of a comparison are the runs themselves. */
+/** These settings only identify a run, as the columns of a comparison do already, so they are not compared. */
 const OWN = ['name', 'parent']
 
 /**

@@ -48,14 +48,14 @@ export const runColumns: readonly TableColumn<RunSummary>[] = [
   },
 ]
 
-/** "live 42%", "finished", "interrupted at 42%" */
+/** Describes a run's state, as in "live, 42%", "finished" or "interrupted at 42%". */
 export function stateWords({ state, done }: RunSummary): string {
   if (state === 'finished' || done === null) return state
   const share = `${Math.floor(100 * done)}%`
   return state === 'live' ? `live, ${share}` : `interrupted at ${share}`
 }
 
-/** In the reader's time zone: "17 Dec 14:03", with the year if it is another one. */
+/** Formats a time in the reader's zone, as in "17 Dec 14:03", with the year if it is not this one. */
 function day(time: number): string {
   const date = new Date(time)
   const year = date.getFullYear() === new Date().getFullYear() ? undefined : 'numeric'

@@ -1,16 +1,16 @@
 /** What the address of the page of runs carries: the runs that are compared, and the filter of the list. */
 export interface RunsLink {
-  /** Ids, in the order of their colours; the list is shown while there are none. */
+  /** The compared runs' ids, in the order of their colours. The list of runs is shown while there are none. */
   readonly compared: readonly string[]
   readonly filter: string
 }
 
-/** Colours that are told apart. */
+/** The most runs in a comparison: more colours could not be told apart. */
 export const MAX_COMPARED = 8
 
 const MAX_TEXT = 4096
 
-/** Reads a URL's hash. What it does not understand it leaves out. */
+/** Reads a URL's hash, and leaves out whatever is not understood. */
 export function parseRunsLink(hash: string): RunsLink {
   const fields = new URLSearchParams(hash.replace(/^#/, ''))
   const compared = fields.getAll('compare').filter(id => id !== '' && id.length <= MAX_TEXT)
