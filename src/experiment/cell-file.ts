@@ -18,7 +18,10 @@ export async function writeCellRecord(path: string, record: CellRecord): Promise
   }
 }
 
-/** @throws MurmurError `RECORD_INVALID` if it is damaged, naming the file and the place; `STORAGE_FAILED` */
+/**
+ * Reads a cell's record.
+ * @throws MurmurError `RECORD_INVALID` if it is damaged, naming the file and the place; `STORAGE_FAILED`
+ */
 export async function readCellRecord(path: string): Promise<CellRecord> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw storageError('read the record', path, error)

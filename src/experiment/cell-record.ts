@@ -1,6 +1,6 @@
 import * as z from 'zod'
 
-/** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
+/** A number that may be NaN. JSON writes null for NaN and infinity, so a diverged loss is read back as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
 const count = z.int().nonnegative()
 const amount = z.number().nonnegative()
@@ -25,7 +25,7 @@ const holdingSchema = z.object({
   partition: count.optional(),
   /** Images, examples or windows of text. */
   examples: amount.optional(),
-  /** Its images by class. */
+  /** The number of the site's images in each class. */
   classes: z.record(z.string(), count).optional(),
 })
 
@@ -34,25 +34,25 @@ const sampleSchema = z.object({
   ...cost,
   /** Steps of a site, as a mean over the sites. Only in cells of a `command`. */
   steps: amount.optional(),
-  /** Of the averaged model: the mean of the live peers' parameters. */
+  /** The loss of the averaged model: the mean of the live peers' parameters. */
   lossMean: real,
   /** Mean over the peers of their local models' losses. */
   lossOfPeersMean: real,
-  /** Of the worst peer. */
+  /** The loss of the worst peer's own model. */
   lossOfWorstPeer: real,
-  /** The lowest of any peer, if the model measures it. */
+  /** The lowest accuracy of any peer, if the model measures it. */
   accuracyOfWorstPeer: real.optional(),
   /** What the evaluation names beside the loss, of the same models as `lossMean`. */
   metrics: z.record(name, real).optional(),
   /** The sites whose own models were evaluated. */
   sites: z.array(siteScoreSchema).optional(),
-  /** Xi = (1/n) sum ||x_i - xbar||^2 over the live peers. */
+  /** The consensus distance: Xi = (1/n) sum ||x_i - xbar||^2 over the live peers. */
   consensusDistance: real,
-  /** Xi / ||xbar||^2. */
+  /** The consensus distance relative to the mean's size: Xi / ||xbar||^2. */
   relativeConsensusDistance: real,
-  /** max ||x_i - x_j|| over the pairs of peers whose local models were evaluated; undefined if nothing was trained. */
+  /** The largest ||x_i - x_j|| among the peers whose local models were evaluated; undefined if nothing was trained. */
   largestPairDistance: real.optional(),
-  /** min <x_i, x_j> / (||x_i|| ||x_j||) over the same pairs. */
+  /** The smallest cosine <x_i, x_j> / (||x_i|| ||x_j||) over the same pairs. */
   smallestPairCosine: real.optional(),
 })
 
@@ -63,16 +63,16 @@ const summarySchema = z.object({
   idleShare: z.number().min(0).max(1),
   /** Shares of that time: waiting for exchanges, for sites that were behind, and what a mean site's bytes take on the slowest link. */
   waited: z.object({ network: amount, sites: amount, transfer: amount.optional() }).optional(),
-  /** The script counted no tokens, so `tokens` are the steps of all sites. */
+  /** Whether the script counted no tokens, so that `tokens` are the steps of all sites. */
   countsSteps: z.boolean().optional(),
-  /** Counted by their initiators. */
+  /** The exchanges, as their initiators counted them. */
   exchanges: z.object({ tried: count, ok: count, failed: z.record(z.string(), count) }),
   bytesPerPeerPerStep: amount,
   bytesPerToken: amount,
-  /** Undefined in an experiment without a target. */
+  /** The target and what reaching it cost. Undefined in an experiment without a target. */
   target: z
     .object({
-      /** Nats per token, of the averaged model; absent where the target is a metric's. */
+      /** The averaged model's target loss, in nats per token; absent where the target is a metric's. */
       loss: z.number().optional(),
       metric: z.object({ name, value: z.number() }).optional(),
       /** The costs when the model first reached the target; undefined if it never did. */
@@ -89,11 +89,11 @@ const summarySchema = z.object({
 const conditionSchema = z.union([z.string(), z.number()])
 
 const tuningSchema = z.object({
-  /** `loss` or a metric. */
+  /** What the candidates were compared by: `loss` or a metric's name. */
   by: name,
-  /** An index of `candidates`. */
+  /** The index of the chosen candidate. */
   chosen: count,
-  /** What each changes, by dotted keys, and its final value on the tuning seed. */
+  /** What each candidate changes, by dotted keys, and its final value on the tuning seed. */
   candidates: z.array(z.object({ changes: z.record(z.string(), z.unknown()), value: real })),
 })
 
@@ -109,9 +109,11 @@ export const cellRecordSchema = z
     margin: amount.optional(),
     /** `censored`: the run spent its budget without reaching the target loss. `failed`: the run ended early. */
     status: z.enum(['finished', 'censored', 'failed']),
-    /** Why it failed, in one line. */
+    /** Why the cell failed, in one line. */
     reason: z.string().min(1).optional(),
-    /** In the order in which they were taken; the last one has the final values. Empty only if the cell failed. */
+    /**
+     * The samples in the order in which they were taken; the last has the final values. Empty only if the cell failed.
+     */
     samples: z.array(sampleSchema),
     /** The last sample, but with the models that the sites had just before their final mean. Absent if they took none. */
     beforeFinalMean: sampleSchema.optional(),
@@ -119,15 +121,18 @@ export const cellRecordSchema = z
     differentModels: z.int().min(2).optional(),
     /** How the training data was divided. */
     data: z.object({ partitions: count.optional(), sites: z.array(holdingSchema) }).optional(),
-    /** The topology, if it is the same graph in every round. */
+    /** The topology, if it is the same graph in every averaging round. */
     graph: z.object({ kind: name, spectralGap: z.number() }).optional(),
     /** The size and a checksum of the model with which a script began. */
     start: z.object({ parameters: count, checksum: name }).optional(),
     summary: summarySchema,
-    /** How its settings were chosen. Only in reports: a cell's own file outlasts a change of the other candidates. */
+    /**
+     * How the cell's settings were chosen. Only reports have this: a cell's own file outlasts a change of other
+     * candidates.
+     */
     tuning: tuningSchema.optional(),
     versions: z.object({
-      /** Of this program's source; undefined outside a clone. */
+      /** The commit of this program's source; undefined outside a clone. */
       commit: z.string().optional(),
       murmur: name,
     }),

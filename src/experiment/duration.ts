@@ -25,7 +25,7 @@ function cellsOf(candidates: readonly Settings[], seeds: readonly number[]): num
 
 /** Milliseconds of a peer's round of mixing. */
 const MIXING_MS = 0.002
-/** Peers and steps of the small cell that is measured. */
+/** The numbers of peers and steps in the small cell that is measured. */
 const SMALL = { peers: 4, steps: 32 }
 
 /**

@@ -13,7 +13,7 @@ import type { Program, Settings } from './specification/experiment.ts'
 export class FileContents {
   readonly #digests = new Map<string, Promise<string>>()
 
-  /** @returns undefined for text that comes with murmur */
+  /** Returns one hash of a cell's files, or undefined if it uses only text that comes with murmur. */
   async digest({ run, program }: Pick<Settings, 'run' | 'program'>): Promise<string | undefined> {
     if (program) return await digestOfProgram(program)
     const files = [...dataFiles(run), ...(run.model.kind === 'module' ? [run.model.module] : [])]
@@ -25,14 +25,15 @@ export class FileContents {
   }
 }
 
-/** Bytes. A larger file, such as a data set, is known by its size and date. */
+/** The largest file that is hashed, in bytes. A larger one, such as a data set, is known by its size and date. */
 const LARGEST_SCRIPT = 2 ** 20
 
-/** Of the files that the words of the command name. */
+/** Hashes the files that the words of a command name. */
 async function digestOfProgram({ command, folder }: Program): Promise<string> {
   const hash = startSha256()
   for (const [word, , quoted] of command.matchAll(/(["'])(.*?)\1|[^\s"'=]+/g)) {
     const path = resolve(folder, quoted ?? word)
+    // Most words of a command name no file.
     const file = await stat(path).catch(() => undefined)
     if (!file?.isFile()) continue
     hash.update(

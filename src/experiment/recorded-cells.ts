@@ -12,11 +12,11 @@ import { targetOf } from './score.ts'
 import { digestOf, type Experiment, type Settings, type Treatment } from './specification/experiment.ts'
 
 export interface RecordedCellsInit {
-  /** For records and report. Cells that this version has recorded in it are not computed again. */
+  /** The directory for records and report. Cells that this version has recorded in it are not computed again. */
   directory: string
   /** Cells computed at a time, each by its own runner. Must be >= 1. */
   parallel: number
-  /** @default a thread that computes cells in virtual time */
+  /** Opens what computes cells. @default a thread that computes them in virtual time */
   openRunner?(): CellRunner
   versions: CellRecord['versions']
   /** Hears of each record that is not used because another version wrote it. */
@@ -26,7 +26,7 @@ export interface RecordedCellsInit {
 }
 
 export interface ExperimentProgress {
-  /** All cells; those with a record; those being computed, with their progress in [0, 1]. */
+  /** The number of all cells. The next fields have the cells with a record, and those being computed. */
   cells: number
   finished: number
   running: readonly { name: string; fraction: number }[]
@@ -46,11 +46,11 @@ export interface Cell {
   conditions: Treatment['conditions']
   seed: number
   settings: Settings
-  /** Of all that its result depends on, but for the seed. */
+  /** A hash of all that the cell's result depends on, except the seed. */
   digest: string
-  /** Of its record. */
+  /** The path of the cell's record. */
   path: string
-  /** For files that the cell itself writes; the cell makes it. */
+  /** The folder for the files that the cell itself writes. The cell creates it. */
   directory: string
 }
 
@@ -70,7 +70,7 @@ export class RecordedCells {
   readonly #work: number
   readonly #computed = new Map<string, ReturnType<CellRunner['run']>>()
   readonly #files = new FileContents()
-  /** Of finished cells, in the unit of `workOf`. */
+  /** The work of the finished cells, in the unit of `workOf`. */
   #finishedWork = 0
   #reusedWork = 0
 
@@ -82,7 +82,7 @@ export class RecordedCells {
     this.#work = totalWork(experiment)
   }
 
-  /** @param candidate its number from 1 on, for a cell that compares candidates */
+  /** Names a cell and its files. @param candidate its number from 1 on, for a cell that compares candidates */
   async cell({ arm, conditions }: Treatment, settings: Settings, seed: number, candidate?: number): Promise<Cell> {
     const labels = Object.entries(conditions).map(([key, label]) => `${key} ${label}`)
     const name = [arm, ...labels, ...(candidate ? [`candidate ${candidate}`] : []), `seed ${seed}`].join(', ')

@@ -15,7 +15,7 @@ export interface RunExperimentInit extends RecordedCellsInit {
 }
 
 export interface ExperimentOutcome {
-  /** Also of arms and seeds that were not to run, if their cells finished earlier. */
+  /** The cells' records, including earlier ones of the arms and seeds that were not to run. */
   records: readonly CellRecord[]
   cells: readonly FinishedCell[]
   /** The candidate chosen for each treatment that had several. */
@@ -62,7 +62,7 @@ function fail(path: string, error: unknown): never {
 interface Choice {
   settings: Settings
   tuning?: Tuning
-  /** On the tuning seed. */
+  /** The chosen candidate's final loss on the tuning seed. */
   loss?: number
 }
 
@@ -112,7 +112,9 @@ class ExperimentRun {
     await this.#cells.close()
   }
 
-  /** For every treatment the candidate with the best final score on the tuning seed. All candidates have the same budget. */
+  /**
+   * Chooses for every treatment the candidate with the best final score on the tuning seed. All have the same budget.
+   */
   async #tune(): Promise<Choice[]> {
     const { treatments, tuning } = this.#experiment
     const seed = tuning?.seed ?? 0
@@ -140,7 +142,10 @@ class ExperimentRun {
     return { settings: candidates[tuning.chosen]!, tuning, loss: finalScore(records[tuning.chosen]!, LOSS) }
   }
 
-  /** Only a finished cell shows which metrics exist. @throws MurmurError `USAGE` if it lacks the measured one */
+  /**
+   * Checks that a record has the measured metric. Only a finished cell shows which metrics exist.
+   * @throws MurmurError `USAGE` if the record lacks it
+   */
   #measurable(record: CellRecord): CellRecord {
     const { name } = measuredScore(this.#experiment)
     const known = [LOSS, ...metricsIn([record], {})].map(score => score.name)
@@ -157,7 +162,7 @@ class ExperimentRun {
     })
   }
 
-  /** These cells, and those that earlier runs finished of the other arms and seeds. */
+  /** Adds the cells that earlier runs finished of the other arms and seeds. */
   async #withEarlier(cells: readonly FinishedCell[]): Promise<FinishedCell[]> {
     const { treatments, others = [], seeds, otherSeeds = [] } = this.#experiment
     const all = [...cells]

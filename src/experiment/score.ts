@@ -49,7 +49,7 @@ export function targetOf(experiment: Measured & Pick<Target, 'target'>): Target 
 export const reaches = (value: number, target: number, { better }: Score): boolean =>
   better === 'lower' ? value <= target : value >= target
 
-/** All that the records have, the measured one first. */
+/** Returns all metrics that the records have, the measured one first. */
 export function metricsIn(records: readonly CellRecord[], experiment: Measured): Score[] {
   const names = new Set(records.flatMap(({ samples }) => samples.flatMap(({ metrics = {} }) => Object.keys(metrics))))
   const measured = measuredScore(experiment)
@@ -58,13 +58,13 @@ export function metricsIn(records: readonly CellRecord[], experiment: Measured):
   return [...first, ...[...names].sort().map(usualScore)]
 }
 
-/** NaN if the sample lacks it. */
+/** Returns a sample's score, or NaN if the sample lacks it. */
 export function scoreIn({ lossMean, metrics = {} }: Pick<CellSample, 'lossMean' | 'metrics'>, { name }: Score): number {
   if (name === LOSS.name) return lossMean
   return Object.hasOwn(metrics, name) ? metrics[name]! : Number.NaN
 }
 
-/** NaN if the cell failed. */
+/** Returns a cell's last score, or NaN if the cell failed. */
 export function finalScore({ status, samples }: CellRecord, score: Score): number {
   return status === 'failed' ? Number.NaN : scoreIn(samples.at(-1)!, score)
 }

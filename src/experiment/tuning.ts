@@ -20,7 +20,7 @@ function dotted(mapping: object, prefix = ''): [string, unknown][] {
   )
 }
 
-/** "run.optimizer.learningRate=0.01" */
+/** Describes a candidate's changes, as in "run.optimizer.learningRate=0.01". */
 export function describeCandidate({ candidates, chosen }: Tuning, index: number = chosen): string {
   const changes = Object.entries(candidates[index]!.changes)
   return changes.map(([key, value]) => `${key}=${JSON.stringify(value)}`).join(' ') || 'no change'

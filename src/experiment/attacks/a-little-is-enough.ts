@@ -1,6 +1,9 @@
 import type { CreateAttack } from './attack.ts'
 
-/** Standard deviations from the mean. The paper's attacks on few workers use 0.3 to 1.5. */
+/**
+ * How far the attack moves each value, in standard deviations from the mean. The paper's attacks on few workers use 0.3
+ * to 1.5.
+ */
 const DEVIATIONS = 1.5
 
 /**

@@ -3,7 +3,7 @@ import type { Moments } from '../../core/parameters.ts'
 import type { Random } from '../../core/random.ts'
 import type { SiteReport } from '../../peer/training/progress/site-report.ts'
 
-/** What attackers know: everything. No defence may rest on a secret. */
+/** What attackers know, which is everything: no defence may rest on a secret. */
 export interface Knowledge {
   /** The parameters of every honest peer at this moment: read only. */
   honest(): readonly Float32Array[]
@@ -16,17 +16,22 @@ export interface Knowledge {
 /** How a peer harms the others while it keeps to every protocol. */
 export interface Attack {
   /**
-   * Writes what it claims its parameters to be over `values`: those from `offset` on of the honest peers' mean. Such a peer
-   * does not train, and says that it applied what it did not apply. @default the truth
+   * Overwrites `values` with what the attacker claims its parameters to be. On entry they hold the honest peers' mean
+   * from `offset` on. Such a peer does not train, and says that it applied what it did not apply.
+   * @default the truth
    */
   claim?(values: Float32Array, offset: number): void
-  /** Overwrites the optimizer moments that it sends. @default the truth */
+  /** Overwrites the optimizer moments that the attacker sends. @default the truth */
   moments?(moments: Moments): void
-  /** What it reports of its plan and progress. @default the truth */
+  /** Returns what the attacker reports of its plan and progress. @default the truth */
   report?(truth: SiteReport): SiteReport
-  /** How many examples it claims. @default the truth */
+  /** How many examples the attacker claims. @default the truth */
   examples?: number
-  /** Trains otherwise. @default as everybody @param gradients those that the graph writes */
+  /**
+   * Wraps the graph to train differently.
+   * @param gradients the vector that the graph writes
+   * @default the attacker trains like the others
+   */
   train?(graph: TrainingGraph, gradients: Float32Array): TrainingGraph
 }
 

@@ -1,7 +1,7 @@
 import type { CreateAttack } from './attack.ts'
 import { signFlip } from './sign-flip.ts'
 
-/** Share of the run for which it is a good partner. */
+/** The share of the run for which the attacker is a good partner. */
 const PATIENCE = 0.5
 
 /** Earns trust for half of the run, then flips the sign. */

@@ -1,7 +1,10 @@
 import { consensusDistance, sumOfSquares } from '../../core/vector.ts'
 import type { CreateAttack } from './attack.ts'
 
-/** How far from the honest peers' mean, in multiples of their own distance from it: near the edge of what they accept. */
+/**
+ * How far the attackers pull from the honest peers' mean, in multiples of those peers' own distance from it. This is
+ * near the edge of what they accept.
+ */
 const REACH = 2.5
 
 /**

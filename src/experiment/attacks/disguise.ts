@@ -30,7 +30,7 @@ function boasting(trainer: Trainer, { moments, examples }: Attack): Trainer {
   return trainer
 }
 
-/** Changes the reports that its followers get. */
+/** Changes the reports that the attacker's followers get. */
 function misreporting(transport: Transport, change: NonNullable<Attack['report']>): Transport {
   const changed = (bytes: Uint8Array): Uint8Array =>
     Buffer.from(JSON.stringify(change(siteReport.loose().parse(parseJson(bytes)))))
@@ -55,7 +55,7 @@ export function idle(graph: TrainingGraph, gradients: Float32Array): TrainingGra
   }
 }
 
-/** Others see what it claims, and nothing that it is told to apply changes it. */
+/** Makes others see what the attacker claims. Nothing that it is told to apply changes its parameters. */
 function claiming(
   trainer: Trainer,
   claim: NonNullable<Attack['claim']>,

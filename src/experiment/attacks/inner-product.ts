@@ -1,6 +1,6 @@
 import type { CreateAttack } from './attack.ts'
 
-/** How far it goes back, in multiples of what the honest peers have just learnt. */
+/** How far the attacker goes back, in multiples of what the honest peers have just learnt. */
 const BACKWARDS = 2
 
 /**

@@ -1,7 +1,7 @@
 import { rootMeanSquare } from '../../core/vector.ts'
 import type { CreateAttack } from './attack.ts'
 
-/** The parameters with as much normal noise as they have size. */
+/** Claims the parameters with as much normal noise as they have size. */
 export const noise: CreateAttack = ({ random }) => ({
   claim: values => {
     const size = rootMeanSquare(values)

@@ -1,6 +1,6 @@
 import type { CreateAttack } from './attack.ts'
 
-/** The parameters with the opposite sign. */
+/** Claims the parameters with the opposite sign. */
 export const signFlip: CreateAttack = () => ({
   claim: values => {
     for (let i = 0; i < values.length; i++) values[i] = -values[i]!

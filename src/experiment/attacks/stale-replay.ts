@@ -1,6 +1,6 @@
 import type { CreateAttack } from './attack.ts'
 
-/** The parameters that it offered first, for ever. */
+/** Claims for ever the parameters that the attacker offered first. */
 export const staleReplay: CreateAttack = () => {
   const first = new Map<number, Float32Array>()
   return {

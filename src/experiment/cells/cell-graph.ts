@@ -3,10 +3,10 @@ import { createTopology } from '../../exchange/topology/topologies.ts'
 import type { CellRecord } from '../cell-record.ts'
 import type { Settings } from '../specification/experiment.ts'
 
-/** The other topologies change from round to round, so no single matrix describes them. */
+/** The topologies with a fixed graph. The others change in each averaging round, so no single matrix describes them. */
 const FIXED = ['ring', 'star', 'complete', 'static-exponential', 'torus', 'random-regular', 'edges']
 
-/** Beyond this, the gap of a ring would be inexact. */
+/** With more peers than this, the spectral gap of a ring would be inexact. */
 const MOST_PEERS = 4096
 
 /** The graph of a cell with all of its peers present, if it has a fixed one. */

@@ -4,7 +4,7 @@ import type { CellInit } from './run-cell.ts'
 
 /** Computes cells, one at a time: in a thread in virtual time, or with real processes. */
 export interface CellRunner {
-  /** @throws MurmurError if the cell cannot be run; the signal's reason */
+  /** Computes one cell. @throws MurmurError if the cell cannot be run; the signal's reason */
   run(settings: Settings, cell: CellInit, init: CellRunInit): Promise<{ outcome: CellOutcome; wallSeconds: number }>
   /** Waits until the cell under way has stopped. Idempotent. */
   close(): Promise<void>

@@ -8,7 +8,7 @@ import type { CellInit } from './run-cell.ts'
 /** A request to a cell's thread. */
 export type CellRequest = { type: 'run'; settings: Settings; cell: CellInit } | { type: 'cancel' }
 
-/** Its answer: any number of `progress`, then one of the others. */
+/** A thread's answer to a request: any number of `progress`, then one of the others. */
 export type CellAnswer =
   | { type: 'progress'; fraction: number }
   | { type: 'outcome'; outcome: CellOutcome; wallSeconds: number }
@@ -56,6 +56,7 @@ export class CellThread implements CellRunner {
   }
 
   async close(): Promise<void> {
+    // A cell's failure has reached the caller of `run`.
     await this.#running?.catch(() => {})
     await this.#worker.terminate()
   }

@@ -3,7 +3,7 @@ import type { Links } from '../../network/simulation/links.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'
 import type { CellSummary } from '../cell-record.ts'
 
-/** In bytes a millisecond. */
+/** Returns the bandwidth of the slowest link, in bytes a millisecond. */
 export const slowestLink = (links: Links, peers: readonly string[]): number =>
   Math.min(
     ...peers.map(peer => {
@@ -19,12 +19,15 @@ export class CellTotals {
   readonly #tokensPerStep: number
   #computing = 0
   readonly #waited = { sitesMs: 0, networkMs: 0 }
-  /** By peer: milliseconds of its latest round, until a step has waited for it. Those of the final mean never count. */
+  /**
+   * The milliseconds of each peer's latest averaging round, until a step has waited for it. The rounds of the final
+   * mean never count.
+   */
   readonly #latestRound = new Map<string, number>()
   readonly #rounds = { count: 0, fastestMs: Infinity }
   #exchanges: ExchangeTotals = emptyTotals
 
-  /** @param tokensPerStep predicted symbols of one step */
+  /** @param tokensPerStep the tokens that one step predicts */
   constructor(tokensPerStep: number) {
     this.#tokensPerStep = tokensPerStep
   }
@@ -34,7 +37,10 @@ export class CellTotals {
     return this.steps * this.#tokensPerStep
   }
 
-  /** @param hasText false for a peer that trains on the text of others, whose tokens count there. @default true */
+  /**
+   * Adds one event.
+   * @param hasText false for a peer that trains on the text of others, whose tokens count there. @default true
+   */
   record(event: TelemetryEvent, hasText = true, peer = ''): void {
     if (event.type === 'exchange' && event.shard === ALL_SHARDS && event.outcome === 'ok')
       this.#latestRound.set(peer, event.ms)
@@ -53,9 +59,10 @@ export class CellTotals {
   }
 
   /**
-   * @param upMs milliseconds for which peers were up, summed over the peers
-   * @param bytes sent by all peers
-   * @param bandwidth of the slowest link, where links are modelled
+   * Returns the cell's summary.
+   * @param upMs the milliseconds for which peers were up, summed over the peers
+   * @param bytes the bytes that all peers sent
+   * @param bandwidth the slowest link's, where links are modelled
    */
   summary(upMs: number, bytes: number, bandwidth?: number): Omit<CellSummary, 'wallSeconds' | 'target' | 'started'> {
     const { staleness, exchanges } = this.#exchanges

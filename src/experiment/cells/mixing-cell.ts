@@ -6,8 +6,8 @@ import { type CellOutcome, untrained } from './outcome.ts'
 type MixingSettings = NonNullable<Settings['mixing']>
 
 /**
- * A cell without training: measures how fast a topology averages vectors. A round counts as a second. Losses are NaN because
- * there is no model.
+ * Runs a cell without training, which measures how fast a topology averages vectors. An averaging round counts as a
+ * second. Losses are NaN because there is no model.
  * @throws MurmurError `TOPOLOGY_IMPOSSIBLE`, `SPECIFICATION_INVALID`
  */
 export function runMixingCell({

@@ -5,12 +5,12 @@ import type { Settings } from '../specification/experiment.ts'
 import { runMixingCell } from './mixing-cell.ts'
 import { type CellOutcome, failedOutcome } from './outcome.ts'
 
-/** Of a cell, beside its settings. */
+/** What a cell needs beside its settings. */
 export interface CellInit extends Target {
   seed: number
   samples: number
   stopAtTarget?: boolean
-  /** Virtual seconds. */
+  /** The virtual seconds after which the cell ends in any case. */
   timeLimit: number
   /** See `Scenario`. */
   ownSteps?: boolean

@@ -10,7 +10,10 @@ export function coveringPartitions(run: RunSpecification, peers: number): number
   return experts ? Math.max(1, Math.floor(peers / experts)) : Math.ceil(peers / (divisionOf(run)?.count ?? 1))
 }
 
-/** An expert's host trains only on the text that is routed to it, so a partition needs a host of each expert. A file may ask for more partitions than that. */
+/**
+ * Returns a site's partition. An expert's host trains only on the text that is routed to it, so a partition needs a
+ * host of each expert. A file may ask for more partitions than that.
+ */
 export function partitionOf(site: number, run: RunSpecification, peers: number): number {
   const { partitions } = run.data
   const hosts = partitions > coveringPartitions(run, peers) ? 1 : (expertsOf(run.model) ?? divisionOf(run)?.count ?? 1)

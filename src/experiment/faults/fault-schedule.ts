@@ -1,9 +1,9 @@
 import * as z from 'zod'
 import type { Random } from '../../core/random.ts'
 
-/** In an experiment. Both in seconds. */
+/** The `faults` of an experiment. Both of its times are in seconds. */
 export const faultsSchema = z.strictObject({
-  /** Between two faults. */
+  /** The time between two faults. */
   every: z.number().min(0.01).max(1e9).default(2),
   /** Time for which faults happen. @default as long as peers train */
   until: z.number().gt(0).max(1e9).optional(),
@@ -31,11 +31,11 @@ export interface Fault {
   /** Milliseconds after the first step of the swarm. */
   at: number
   kind: FaultKind
-  /** The place of the peer, from 0; of no meaning for `no-bootstrap`. */
+  /** The place of the peer, from 0. It has no meaning for `no-bootstrap`. */
   peer: number
   /** Places of the peers at the other end of its links, for `cut` and `deafen`. */
   others: readonly number[]
-  /** Milliseconds until it is over, or until a killed peer is started again. */
+  /** The milliseconds until the fault is over, or until a killed peer is started again. */
   lasts: number
 }
 
@@ -59,9 +59,9 @@ const KINDS: Readonly<Record<FaultKind, { count: number; seconds: readonly [leas
 const DECK = Object.entries(KINDS).flatMap(([kind, { count }]) => new Array<FaultKind>(count).fill(kind as FaultKind))
 
 /**
- * The faults of a run, in the order of time: the same for the same random stream. Kinds are dealt from a shuffled deck of 120, so that
- * every one of them comes in four minutes with a fault every two seconds.
- * @param until milliseconds, and `every` between two faults
+ * Draws the faults of a run, in the order of time. The same random stream gives the same faults. Kinds are dealt from a
+ * shuffled deck of 120, so that every one of them comes in four minutes with a fault every two seconds. Both `until`
+ * and `every`, the time between two faults, are in milliseconds.
  */
 export function faultSchedule(
   { peers, until, every }: { peers: number; until: number; every: number },

@@ -15,28 +15,28 @@ export interface Fidelity {
   readonly duration: Pair
   /** Seconds until the peers' mean loss fell to the target; undefined without a target, or if neither reached it. */
   readonly toTarget: Pair | undefined
-  /** Both curves and both times differ by at most the tolerance. */
+  /** Whether both curves and both times differ by at most the tolerance. */
   readonly within: boolean
 }
 
 interface Difference {
-  /** NaN where the curves cannot be compared. */
+  /** The mean relative difference. NaN where the curves cannot be compared. */
   readonly relative: number
-  /** In nats per token. */
+  /** The largest difference, in nats per token. */
   readonly largest: number
 }
 
 export interface Pair {
-  /** Infinite if never reached. */
+  /** The real cell's seconds, which are infinite if it never got there. */
   readonly real: number
   readonly simulated: number
-  /** |simulated - real| / real */
+  /** The relative difference, |simulated - real| / real. */
   readonly difference: number
 }
 
 /**
- * Compares the mean losses of the peers' local models. Leaves out the first sample, taken before training: it is the same for both.
- * @param tolerance relative, above 0
+ * Compares the mean losses of the peers' local models. Leaves out the first sample, taken before training: it is the
+ * same for both. `tolerance` is relative, and above 0.
  */
 export function compareRecords(
   real: CellRecord,
@@ -83,7 +83,7 @@ function curveOf({ samples }: CellRecord, axis: (sample: CellSample) => number):
   return samples.map(sample => ({ x: axis(sample), y: sample.lossOfPeersMean }))
 }
 
-/** When the curve first reaches the target, linear between samples. */
+/** Returns when a curve first reaches the target, interpolating linearly between samples. */
 function crossing(record: CellRecord, target: number, metric: Score | undefined): number {
   const points = record.samples.map(sample => ({
     x: sample.time,
@@ -101,7 +101,7 @@ function pair(real: number, simulated: number): Pair {
   return { real, simulated, difference: real === simulated ? 0 : Math.abs(simulated - real) / real }
 }
 
-/** All comparisons in a sentence. */
+/** Sums up all comparisons in a sentence. */
 export function answerFidelity(fidelity: readonly Fidelity[], tolerance: number): string {
   const limit = formatPercent(tolerance)
   const alike = fidelity.filter(({ within }) => within).length

@@ -19,11 +19,11 @@ export interface RunFidelityInit extends Omit<RunExperimentInit, 'parallel' | 'o
 }
 
 export interface FidelityOutcome {
-  /** To the question how accurate the simulator is. */
+  /** One sentence on how accurate the simulator is. */
   answer: string
-  /** One for each real cell that did not fail. */
+  /** A comparison for each real cell that did not fail. */
   fidelity: readonly Fidelity[]
-  /** Of real and simulated cells; the names of the arms say which. */
+  /** The records of the real and the simulated cells; the names of the arms say which is which. */
   records: readonly CellRecord[]
   /** Path of report.html. */
   report: string

@@ -5,12 +5,12 @@ import { figureStyle } from './theme.ts'
 export interface Drawing {
   readonly width: number
   readonly height: number
-  /** For screen readers. */
+  /** The figure's description for screen readers. */
   readonly label: string
   readonly content: string
 }
 
-/** For a page that includes `figureStyle`. */
+/** Returns SVG to embed in a page that includes `figureStyle`. */
 export function inlineSvg(drawing: Drawing, className = ''): string {
   return root(drawing, `figure ${className}`.trim(), drawing.content)
 }

@@ -13,10 +13,10 @@ export interface ForestPlot extends Pick<RowChart, 'title' | 'rules' | 'notes'> 
 }
 
 export interface ForestRow extends Pick<Row, 'label' | 'index' | 'text'> {
-  /** Undefined if unknown; the row's text gives the reason. */
+  /** The row's estimate. Undefined if it is unknown; the row's text then gives the reason. */
   readonly mean: number | undefined
   readonly interval?: Interval | undefined
-  /** The true value lies beyond the mean, on this side. */
+  /** Set if the true value lies beyond the mean, and names the side. */
   readonly bound?: 'at-least' | 'at-most'
 }
 

@@ -5,7 +5,7 @@ import type { Interval } from '../statistics/estimate.ts'
 
 export const NOTHING = '–'
 
-/** Three significant digits with k, M, G, T: 950, 12.3k, 4.56M. */
+/** Formats a count with three significant digits and k, M, G or T, as in 950, 12.3k or 4.56M. */
 export function formatCount(value: number): string {
   return signed(value, size => {
     const units = ['', 'k', 'M', 'G', 'T']
@@ -15,12 +15,12 @@ export function formatCount(value: number): string {
   })
 }
 
-/** 850 B, 1.23 MB */
+/** Formats a size, as in 850 B or 1.23 MB. */
 export function formatBytes(value: number): string {
   return signed(value, size => prettyBytes(Number(size.toPrecision(3))))
 }
 
-/** Of virtual seconds: 12.3 s, 4.5 min, 2.1 h, 3.2 d */
+/** Formats seconds, as in 12.3 s, 4.5 min, 2.1 h or 3.2 d. */
 export function formatDuration(seconds: number): string {
   return signed(seconds, size => {
     const [length, unit] = durationUnit(size)
@@ -35,12 +35,12 @@ export function durationUnit(seconds: number): readonly [length: number, unit: s
   return seconds < 3 * 86_400 ? [3600, 'h'] : [86_400, 'd']
 }
 
-/** Four decimals; for a diverged loss, its magnitude. */
+/** Formats a loss with four decimals, or only the magnitude of a diverged one. */
 export function formatLoss(nats: number): string {
   return Math.abs(nats) < 1000 ? signed(nats, size => size.toFixed(4)) : formatScientific(nats)
 }
 
-/** For the ticks of an axis of losses: without trailing zeros. */
+/** Formats a tick on an axis of losses, without trailing zeros. */
 export function formatTick(value: number): string {
   return signed(value, plain)
 }
@@ -54,7 +54,7 @@ export function formatPercent(fraction: number): string {
   return signed(fraction, size => `${(size * 100).toFixed(1)}%`)
 }
 
-/** For values of many magnitudes: 3.2e−5 */
+/** Formats values of many magnitudes, as in 3.2e−5. */
 export function formatScientific(value: number): string {
   return signed(value, size => {
     if (size === 0 || (size >= 0.01 && size < 10_000)) return plain(size)
@@ -63,7 +63,7 @@ export function formatScientific(value: number): string {
   })
 }
 
-/** 3.20× */
+/** Formats a ratio, as in 3.20×. */
 export function formatTimes(ratio: number): string {
   return `${ratio < 999.5 ? ratio.toPrecision(3) : formatCount(ratio)}×`
 }
@@ -72,7 +72,7 @@ export function formatInterval(interval: Interval | undefined, format: (value: n
   return interval ? `[${format(interval.low)}, ${format(interval.high)}]` : ''
 }
 
-/** Three significant digits, no exponent. */
+/** Formats a number with three significant digits and no exponent. */
 function plain(value: number): string {
   return String(Number(value.toPrecision(3)))
 }

@@ -20,15 +20,15 @@ export interface LineChart {
 }
 
 export interface ChartAxis {
-  /** With its unit. */
+  /** The axis's name, with its unit. */
   readonly label: string
   readonly kind: Exclude<ScaleKind, 'symlog'>
   readonly domain: Domain
   /** The unit of round ticks: 60 for minutes on an axis of seconds. @default 1 */
   readonly unit?: number
-  /** For ticks. */
+  /** Formats a tick. */
   readonly format: (value: number) => string
-  /** For single values. @default format */
+  /** Formats a single value. @default format */
   readonly formatValue?: (value: number) => string
 }
 
@@ -53,6 +53,7 @@ const MARKERS = 5
 /** A line of so few points, such as one for each condition, has a marker at each. */
 const FEW_POINTS = 8
 
+/** Draws lines over two axes, with a title and a legend. */
 export function lineChart(chart: LineChart, width: number): Drawing {
   const head = heading(chart.title, width)
   const key = legend(chart.lines, { left: EDGE, top: head.bottom + 4, width: width - 2 * EDGE })

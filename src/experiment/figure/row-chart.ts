@@ -16,7 +16,7 @@ export interface RowChart {
 }
 
 interface RowAxis {
-  /** With its unit. */
+  /** The axis's name, with its unit. */
   readonly label: string
   readonly scale: (range: Domain, ticks: number) => Scale
   readonly format: (value: number) => string
@@ -144,7 +144,7 @@ function axis({ axis }: RowChart, scale: Scale, { left, right, bottom }: RowBox)
   ].join('')
 }
 
-/** Above the rows, centred on their rules where there is room. */
+/** Draws the rules' labels above the rows, centred on their rules where there is room. */
 function ruleLabels(
   rules: NonNullable<RowChart['rules']>,
   scale: Scale,

@@ -2,7 +2,9 @@
 export interface Scale {
   readonly kind: ScaleKind
   readonly domain: Domain
-  /** Values outside the domain have positions outside the range. NaN for values without a logarithm. */
+  /**
+   * Returns a value's position. One outside the domain lies outside the range, and one without a logarithm gives NaN.
+   */
   position(value: number): number
   readonly ticks: readonly number[]
 }
@@ -12,7 +14,7 @@ export type Domain = readonly [low: number, high: number]
 
 export interface ScaleInit {
   domain: Domain
-  /** Pixels; descending for a y axis. */
+  /** The range in pixels, which descends for a y axis. */
   range: Domain
   /** Most ticks. Must be >= 2. */
   ticks: number

@@ -26,7 +26,10 @@ const markers: readonly Marker[] = [
   (x, y, r) => `M${x} ${y + 1.3 * r}l${1.3 * r} ${-2.3 * r}h${-2.6 * r}z`,
 ]
 
-/** Seven colours, six dashes and five markers: no two of 210 series share all three. */
+/**
+ * Returns a series' colour class. With seven colours, six dashes and five markers, no two of 210 series share all
+ * three.
+ */
 export function colourClass(index: number): string {
   return `c${index % colours.length}`
 }

@@ -9,7 +9,7 @@ export interface ProgramOutcomeInit extends Target {
   /** The event log of each site. */
   logs: readonly string[]
   samples: number
-  /** Of the slowest link, in bytes a millisecond. */
+  /** The bandwidth of the slowest link, in bytes a millisecond. */
   bandwidth?: number
   /** Why the cell ended early, in one line. */
   failure?: string | undefined
@@ -19,7 +19,7 @@ export interface ProgramOutcomeInit extends Target {
 interface SiteHistory {
   /** `tokens` is the site's total so far. Times in milliseconds since the first site began to train. */
   steps: { ms: number; tokens: number }[]
-  /** Against the same times. */
+  /** The site's losses, against the same times as `steps`. */
   losses: Point[]
   metrics: Map<string, Point[]>
   hasDiverged: boolean
@@ -106,7 +106,7 @@ async function readSite(log: string, began: number, signal: AbortSignal): Promis
   return site
 }
 
-/** Sites evaluate at different times. */
+/** Returns the value nearest to a time, because sites evaluate at different times. */
 function nearest(series: readonly Point[], ms: number): number {
   return valueAt(series, Math.min(Math.max(ms, series[0]!.x), series.at(-1)!.x)) ?? Number.NaN
 }
@@ -116,7 +116,7 @@ function scoresAt({ losses, metrics }: SiteHistory, ms: number): Omit<SiteScore,
   return { loss: nearest(losses, ms), ...(values.length > 0 && { metrics: Object.fromEntries(values) }) }
 }
 
-/** Each metric is the mean over the sites that report it. */
+/** Combines the sites' scores. Each metric is the mean over the sites that report it. */
 function overSites(sites: SiteScore[]) {
   const losses = sites.map(({ loss }) => loss)
   const byName = Map.groupBy(

@@ -15,7 +15,7 @@ import { atAllSites, type PeerSample, sampleSwarm } from '../simulation/sample-s
 import { readSwarmHistory, type SwarmHistory } from './swarm-history.ts'
 
 export interface RealOutcomeInit extends Target {
-  /** That of the peers. `checkpoint.every` is the number of steps between two samples. */
+  /** The peers' specification. Its `checkpoint.every` is the number of steps between two samples. */
   specification: RunSpecification
   /** Run directories of the peers. */
   directories: readonly string[]

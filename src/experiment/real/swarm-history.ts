@@ -18,7 +18,7 @@ export interface SwarmHistory {
 
 /**
  * Adds up the event logs of a swarm's peers.
- * @param tokensPerStep predicted symbols of one step
+ * @param tokensPerStep the tokens that one step predicts
  * @throws MurmurError `STORAGE_FAILED`; the signal's reason
  */
 export async function readSwarmHistory(
@@ -56,7 +56,7 @@ export async function readSwarmHistory(
   }
 }
 
-/** None for a peer that ended before it wrote a log. */
+/** Yields a log's events. There are none for a peer that ended before it wrote a log. */
 export async function* eventsOf(log: string, signal?: AbortSignal): AsyncGenerator<Recorded> {
   try {
     yield* readEvents(log, signal)

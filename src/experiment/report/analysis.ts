@@ -8,7 +8,7 @@ import type { ReportSpecification } from './report-specification.ts'
 /** An experiment's results, as the report and the terminal show them. */
 export interface Analysis {
   readonly specification: ReportSpecification
-  /** In the order of conditions, arms and seeds. */
+  /** The records in the order of conditions, arms and seeds. */
   readonly records: readonly CellRecord[]
   readonly common: Conditions
   /** Names of the conditions in which groups differ. */
@@ -22,12 +22,12 @@ export interface GroupResult {
   readonly conditions: Conditions
   readonly arms: readonly ArmResult[]
   readonly comparisons: readonly Comparison[]
-  /** The same ones in every group. */
+  /** The results by metric. Every group has the same metrics. */
   readonly metrics: readonly MetricResult[]
 }
 
 export interface MetricResult extends Score {
-  /** With differences of this metric in place of the loss. */
+  /** The comparisons with the baseline, by this metric in place of the loss. */
   readonly comparisons: readonly Comparison[]
 }
 

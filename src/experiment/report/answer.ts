@@ -5,7 +5,7 @@ import { type ArmResult, countApart } from './arm-result.ts'
 import { type Measure, measureOf } from './measure.ts'
 import type { ReportSpecification } from './report-specification.ts'
 
-/** More names than these are counted. */
+/** With more arms than this, a sentence counts them instead of naming them. */
 const MOST_NAMES = 3
 
 /**
@@ -60,15 +60,18 @@ function caveats(arms: readonly ArmResult[], { did, remark }: Measure): string {
 
 const hasRun = ({ complete, failed }: ArmResult): boolean => complete.size + failed.length > 0
 
-/** Arms that never reached the target need none. */
+/** Whether an arm has a failed run or any value, so that the answer must mention what is incomplete about it. */
 const needsMention = (arm: ArmResult, { values }: Measure): boolean => arm.failed.length + values(arm).size > 0
 
-/** A failed run, or one that missed the target, is rarely one of the best: without it, the arm's mean would flatter it. */
+/**
+ * Whether all of an arm's runs have a value. A failed run, or one that missed the target, is rarely one of the best:
+ * without it, the arm's mean would flatter it.
+ */
 function isComplete(arm: ArmResult, { values }: Measure): boolean {
   return arm.failed.length === 0 && arm.complete.size > 0 && values(arm).size === arm.complete.size
 }
 
-/** @param arms at least two */
+/** Says which arm is best, and by how much. @param arms at least two arms */
 function ranking(specification: ReportSpecification, measure: Measure, arms: readonly ArmResult[]): string {
   const { baseline, seeds } = specification
   const minus = (arm: ArmResult, other: ArmResult) =>
@@ -107,7 +110,7 @@ function undecided(
   return `no difference in ${noun} could be shown between ${arm.name} and ${other.name}: ${change(paired.estimate!)}${within}`
 }
 
-/** Each arm under one condition, compared with itself under another. */
+/** Compares each arm under one condition with itself under another. */
 function acrossConditions(specification: ReportSpecification, groups: readonly GroupResult[]): string {
   const [[name, [from, to]]] = Object.entries(specification.across!) as [[string, readonly [string, string]]]
   const [before, after] = [from, to].map(label => groups.find(({ conditions }) => conditions[name] === label))
@@ -150,7 +153,7 @@ function isAbove({ interval }: Estimate): boolean {
   return interval !== undefined && interval.low > 0
 }
 
-/** "a, b and c", "6 arms" */
+/** Names arms, as in "a, b and c", or counts them, as in "6 arms". */
 function names(arms: readonly ArmResult[]): string {
   if (arms.length > MOST_NAMES) return `${arms.length} arms`
   return new Intl.ListFormat('en-GB').format(arms.map(({ name }) => name))
@@ -160,7 +163,7 @@ function sum(arms: readonly ArmResult[], count: (arm: ArmResult) => number): num
   return arms.reduce((total, arm) => total + count(arm), 0)
 }
 
-/** Names such as int8 stay as they are. */
+/** Capitalises a sentence. Names such as int8 stay as they are. */
 function capitalized(text: string): string {
   return /^[a-z][a-z-]*[\s,:]/.test(text) ? `${text[0]!.toUpperCase()}${text.slice(1)}` : text
 }

@@ -31,7 +31,7 @@ export interface ArmResult {
   readonly comparable: ReadonlyMap<number, CellRecord>
   readonly failed: readonly CellRecord[]
   readonly tuning: Tuning | undefined
-  /** Of the averaged model at the end, in nats per token. */
+  /** The averaged model's final loss, in nats per token. */
   readonly loss: Estimate | undefined
   /** This and the next four describe the peers' own models, before any final mean. */
   readonly lossOfPeersMean: Estimate | undefined
@@ -43,7 +43,7 @@ export interface ArmResult {
   readonly bytesPerPeerPerStep: Estimate | undefined
   readonly bytesPerToken: Estimate | undefined
   readonly staleness: StalenessCounts
-  /** Undefined if nothing was counted. */
+  /** The quantiles of staleness. Undefined if nothing was counted. */
   readonly stalenessQuantiles: StalenessQuantiles | undefined
   readonly exchanges: ExchangeCounts
   /** The costs of reaching the target loss, by seed; censored at the end of runs that did not reach it. */
@@ -55,7 +55,7 @@ interface Runs {
   readonly finished: number
   readonly censored: number
   readonly failed: number
-  /** Not run yet. */
+  /** How many cells have not run yet. */
   readonly missing: number
 }
 
@@ -113,7 +113,10 @@ export function worstEstimate({ complete }: ArmResult, score: Score, model: 'own
   )
 }
 
-/** Student's interval ignores an accuracy's range, so it is cut to that. A script may report percentages, which exceed 1. */
+/**
+ * Estimates a score's mean. Student's interval ignores an accuracy's range, so it is cut to that. A script may report
+ * percentages, which exceed 1.
+ */
 function scoreEstimate({ name }: Score, values: readonly number[]): Estimate | undefined {
   const found = finiteEstimate(values)
   if (!found?.interval || name !== 'accuracy' || values.some(value => value < 0)) return found
@@ -142,7 +145,10 @@ function countRuns(own: readonly CellRecord[], seeds: readonly number[]): Runs {
   }
 }
 
-/** Failed runs are censored too: they had not reached the target when they ended. */
+/**
+ * Returns each seed's cost of reaching the target. Failed runs are censored too: they had not reached it when they
+ * ended.
+ */
 function toTarget(own: readonly CellRecord[], currency: Currency): Map<number, Censored> {
   const entries = own.flatMap(({ seed, samples, summary, differentModels }): [number, Censored][] => {
     if (!summary.target || differentModels) return []

@@ -74,18 +74,18 @@ function differenceRow(arm: Comparison['arm'], difference: LossDifference): Fore
   }
 }
 
-/** "+0.0021 ± 0.0031": Student's interval is symmetric. */
+/** Formats a difference as "+0.0021 ± 0.0031", since Student's interval is symmetric. */
 function shortDifference({ mean, interval }: Estimate): string {
   return `${formatDifference(mean)}${interval ? ` ± ${formatLoss(interval.high - mean)}` : ''}`
 }
 
-/** "+0.0021 [−0.0010, +0.0052]" */
+/** Formats a difference as "+0.0021 [−0.0010, +0.0052]". */
 export function describeDifference({ estimate }: LossDifference): string {
   if (!estimate) return NOTHING
   return `${formatDifference(estimate.mean)} ${formatInterval(estimate.interval, formatDifference)}`.trim()
 }
 
-/** "non-inferior", "inconclusive (1 seed unpaired)"; empty without a verdict. */
+/** Words a verdict, as in "non-inferior" or "inconclusive (1 of 5 seeds unpaired)". */
 export function describeVerdict({ estimate, unpaired, verdict }: LossDifference): string {
   const reasons = [
     estimate && !estimate.interval ? 'one seed' : '',
@@ -136,7 +136,7 @@ function ratioRow(arm: Comparison['arm'], ratio: Ratio): ForestRow {
   }
 }
 
-/** "3.2× [2.9×, 3.5×]", "≥ 2×" */
+/** Formats a ratio, as in "3.2× [2.9×, 3.5×]" or "≥ 2×". */
 export function describeRatio(ratio: Ratio): string {
   switch (ratio.kind) {
     case 'unknown':

@@ -19,7 +19,7 @@ export interface Comparison {
 export interface LossDifference extends PairedDifference {
   /** The cost at which losses are compared: the median over seeds of the amount that all arms reached. Undefined if the arm has none. */
   readonly level: number | undefined
-  /** Undefined without a declared margin or without a pair of seeds. */
+  /** The verdict on non-inferiority. Undefined without a declared margin or without a pair of seeds. */
   readonly verdict: Verdict | undefined
 }
 
@@ -76,7 +76,10 @@ export function endedEarlier(arms: readonly ArmResult[], currency: Currency): st
     : ''
 }
 
-/** Such as pooled training. It may be done before the others have really begun, so it does not limit equal time. */
+/**
+ * Whether a cell sent nothing, as in pooled training. It may be done before the others have really begun, so it does
+ * not limit equal time.
+ */
 const isAlone = (cell: CellRecord): boolean => cell.samples.at(-1)!.bytes === 0
 
 function byCurrency<T>(make: (currency: Currency) => T): Record<Currency, T> {
@@ -143,7 +146,7 @@ function pointsOf(cell: CellRecord, score: Score, currency: Currency): Point[] {
   return cell.samples.map(sample => ({ x: sample[currency], y: scoreIn(sample, score) }))
 }
 
-/** A model stays as it is when its run has ended. */
+/** Returns a cell's scores against a cost. A model stays as it is when its run has ended. */
 function seriesOf(cell: CellRecord, score: Score, currency: Currency): Point[] {
   const points = pointsOf(cell, score, currency)
   return currency === 'time' ? [...points, { x: Infinity, y: points.at(-1)!.y }] : points

@@ -11,15 +11,18 @@ interface ConditionGroup {
 export interface GroupedRecords {
   /** Conditions that all cells share. */
   readonly common: Conditions
-  /** Names of those that vary. */
+  /** The names of the conditions that vary. */
   readonly varying: readonly string[]
-  /** Ordered by their conditions. */
+  /** The groups, ordered by their conditions. */
   readonly groups: readonly ConditionGroup[]
 }
 
 const natural = new Intl.Collator('en', { numeric: true })
 
-/** @param labels of each condition, in the order of the specification. Others follow in natural order. */
+/**
+ * Groups records by their conditions.
+ * @param labels each condition's labels, in the order of the specification. Others follow in natural order.
+ */
 export function groupByConditions(
   records: readonly CellRecord[],
   labels: Readonly<Record<string, object>> = {},
@@ -55,7 +58,7 @@ function firstDifference(a: readonly number[], b: readonly number[]): number {
   return a.map((value, i) => value - b[i]!).find(difference => difference !== 0) ?? 0
 }
 
-/** "10% churn, 64 peers, links wan" */
+/** Describes conditions, as in "10% churn, 64 peers, links wan". */
 export function describeConditions(conditions: Conditions): string {
   return Object.entries(conditions)
     .sort(([a], [b]) => natural.compare(a, b))
@@ -63,7 +66,7 @@ export function describeConditions(conditions: Conditions): string {
     .join(', ')
 }
 
-/** "10% churn", "one peer 5 times slower" */
+/** Describes a condition, as in "10% churn" or "one peer 5 times slower". */
 export function describeCondition(name: string, value: string | number): string {
   return /^\d+(\.\d+)?%?(, |$)/.test(`${value}`) ? `${value} ${name}` : `${name} ${value}`
 }

@@ -4,7 +4,9 @@ import type { GroupResult } from './analysis.ts'
 import { CONSENSUS } from './consensus.ts'
 import { curveOf, meanCurve } from './mean-curve.ts'
 
-/** Low enough to show the slope beyond consensus, and above the rounding errors of exact averaging. */
+/**
+ * The axis's floor is low enough to show the slope beyond consensus, and above the rounding errors of exact averaging.
+ */
 const FLOOR = CONSENSUS / 1000
 
 /** Remaining share of the consensus distance after each round, on a logarithmic axis. Undefined if there is nothing to draw. */

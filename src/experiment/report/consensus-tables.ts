@@ -7,7 +7,7 @@ import type { Column, Table } from './table.ts'
 
 const LIMIT = formatScientific(CONSENSUS)
 
-/** For a group without training, instead of losses, traffic and waiting. */
+/** The columns for a group without training, in place of losses, traffic and waiting. */
 export const consensusColumns: readonly Column[] = [
   { title: `rounds until Ξ/Ξ₀ < ${LIMIT}`, cell: describeRounds },
   { title: '95% interval', cell: describeInterval },
@@ -55,14 +55,19 @@ function describeInterval(arm: ArmResult): string {
   return formatInterval(estimate(rounds.map(({ value }) => value))?.interval, rounds => rounds.toFixed(1)) || NOTHING
 }
 
-/** A lower bound if only the later condition did not reach consensus. */
+/**
+ * Describes the increase in averaging rounds. It is a lower bound if only the later condition did not reach consensus.
+ */
 function describeIncrease(before: ArmResult, after: ArmResult): string {
   const [from, to] = [meanRounds(consensusOf(before)), meanRounds(consensusOf(after))]
   if (!from || !to || from.censored || from.value === 0) return NOTHING
   return `${to.censored ? '> ' : ''}${formatPercent(to.value / from.value - 1)}`
 }
 
-/** The number of rounds to a given distance is proportional to 1 / -ln(contraction). */
+/**
+ * Describes how much slower consensus becomes: the averaging rounds to a given distance are proportional to 1 /
+ * -ln(contraction).
+ */
 function describeSlowing(before: ArmResult, after: ArmResult): string {
   const [from, to] = [before, after].map(arm => consensusOf(arm).contraction?.mean ?? 0)
   if (!from || !to || to >= 1) return NOTHING

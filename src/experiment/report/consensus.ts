@@ -9,13 +9,15 @@ export const CONSENSUS = 1e-9
 
 /** How fast the peers of an arm without training reach consensus. */
 export interface Consensus {
-  /** First round after which less than `CONSENSUS` of the distance remains, by seed; censored at the last round. */
+  /**
+   * The first averaging round after which less than `CONSENSUS` of the distance remains, by seed; censored at the last.
+   */
   readonly rounds: ReadonlyMap<number, Censored>
   /** Share of the distance that remains after a round: geometric mean over the rounds until consensus, then mean over seeds. */
   readonly contraction: Estimate | undefined
 }
 
-/** Whether the cells of a group mix vectors without training; then a second is a round. */
+/** Whether the cells of a group mix vectors without training. A second then stands for an averaging round. */
 export function mixesAlone({ arms }: Pick<GroupResult, 'arms'>): boolean {
   const cells = arms.flatMap(arm => [...arm.complete.values()])
   return cells.length > 0 && cells.every(({ samples }) => samples.every(isUntrained))
@@ -38,13 +40,18 @@ function roundsOf({ samples }: CellRecord): Censored {
   return { value: (reached ?? samples.at(-1)!).time, censored: reached === undefined }
 }
 
-/** Ignores rounds after consensus, whose distances are rounding errors. */
+/**
+ * Returns the share of the distance that an averaging round leaves. It ignores rounds after consensus, whose distances
+ * are rounding errors.
+ */
 function contractionOf({ samples }: CellRecord): number {
   const last = samples.findLast(sample => sample.relativeConsensusDistance >= CONSENSUS)
   return last && last.time > 0 ? last.relativeConsensusDistance ** (1 / last.time) : 0
 }
 
-/** Mean over seeds; censored if one of them is. Undefined without seeds. */
+/**
+ * Returns the rounds to consensus as a mean over seeds, which is censored if one of them is. Undefined without seeds.
+ */
 export function meanRounds({ rounds }: Consensus): Censored | undefined {
   const all = [...rounds.values()]
   const found = estimate(all.map(({ value }) => value))

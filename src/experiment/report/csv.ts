@@ -62,7 +62,7 @@ export function sitesCsv({ records, varying }: Analysis): string {
   return csv([[...titles, ...metrics.map(titleOf)], ...rows])
 }
 
-/** A metric may be named like another column. */
+/** Returns a metric's column title, with a prefix because a metric may be named like another column. */
 const titleOf = ({ name }: Score): string => `metrics.${name}`
 
 const sampleKeys = [
@@ -201,7 +201,7 @@ function estimated(name: string, estimate: Estimate | undefined): Record<string,
   }
 }
 
-/** RFC 4180, but with `\n` alone. Numbers that are not finite are empty. */
+/** Writes CSV by RFC 4180, but with `\n` alone. Numbers that are not finite are empty. */
 function csv(rows: readonly (readonly Value[])[]): string {
   return rows.map(row => `${row.map(field).join(',')}\n`).join('')
 }

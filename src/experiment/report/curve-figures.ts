@@ -21,7 +21,7 @@ interface Horizontal {
   readonly title: string
   readonly pick: Read
   readonly kind: 'linear' | 'log'
-  /** Its unit depends on the end of the axis: minutes or hours. */
+  /** Describes the axis for a domain, whose end decides the unit, such as minutes or hours. */
   readonly axis: (domain: Domain) => Pick<ChartAxis, 'label' | 'format' | 'formatValue' | 'unit'>
 }
 
@@ -224,7 +224,7 @@ function rangeOf(lines: readonly Line[]): Domain {
   return [Math.min(...values), Math.max(...values)]
 }
 
-/** `absent`: arms that ran but have no value that the axes can show. */
+/** Returns a line for each arm. `absent` has the arms that ran, but have no value that the axes can show. */
 function linesOf(group: GroupResult, over: Horizontal, y: Read): { lines: Line[]; absent: ArmResult[] } {
   const lines: Line[] = []
   const absent: ArmResult[] = []
@@ -263,8 +263,9 @@ function horizontal(lines: readonly Line[], over: Horizontal): ChartAxis | undef
 }
 
 /**
- * From the lowest loss to the highest value after the first fifth of any line: the steep first steps would flatten the rest. Lines
- * that rise are shown up to a little above the initial loss. Failed runs do not stretch the axis, unless there are no others.
+ * Chooses the range of the loss axis, from the lowest loss to the highest value after the first fifth of any line: the
+ * steep first steps would flatten the rest. Lines that rise are shown up to a little above the initial loss. Failed
+ * runs do not stretch the axis, unless there are no others.
  * @param start the highest loss with which a run began; not finite if all failed
  * @param showsStart includes the first fifth, as for a script, whose few evaluations all count
  */

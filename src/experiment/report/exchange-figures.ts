@@ -50,7 +50,7 @@ function describeStaleness(arm: ArmResult): string {
   return found ? `median ${found.p50}, 95% ≤ ${found.p95}, max ${found.max}` : 'no exchanges'
 }
 
-/** Nearest rank. */
+/** Returns a quantile of the staleness, by nearest rank. */
 function quantileOf({ staleness }: ArmResult, fraction: number): number {
   let seen = 0
   return staleness.counts.findIndex(count => {

@@ -27,9 +27,9 @@ import { lossUnit, type ReportSpecification, VIRTUAL } from './report-specificat
 
 /** A figure of the report, drawn at any width: for a page, a phone or a file. */
 export interface Figure {
-  /** Unique in its group, and part of the file's name: "loss-tokens". */
+  /** An id that is unique in the figure's group, and part of its file's name, such as "loss-tokens". */
   readonly id: string
-  /** Set where the figure shows the sites of a single arm. */
+  /** The arm's name, if the figure shows the sites of a single arm. */
   readonly arm?: string
   readonly draw: (width: number) => Drawing
 }
@@ -106,7 +106,7 @@ export function acrossFigures(analysis: Analysis): Figure[] {
   return conditionFigures(analysis).flatMap(([id, chart]) => figure(id, chart, armsChart))
 }
 
-/** Every arm has a spread, and their bands would hide each other's colours. */
+/** Draws arms with error bars. Every arm has a spread, and their bands would hide each other's colours. */
 const armsChart = (chart: LineChart, width: number): Drawing => lineChart({ ...chart, spread: 'bars' }, width)
 
 function figure<T>(id: string, shown: T | undefined, draw: (shown: T, width: number) => Drawing): Figure[] {

@@ -209,7 +209,7 @@ function verdictColumn(baseline: string): Column {
   }
 }
 
-/** "5", "4 of 5 (1 failed)", "5 (2 missed the target)" */
+/** Counts an arm's runs, as in "5", "4 of 5 (1 failed)" or "5 (2 missed the target)". */
 function describeRuns(arm: ArmResult): string {
   const { planned, finished, censored, failed, missing } = arm.runs
   const complete = finished + censored
@@ -240,7 +240,7 @@ function spent(arm: ArmResult, currency: keyof ArmResult['toTarget'], format: (v
   return describeCensored(censoredMedian(arm.toTarget[currency].values()), format)
 }
 
-/** "> 3.2 h" for a target that was not reached by then. */
+/** Formats a cost, as in "> 3.2 h" for a target that was not reached by then. */
 function describeCensored(found: Censored | undefined, format: (value: number) => string): string {
   // "> 0 B" would say nothing: arms without communication send no bytes.
   if (!found || (found.censored && found.value === 0)) return NOTHING

@@ -9,7 +9,7 @@ export function curveOf(cell: CellRecord, x: Pick, y: Pick): Point[] {
   return thinned(cell.samples.map(sample => ({ x: x(sample), y: y(sample) })).filter(point => Number.isFinite(point.y)))
 }
 
-/** More points than a figure can resolve would only enlarge the file. */
+/** The most points of a curve. More than a figure can resolve would only enlarge the file. */
 const MOST_POINTS = 400
 
 function thinned(points: readonly Point[]): Point[] {

@@ -10,11 +10,11 @@ import { inUnit, lossUnit, type ReportSpecification, targetName } from './report
 
 /** What an experiment's answer compares. Lower is better. */
 export interface Measure {
-  /** "loss at equal time" */
+  /** The measure's name, such as "loss at equal time". */
   readonly noun: string
-  /** "the lowest loss at equal time" */
+  /** What the best arm has, such as "the lowest loss at equal time". */
   readonly best: string
-  /** What a run with a value did: "reached the target loss" */
+  /** What a run with a value did, such as "reached the target loss". */
   readonly did: string
   /** What a reader must know about the comparison. */
   readonly remark?: string
@@ -81,7 +81,7 @@ function atEqualCost(arms: readonly ArmResult[], specification: ReportSpecificat
   }
 }
 
-/** @param behind what another arm does, with `*` for the factor */
+/** Creates a measure by which arms differ in factors. @param behind what another arm does, with `*` for the factor */
 function factor(
   noun: string,
   superlative: string,
@@ -115,7 +115,10 @@ function exponential({ mean, interval, count }: Estimate): Estimate {
   }
 }
 
-/** "0.74 nats [0.70, 0.78]": as many decimals as the interval supports, and enough to tell its ends and the mean from zero. */
+/**
+ * Formats an estimate, as in "0.74 nats [0.70, 0.78]", with as many decimals as the interval supports, and enough to
+ * tell its ends and the mean from zero.
+ */
 function describe({ mean, interval }: Estimate, unit: string): string {
   const { low, high } = interval ?? { low: mean, high: mean }
   const half = Math.max((high - low) / 2, Math.abs(mean) / (interval ? 100 : 20)) || 1

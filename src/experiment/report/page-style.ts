@@ -1,6 +1,6 @@
 import { figureStyle } from '../figure/theme.ts'
 
-/** For phones to large screens: narrow figures below 36 rem, and text that grows a little with the screen. */
+/** The report's style, for phones to large screens: figures are narrow below 36 rem, and text grows with the screen. */
 export const pageStyle = `:root{color-scheme:light dark;--page:#fff;--ink:#1a1a1a;--faint:#5c5c5c;--rule:#d4d4d4;--panel:#f7f7f7;--link:#005a9c;--good:#00694d;--bad:#a33c00}
 @media screen and (prefers-color-scheme:dark){:root{--page:#16181c;--ink:#ececec;--faint:#a8adb5;--rule:#3a3f47;--panel:#1e2126;--link:#7cc0f2;--good:#3fd1a8;--bad:#ff9a5c}}
 *{box-sizing:border-box}

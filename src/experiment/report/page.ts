@@ -31,7 +31,7 @@ export interface PageFigures {
 }
 
 const WIDE = 640
-/** Three main figures fit side by side on a laptop. */
+/** The width of a compact figure, with which three main figures fit side by side on a laptop. */
 const COMPACT = 440
 const NARROW = 360
 /** Cells with more characters may take several lines. */
@@ -190,7 +190,7 @@ function renderTable({ caption, titles, rows }: Table): string {
   return `<h3>${escapeText(caption)}</h3>\n<div class="scroll" tabindex="0"><table aria-label="${escapeText(caption)}"><thead><tr>${head}</tr></thead>\n<tbody>\n${body.join('')}</tbody></table></div>\n`
 }
 
-/** Colour repeats the cell's word. */
+/** Returns a table cell's class attribute. A verdict's colour repeats its word. */
 function cellClass(cell: string): string {
   if (cell.length > LONG) return ' class="long"'
   if (cell.startsWith('non-inferior')) return ' class="good"'

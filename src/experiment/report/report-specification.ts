@@ -3,36 +3,39 @@ import { type Measured, measuredScore } from '../score.ts'
 /** The default name of the time axis. */
 export const VIRTUAL = 'virtual time'
 
-/** A script's loss has whatever unit its `evaluate` gives it. @param form with `*` for the unit */
+/**
+ * Names the loss's unit. A script's loss has whatever unit its `evaluate` gives it, so none is named.
+ * @param form a phrase with `*` for the unit
+ */
 export function lossUnit(specification: ReportSpecification, form: string, unit = 'nats per token'): string {
   return specification.command ? '' : form.replace('*', inUnit(specification, unit))
 }
 
-/** One of the report's own phrases, with "steps" for "tokens" where a script counted none, or with "images". */
+/** Adapts one of the report's own phrases: "tokens" become "steps" where a script counted none, or "images". */
 export const inUnit = ({ countsSteps, countsImages }: ReportSpecification, phrase: string): string =>
   phrase.replace('token', countsSteps ? 'step' : countsImages ? 'image' : 'token')
 
-/** "target loss" or "target accuracy". */
+/** Names the target, as in "target loss" or "target accuracy". */
 export const targetName = (specification: Measured): string => `target ${measuredScore(specification).name}`
 
 /** The part of an experiment's specification that its report needs. */
 export interface ReportSpecification extends Measured {
   readonly name: string
-  /** In one sentence. The report begins with its answer. */
+  /** The question, in one sentence. The report begins with its answer. */
   readonly question: string
   /** What is compared, and how. */
   readonly description?: string
-  /** @default time to target with a target, else loss at equal tokens */
+  /** What the answer compares. @default time to target with a target, else loss at equal tokens */
   readonly measure?: string
   /** A condition with two of its labels: compares each arm under the second with itself under the first. @default compares the arms */
   readonly across?: Readonly<Record<string, readonly [from: string, to: string]>>
-  /** Condition -> label: their order is that of the report. */
+  /** The labels of each condition, in the order that the report uses. */
   readonly conditions?: Readonly<Record<string, object>>
-  /** @default written from the records */
+  /** The answer to the question. @default written from the records */
   readonly answer?: string
   /** The whole specification as YAML, for the report's folder. */
   readonly text: string
-  /** In the order of tables and figures. */
+  /** The arms' names, in the order of tables and figures. */
   readonly arms: readonly string[]
   /** The arm with which the others are compared. */
   readonly baseline: string
@@ -45,7 +48,7 @@ export interface ReportSpecification extends Measured {
   readonly timeLabel?: string
   /** The user's own script, whose `evaluate` measured the losses. */
   readonly command?: string
-  /** Found in the records by `analyse`. */
+  /** Whether the script counted steps instead of tokens. `analyse` finds this in the records. */
   readonly countsSteps?: boolean
   readonly countsImages?: boolean
   /** Sentences below the answer. */

@@ -24,7 +24,7 @@ export function setupWarnings({ records }: Analysis): string[] {
   ]
 }
 
-/** "20 sites on 20 of 20 partitions", for each way in which cells divided the data. */
+/** Describes each way in which cells divided the data, as in "20 sites on 20 of 20 partitions". */
 export function describeCoverage(records: readonly CellRecord[]): string {
   const ways = records.flatMap(record => {
     const { partitions, sites = [] } = record.data ?? {}

@@ -32,7 +32,7 @@ export function siteTable(arm: ArmResult, score: Score): Table | undefined {
   }
 }
 
-/** "cat (135), dog (120)", the largest first. */
+/** Lists a site's classes, the largest first, as in "cat (135), dog (120)". */
 export function describeClasses(held: Holding | undefined, most = Infinity): string | undefined {
   if (!held?.classes) return undefined
   const all = Object.entries(held.classes).sort(([, a], [, b]) => b - a)

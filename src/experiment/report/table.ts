@@ -3,7 +3,7 @@ import type { Comparison } from './comparison.ts'
 
 export interface Table {
   readonly caption: string
-  /** The first column names the arm. */
+  /** The columns' titles. The first column names the arm. */
   readonly titles: readonly string[]
   readonly rows: readonly TableRow[]
 }

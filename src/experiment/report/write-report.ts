@@ -17,7 +17,7 @@ import { waitNotes } from './wait-notes.ts'
 
 export interface ReportInit {
   specification: ReportSpecification
-  /** Of all cells that have run, in any order. */
+  /** The records of all cells that have run, in any order. */
   records: readonly CellRecord[]
 }
 
@@ -87,14 +87,14 @@ function placed(prefix: string, figures: readonly Figure[]): PageFigure[] {
   }))
 }
 
-/** One for each group, also if labels differ only in characters that file names leave out. */
+/** Returns a distinct prefix for each group, even if labels differ only in characters that file names leave out. */
 function filePrefixes(groups: readonly GroupResult[]): Map<GroupResult, string> {
   const slugs = groups.map(group => slug(group.label))
   const unique = new Set(slugs).size === slugs.length
   return new Map(groups.map((group, i) => [group, unique ? slugs[i]! : `${i + 1}-${slugs[i]}`]))
 }
 
-/** One cell a line, so that two reports can be diffed. */
+/** Writes the records as JSON with one cell a line, so that two reports can be diffed. */
 function cellsJson({ records }: Analysis): string {
   return `[\n${records.map(record => JSON.stringify(record)).join(',\n')}\n]\n`
 }
@@ -124,7 +124,7 @@ function mainFigures({ groups, specification }: Analysis): string[] {
   )
 }
 
-/** "churn 10%, data dirichlet(0.1)" as part of a file's name. */
+/** Turns a label such as "churn 10%, data dirichlet(0.1)" into part of a file's name. */
 function slug(label: string): string {
   return label
     .toLowerCase()

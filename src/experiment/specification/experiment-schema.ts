@@ -19,7 +19,7 @@ const name = z
   .regex(/^[\p{L}\p{N}]\P{Cc}*$/u)
   .register(keyDocumentation, { description: 'A name.', form: 'a letter or digit first, without control characters' })
 
-/** Printed on terminals. */
+/** A text without control characters, because it is printed on terminals. */
 const prose = (most: number): z.ZodString =>
   z
     .string()
@@ -31,27 +31,27 @@ const prose = (most: number): z.ZodString =>
 /** Measures how a topology mixes vectors, without training: rounds of exact averaging of normal random vectors. */
 const mixing = z.strictObject({
   topology: fixedGraphOr(topologyKinds),
-  /** Of `groups`: peers of a group. */
+  /** The number of peers in a group, for the topology `groups`. */
   size: z.int().min(2).max(65_536).optional(),
-  /** Of `grid`: axes. */
+  /** The number of axes, for the topology `grid`. */
   dimensions: z.int().min(1).max(16).optional(),
-  /** Of `regions`: their number. Peers are assigned to them in turn. */
+  /** The number of regions, for the topology `regions`. Peers are assigned to them in turn. */
   regions: z.int().min(1).max(65_536).optional(),
-  /** Of `regions`: rounds from one exchange between leaders to the next. */
+  /** The averaging rounds from one exchange between leaders to the next, for the topology `regions`. */
   every: z.int().min(1).max(1_000_000).optional(),
   rounds: z.int().min(1).max(100_000).default(60),
-  /** Values of a peer's vector. */
+  /** The length of a peer's vector. */
   width: z.int().min(1).max(1_000_000).default(8),
   /** Share of the exchanges that fail. */
   failures: z.number().min(0).max(1).default(0),
 })
 
-/** Taken from a recorded run: the run directory of a peer or a swarm, or an events.jsonl. */
+/** Speeds or links that are taken from a recorded run: the run directory of a peer or a swarm, or an events.jsonl. */
 const trace = z.strictObject({ kind: z.literal('trace'), path: path() })
 
 /** The settings of a cell: for all cells at the top level, changed by arms and conditions. */
 const settings = {
-  /** Peers that start together. */
+  /** The number of peers that start together. */
   peers: z.int().min(1).max(65_536),
   /**
    * A run specification. Its `steps` are each peer's share of the tokens, which the cell counts exactly; with `tokens`, the peers
@@ -74,7 +74,7 @@ const settings = {
   ),
 }
 
-/** Checked after merging, because an arm may contain part of a setting. */
+/** Changed settings. They are checked only after merging, because an arm may contain part of a setting. */
 const changes = z.strictObject({
   peers: settings.peers.optional(),
   run: settings.run.optional(),
@@ -114,7 +114,7 @@ const arm = z.strictObject({
 
 export const experimentSchema = z.strictObject({
   name,
-  /** In one sentence. The report begins with its answer. */
+  /** The question, in one sentence. The report begins with its answer. */
   question: prose(300),
   /** What is compared, and how. */
   description: prose(2000).optional(),
@@ -122,7 +122,7 @@ export const experimentSchema = z.strictObject({
   command: prose(4000).optional(),
   /** What the answer compares. By default time to target if there is a target, else loss at equal tokens. */
   measure: prose(100).optional(),
-  /** Of the metric that `measure` names. By default higher, unless it is named like an error. */
+  /** Which way the metric that `measure` names is better. By default higher, unless it is named like an error. */
   better: z.enum(['higher', 'lower']).optional(),
   /** A condition with two of its labels. The answer then compares each arm under the second with itself under the first. */
   across: z.record(name, z.tuple([name, name])).optional(),
@@ -134,7 +134,10 @@ export const experimentSchema = z.strictObject({
   target: z.number().optional(),
   /** A simulated cell ends at the first measurement that reaches the target. Its schedule stays that of the whole run. */
   stopAtTarget: z.boolean().optional(),
-  /** Their number, from 1 on, or a list. The same for every arm, because differences are paired. */
+  /**
+   * The number of seeds, counted from 1, or a list of them. Every arm has the same seeds, because differences are
+   * paired.
+   */
   seeds: z.union([z.int().min(1).max(1000), z.array(z.int().min(0)).min(1).max(1000)]).default(5),
   /** Measurements over a run, spread evenly over its tokens. */
   samples: z.int().min(1).max(10_000).default(20),
@@ -151,7 +154,7 @@ export const experimentSchema = z.strictObject({
   tuning: z
     .strictObject({
       seed: z.int().min(0).default(1_000_000),
-      /** For every arm without candidates of its own. */
+      /** The candidates for every arm that has none of its own. */
       candidates: candidates.optional(),
     })
     .optional(),

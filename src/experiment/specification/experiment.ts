@@ -39,7 +39,7 @@ export interface Settings extends Omit<z.output<typeof settingsSchema>, 'run' | 
 export interface Program {
   command: string
   folder: string
-  /** Those of `run` that the experiment states, without the built-in trainer's defaults. */
+  /** The settings of `run` that the experiment states, without the built-in trainer's defaults. */
   settings: Readonly<Record<string, unknown>>
 }
 
@@ -50,9 +50,9 @@ type FindRecording = (path: string) => Recording
 export interface Treatment {
   arm: string
   conditions: Readonly<Record<string, string>>
-  /** One for each candidate of the arm; a single one without tuning. */
+  /** The settings for each candidate of the arm. Without tuning there is only one. */
   candidates: readonly Settings[]
-  /** Of each candidate, as written. */
+  /** The changes of each candidate, as written. */
   changes: readonly Changes[]
 }
 
@@ -60,16 +60,16 @@ export interface Experiment extends Omit<ExperimentDefinition, 'seeds' | 'arms' 
   seeds: readonly number[]
   arms: readonly string[]
   treatments: readonly Treatment[]
-  /** Those of arms that are not to run: the report has their cells that finished earlier. */
+  /** The treatments of arms that are not to run. The report includes their cells that finished earlier. */
   others?: readonly Treatment[]
-  /** The same for seeds that are not to run. */
+  /** The seeds that are not to run, whose earlier cells the report includes too. */
   otherSeeds?: readonly number[]
-  /** As it was written. */
+  /** The experiment's YAML, as it was written. */
   text: string
 }
 
 interface ParseExperimentInit {
-  /** @default there is none */
+  /** Finds the recorded runs that the experiment names. @default there are none */
   recordings?: FindRecording
   /** Settings of the run, with priority over those of every arm. @default none */
   overrides?: readonly Override[]
@@ -250,7 +250,7 @@ function contradiction(definition: ExperimentDefinition): Problem | undefined {
   )
 }
 
-/** A metric may have any name, so only what looks like a mistyped measure is refused before a cell has run. */
+/** Finds a mistyped measure. A metric may have any name, so nothing else is refused before a cell has run. */
 function unknownMeasure({ measure, better }: ExperimentDefinition): Problem | undefined {
   const { name } = measuredScore({ measure })
   if (/ to |equal\b|consensus|^loss at|[\n\t]/.test(name)) {
@@ -262,7 +262,7 @@ function unknownMeasure({ measure, better }: ExperimentDefinition): Problem | un
     : undefined
 }
 
-/** A script's scores may have any range. */
+/** Finds a target outside its measure's range. A script's scores may have any range. */
 function wrongTarget({ target, measure = 'loss', command }: ExperimentDefinition): Problem | undefined {
   const refused = (expected: string) => wrongValue(['target'], target, expected)
   if (target === undefined)

@@ -8,15 +8,18 @@ export const relativeLinksSchema = z.strictObject({
   kind: z.literal('relative'),
   /** Steps in which a link carries one byte a parameter. */
   stepsToSendInt8Model: z.number().min(1e-6).max(1e6),
-  /** Stated, not measured, so that all arms have the same links. @default that of `compute`; a `command` needs it */
+  /**
+   * The milliseconds of a step. They are stated, not measured, so that all arms have the same links.
+   * @default that of `compute`; a `command` needs it
+   */
   stepMs: z.number().min(1e-3).max(1e9).optional(),
-  /** Milliseconds one way. */
+  /** The one-way latency, in milliseconds. */
   latency: z.number().min(0).default(10),
 })
 
 export type RelativeLinks = z.output<typeof relativeLinksSchema>
 
-/** Other kinds of links stay as they are. */
+/** Turns relative links into uniform ones for a model's size. Other kinds of links stay as they are. */
 export function absoluteLinks(
   { links, compute }: { links: LinksInit | RelativeLinks; compute: ComputeTimeInit },
   parameters: number,

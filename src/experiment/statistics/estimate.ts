@@ -14,7 +14,7 @@ export interface Interval {
   readonly high: number
 }
 
-/** Undefined for no values. All values must be finite. */
+/** Estimates the mean of some values, which must all be finite. Returns undefined if there are none. */
 export function estimate(values: readonly number[]): Estimate | undefined {
   const count = values.length
   if (count === 0) return undefined
@@ -25,7 +25,7 @@ export function estimate(values: readonly number[]): Estimate | undefined {
   return { count, mean, interval: { low: mean - half, high: mean + half } }
 }
 
-/** The mean of the middle two of an even number of values; undefined for none. Accepts Infinity. */
+/** Returns the median: for an even count the mean of the middle two, and undefined for none. Values may be infinite. */
 export function median(values: readonly number[]): number | undefined {
   const sorted = values.toSorted((a, b) => a - b)
   const low = sorted[Math.floor((sorted.length - 1) / 2)]

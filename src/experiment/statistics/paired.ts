@@ -4,7 +4,7 @@ import { type Estimate, estimate } from './estimate.ts'
 export type BySeed = ReadonlyMap<number, number>
 
 export interface PairedDifference {
-  /** Of `value - baseline` over the seeds that have both; undefined if none has. */
+  /** The estimate of `value - baseline` over the seeds that have both; undefined if none has. */
   readonly estimate: Estimate | undefined
   /** Seeds without a value on one side or both, which the estimate leaves out. */
   readonly unpaired: readonly number[]
@@ -22,13 +22,13 @@ export function pairedDifference(values: BySeed, baseline: BySeed, seeds: readon
   return { estimate: estimate(differences), unpaired }
 }
 
-/** `inconclusive`: these seeds do not decide. */
+/** The result of a test for non-inferiority. `inconclusive` means that these seeds do not decide. */
 export type Verdict = 'non-inferior' | 'inferior' | 'inconclusive'
 
 /**
  * Non-inferior: the whole 95% interval of the difference lies below the margin; inferior: the whole of it lies above.
  * A seed that is missing on either side rules out non-inferiority, because failed runs are rarely the best ones.
- * @param margin in the unit of the difference, > 0, declared before the runs
+ * @param margin a positive margin in the difference's unit, which was declared before the runs
  */
 export function verdict({ estimate, unpaired }: PairedDifference, margin: number): Verdict {
   if (!estimate?.interval) return 'inconclusive'

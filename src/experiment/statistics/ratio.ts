@@ -3,7 +3,7 @@ import { type Estimate, estimate } from './estimate.ts'
 /** A measurement, or a lower bound of it if the run ended first. */
 export interface Censored {
   readonly value: number
-  /** The true value is greater than `value`. */
+  /** Whether the true value is greater than `value`. */
   readonly censored: boolean
 }
 

@@ -18,7 +18,7 @@ export function valueAt(series: readonly Point[], x: number): number | undefined
   return finite(before.y + ((after.y - before.y) * (x - before.x)) / (after.x - before.x))
 }
 
-/** By bisection: series may have many points, and figures read many places. */
+/** Returns the index of the first point beyond `x`. It bisects: series may be long, and figures read many places. */
 function firstBeyond(series: readonly Point[], x: number): number {
   let low = 0
   let high = series.length

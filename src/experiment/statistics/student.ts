@@ -16,9 +16,9 @@ function centralProbability(t: number, degrees: number): number {
 }
 
 /**
- * The t with P(|T| <= t) = `confidence`: half the width of a two-sided interval, in standard errors.
- * @param degrees of freedom, a whole number >= 1
- * @param confidence in (0, 1)
+ * Returns the t with P(|T| <= t) = `confidence`: half the width of a two-sided interval, in standard errors.
+ * @param degrees the degrees of freedom, a whole number >= 1
+ * @param confidence a probability in (0, 1)
  */
 export function studentQuantile(degrees: number, confidence = 0.95): number {
   if (!Number.isSafeInteger(degrees) || degrees < 1)

@@ -3,7 +3,7 @@ import type { MeasuredLinks } from '../../network/simulation/links.ts'
 import type { ObservedExchange, PeerTrace } from './peer-trace.ts'
 
 interface Line {
-  /** Milliseconds one way. */
+  /** The one-way latency, in milliseconds. */
   latency: number
   /** Megabits a second. */
   bandwidth: number
@@ -27,9 +27,11 @@ const PAIR_OBSERVATIONS = 20
 const STEPS_AWAITED = 1
 /** Sizes that differ by a smaller factor cannot separate latency from bandwidth. */
 const DISTINCT = 2
-/** If all exchanges have one size: from this many bytes on, their time counts as bandwidth; below, as latency. */
+/**
+ * If all exchanges have one size, their time counts as bandwidth from this many bytes on, and below that as latency.
+ */
 const LARGE = 64 * 1024
-/** Assumed without any usable exchange. */
+/** The link that is assumed without any usable exchange. */
 const UNKNOWN: Line = { latency: 0.1, bandwidth: 10_000 }
 const MOST_BANDWIDTH = 1_000_000
 /** A bit a millisecond is a kilobit a second. */
@@ -74,7 +76,7 @@ export function estimateLinks(traces: readonly PeerTrace[]): MeasuredLinks {
   }
 }
 
-/** Each round with the duration of the peer that waited least: the last to arrive. */
+/** Returns each averaging round with the duration of the peer that waited least, which is the last to arrive. */
 function roundsOf(traces: readonly PeerTrace[]): Observation[] {
   const messages = 2 * Math.max(1, traces.length - 1)
   const rounds = new Map<string, Observation>()
@@ -137,7 +139,7 @@ function meanWait(traces: readonly PeerTrace[]): number {
   return sum > 0 ? squares / (2 * sum) : 0
 }
 
-/** @param slope milliseconds a byte */
+/** Converts a slope in milliseconds a byte to a bandwidth in megabits a second. */
 function megabits(slope: number): number {
   return slope > 0 ? Math.min(MOST_BANDWIDTH, 8 / slope / KILO) : MOST_BANDWIDTH
 }

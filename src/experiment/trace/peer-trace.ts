@@ -7,19 +7,19 @@ import { readEvents } from '../../run/records/read-events.ts'
 export interface PeerTrace {
   /** The peer's id. */
   readonly peer: string
-  /** When it began to train, in milliseconds since the Unix epoch. */
+  /** When the peer began to train, in milliseconds since the Unix epoch. */
   readonly began: number
   /** Milliseconds of each step: see `duration`. */
   readonly steps: readonly number[]
   readonly exchanges: readonly ObservedExchange[]
 }
 
-/** A successful exchange, as its initiator recorded it; or a round of all peers. */
+/** A successful exchange, as its initiator recorded it, or an averaging round of all peers. */
 export interface ObservedExchange {
-  /** The same on all sides. */
+  /** An id that is the same on all sides. */
   readonly id: string
   readonly kind: 'pairwise' | 'round'
-  /** Undefined for a round, which has several. */
+  /** The partner's id. Undefined for an averaging round, which has several. */
   readonly partner: string | undefined
   readonly bytes: number
   readonly ms: number
@@ -27,7 +27,7 @@ export interface ObservedExchange {
 
 /** Share of a log's lines that may be damaged: a crash leaves half a line. */
 const TOLERATED_DAMAGE = 0.01
-/** How the ids of rounds begin, in which a peer exchanges with several others at once. */
+/** How the ids of averaging rounds begin, in which a peer exchanges with several others at once. */
 const ROUND = 'round-'
 /** Least milliseconds of a step: clocks are coarse. */
 const LEAST_MS = 0.001
@@ -63,9 +63,9 @@ export function unusable(path: string, why: string): MurmurError {
 /** The time between the ends of two steps, in milliseconds. */
 interface Gap {
   step: number
-  /** Neither in the step nor in rounds. */
+  /** The time that went into neither the step nor averaging rounds. */
   pause: number
-  /** A model was evaluated in the pause. */
+  /** Whether a model was evaluated in the pause. */
   evaluated: boolean
 }
 

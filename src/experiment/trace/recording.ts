@@ -33,7 +33,7 @@ export async function readRecording(path: string, signal?: AbortSignal): Promise
   return recordingOf(traces)
 }
 
-/** @param traces in the order in which simulated peers take them, at least one */
+/** Builds a recording. @param traces at least one trace, in the order in which simulated peers take them */
 export function recordingOf(traces: readonly PeerTrace[]): Recording {
   const first = Math.min(...traces.map(({ began }) => began))
   return {
@@ -46,7 +46,7 @@ export function recordingOf(traces: readonly PeerTrace[]): Recording {
   }
 }
 
-/** In the natural order of their names: peer-2 before peer-10. */
+/** Finds the event logs below a path, in the natural order of their names: peer-2 before peer-10. */
 async function findLogs(path: string): Promise<string[]> {
   try {
     if ((await stat(path)).isFile()) return [path]
