@@ -1,7 +1,10 @@
 /** `localStorage` is shared by all tabs, for good; `sessionStorage` is one tab's, until it is closed. */
 type Place = 'localStorage' | 'sessionStorage'
 
-/** What this browser remembers. It may forbid storage: then things hold until the page is left. */
+/**
+ * Returns the value that this browser has stored under a key. Where storage is forbidden, values last until the page is
+ * left.
+ */
 export function recall(key: string, place: Place = 'localStorage'): string | undefined {
   try {
     return window[place].getItem(key) ?? undefined
@@ -14,6 +17,6 @@ export function remember(key: string, value: string, place: Place = 'localStorag
   try {
     window[place].setItem(key, value)
   } catch {
-    // See above.
+    // The browser forbids storage, or has no room. The value then lasts until the page is left.
   }
 }

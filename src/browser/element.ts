@@ -1,6 +1,6 @@
 type Attributes = Readonly<Record<string, string | number | boolean | undefined>>
 
-/** A new element. Text goes in as text: no peer's name or message becomes markup. */
+/** Creates an element. Strings are inserted as text, so that no peer's name or message becomes markup. */
 export function element<K extends keyof HTMLElementTagNameMap>(
   tag: K,
   attributes: Attributes = {},
@@ -12,7 +12,7 @@ export function element<K extends keyof HTMLElementTagNameMap>(
   return made
 }
 
-/** `true` stands for an empty attribute, `false` and undefined for none. */
+/** Sets an element's attributes. `true` gives an empty attribute; `false` and undefined remove it. */
 export function setAttributes(target: Element, attributes: Attributes): void {
   for (const [name, value] of Object.entries(attributes)) {
     if (value === undefined || value === false) target.removeAttribute(name)
@@ -25,12 +25,12 @@ export function setText(target: Element, text: string): void {
   if (target.textContent !== text) target.textContent = text
 }
 
-/** Messages mark commands with backticks, which a page shows as code. All of the message stays text. */
+/** Splits a message into text and code, at the backticks that mark its commands. None of it becomes markup. */
 export function withCode(message: string): (Node | string)[] {
   return message.split(/`([^`]+)`/).map((text, i) => (i % 2 === 1 ? element('code', {}, text) : text))
 }
 
-/** Like `setText`, for a message that may mark commands. */
+/** Sets an element's text like `setText`, and shows the commands that the message marks with backticks as code. */
 export function setMessage(target: Element, message: string): void {
   const next = element('span', {}, ...withCode(message))
   if (target.textContent !== next.textContent) target.replaceChildren(...next.childNodes)
@@ -43,7 +43,7 @@ export function byId<E extends Element>(id: string, kind: abstract new () => E):
   return found
 }
 
-/** One of `icons.svg`. */
+/** Creates the icon that has this name in `icons.svg`. */
 export function icon(name: string): SVGSVGElement {
   const svg = document.createElementNS(SVG, 'svg')
   setAttributes(svg, { class: 'icon', 'aria-hidden': 'true' })

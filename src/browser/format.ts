@@ -8,7 +8,7 @@ function isNumber(value: Maybe): value is number {
   return value !== null && value !== undefined && Number.isFinite(value)
 }
 
-/** 950, 12.3k, 4.56M */
+/** Abbreviates a count, as in 950, 12.3k or 4.56M. */
 export function count(value: Maybe): string {
   if (!isNumber(value)) return NONE
   if (Math.abs(value) < 1000) return String(Math.round(value))
@@ -17,7 +17,7 @@ export function count(value: Maybe): string {
   return `${scaled.toPrecision(3)}${unit}`
 }
 
-/** With all its digits and a mark between thousands. */
+/** Formats a whole number with all its digits, and commas between thousands. */
 export function whole(value: Maybe): string {
   return isNumber(value) ? Math.round(value).toLocaleString('en') : NONE
 }
@@ -38,7 +38,7 @@ export function loss(value: Maybe): string {
   return isNumber(value) ? value.toFixed(4) : NONE
 }
 
-/** A task's own metric may have any scale, so it gets four significant digits. */
+/** Formats a score with four significant digits, because a task's own metric may have any scale. */
 export function score(value: Maybe): string {
   return isNumber(value) ? String(Number(value.toPrecision(4))) : NONE
 }
@@ -47,14 +47,14 @@ export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
-/** Three significant digits: for quantities of any size. */
+/** Formats a quantity of any size with three significant digits. */
 export function quantity(value: Maybe): string {
   if (!isNumber(value)) return NONE
   if (value !== 0 && Math.abs(value) < 0.001) return value.toExponential(1)
   return Math.abs(value) >= 1000 ? count(value) : String(Number(value.toPrecision(3)))
 }
 
-/** 0% and 100% are nothing and all: what is near them has a decimal. */
+/** Formats a share as a percentage. Only none and all give 0% and 100%; shares near them get a decimal. */
 export function percent(share: Maybe): string {
   if (!isNumber(share)) return NONE
   if (share <= 0 || share >= 1) return `${Math.round(share * 100)}%`
@@ -62,7 +62,7 @@ export function percent(share: Maybe): string {
   return `${(thousandths / 10).toFixed(thousandths < 100 || thousandths > 900 ? 1 : 0)}%`
 }
 
-/** 12 ms, 1.3 s, 2 min 5 s, 3 h 2 min */
+/** Formats a duration, as in 12 ms, 1.3 s, 2 min 5 s or 3 h 2 min. */
 export function duration(ms: Maybe): string {
   if (!isNumber(ms)) return NONE
   if (ms < 999.5) return `${ms < 10 ? Number(ms.toPrecision(2)) : Math.round(ms)} ms`
@@ -73,7 +73,7 @@ export function duration(ms: Maybe): string {
   return `${Math.floor(whole / 3600)} h ${Math.floor((whole % 3600) / 60)} min`
 }
 
-/** 0:07, 12:40, 3:02:10, 2 d 3:02:10 */
+/** Formats elapsed time, as in 0:07, 12:40, 3:02:10 or 2 d 3:02:10. */
 export function stopwatch(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000))
   const [days, hours, minutes] = [
@@ -86,12 +86,12 @@ export function stopwatch(ms: number): string {
   return `${days === 0 ? '' : `${days} d `}${short}:${two(seconds % 60)}`
 }
 
-/** Wall-clock time in the reader's zone: 14:03:59 */
+/** Formats a wall-clock time in the reader's zone, as in 14:03:59. */
 export function clock(time: Maybe): string {
   return isNumber(time) ? new Date(time).toLocaleTimeString('en-GB') : NONE
 }
 
-/** 14:03, with the date if it is not that of `now`. */
+/** Formats a time as 14:03, and adds the date if it is not that of `now`. */
 export function dayTime(time: number, now: number): string {
   const date = new Date(time)
   const short = clock(time).slice(0, 5)
@@ -99,7 +99,7 @@ export function dayTime(time: number, now: number): string {
   return `${short} on ${date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })}`
 }
 
-/** How long before a moment, in its largest unit: "now", "3 s ago", "2 min ago", "5 h ago". */
+/** Says how long before `now` a time was, in its largest unit: "now", "3 s ago", "2 min ago", "5 h ago". */
 export function ago(time: number, now: number): string {
   const seconds = Math.floor((now - time) / 1000)
   if (seconds < 1) return 'now'

@@ -4,7 +4,7 @@ type Choice = 'auto' | 'light' | 'dark'
 
 const KEY = 'murmuration-theme'
 
-/** Light, dark, or the system's theme; remembered in this browser. */
+/** Lets a select element choose the light, dark or system theme, and remembers the choice in this browser. */
 export function themeSwitch(select: HTMLSelectElement, changed: () => void): void {
   const apply = (choice: Choice) => {
     if (choice === 'auto') delete document.documentElement.dataset.theme

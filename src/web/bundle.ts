@@ -39,10 +39,12 @@ export async function bundle(more: Readonly<Record<string, string>> = {}): Promi
   return new Map(outputFiles.map(({ path, contents }) => [path.slice(folder.length), contents]))
 }
 
-/** Its process would keep 150 MB for as long as this one runs. Bundles that are still being made fail. */
+/**
+ * Ends esbuild's process, which would hold 150 MB for as long as this one runs. Bundles that are still being made fail.
+ */
 export const endBundler = stop
 
-/** ONNX Runtime loads them by name: the build for the processor, and the one for WebGPU in any browser. */
+/** The builds of ONNX Runtime, which it loads by name: one for the processor, and one for WebGPU in any browser. */
 const RUNTIME = ['ort-wasm-simd-threaded', 'ort-wasm-simd-threaded.asyncify']
 
 /** Where the files of ONNX Runtime are, by their path below the page. */

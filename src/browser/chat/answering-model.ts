@@ -2,12 +2,16 @@ import type { Origin } from './origin.ts'
 
 /** The model of a chat page, wherever it computes. It takes the requests of OpenAI's API. */
 export interface AnsweringModel {
-  /** @throws Refused; `TypeError` if what answers is gone */
+  /**
+   * Asks which model answers.
+   * @throws Refused if the request is refused; `TypeError` if the model cannot be reached
+   */
   describe(): Promise<ServedModel>
   /**
    * Yields an answer as it is written.
-   * @param path of the API, such as `/v1/completions` @param question its fields
-   * @throws Refused; the signal's reason; `TypeError` if what answers is gone
+   * @param path the API's route, such as `/v1/completions`
+   * @param question the fields of the request's body
+   * @throws Refused; the signal's reason; `TypeError` if the model cannot be reached
    */
   ask(path: ApiPath, question: object, signal: AbortSignal): AsyncGenerator<Piece>
 }
@@ -17,12 +21,14 @@ export type ApiPath = '/v1/chat/completions' | '/v1/completions'
 /** A model in the list that the server gives. */
 export interface ServedModel {
   readonly id: string
-  /** Tokens that it reads and writes. */
+  /** The most tokens that a prompt and its answer may have together. */
   readonly context_length?: number
   readonly parameters?: number
-  /** Whether it was taught to answer. */
+  /** Whether the model has a chat template, and so was trained to answer questions. */
   readonly chat_template?: boolean
-  /** When a larger model writes, unless a question says otherwise; undefined where there is none. */
+  /**
+   * The default policy for escalating to a larger model, which a request may override. Undefined without such a model.
+   */
   readonly escalate?: string
 }
 
@@ -32,7 +38,7 @@ export interface Piece {
   readonly ending?: 'stop' | 'length' | undefined
   readonly tokens?: number | undefined
   readonly origin?: Origin | undefined
-  /** The whole answer as a larger model has it, if it disagrees. */
+  /** The larger model's version of the whole answer, if that model disagrees. */
   readonly correction?: string | undefined
 }
 

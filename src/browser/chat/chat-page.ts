@@ -20,7 +20,7 @@ import { write } from './writing.ts'
 
 const KEY = 'murmuration-conversation'
 
-/** A conversation with a model. It stays in the browser's tab. */
+/** Creates the chat page, which holds one conversation with a model. The conversation stays in the browser's tab. */
 export function chatPage(answering: AnsweringModel): { start(): void } {
   let model: ServedModel | undefined
   let conversation: Conversation = parseConversation(recall(KEY, 'sessionStorage'))
@@ -64,8 +64,8 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
   }
 
   /**
-   * Lets the model answer the last turn, or write on where its answer ends.
-   * @param shorten lets it read only the end of a long text
+   * Lets the model answer the last turn, or continue where its answer ends.
+   * @param shorten whether to send only the end of a long text
    */
   async function answer(turn: Turn, shorten = turn.answer !== ''): Promise<void> {
     const own = new AbortController()

@@ -6,21 +6,21 @@ export interface ComposerEvents {
   stop(): void
 }
 
-/** Where the visitor writes, and chooses how the model does. */
+/** The form in which the visitor writes a prompt and chooses how the model answers. */
 export interface Composer {
-  /** @param writing whether there is something to stop */
+  /** Updates the form. @param writing whether an answer is being written, which the visitor can stop */
   show(writing: boolean): void
-  /** Offers to continue texts as well as to chat. @param first what to begin with */
+  /** Offers to continue texts as well as to chat. @param first the kind that is selected at first */
   offerText(first: Kind): void
-  /** Offers the help of larger models. @param usual when they help unless the visitor says otherwise */
+  /** Offers escalation to larger models. @param usual the policy that applies unless the visitor chooses another */
   offerLarger(usual: string): void
   /** Puts a text back to be edited. */
   edit(text: string, kind: Kind): void
-  /** Of the API's requests. */
+  /** Returns the visitor's choices as fields of an API request. */
   settings(): { temperature: number; top_p: number; max_tokens: number | undefined; escalate: string | undefined }
 }
 
-/** Leaves out the improbable tokens, one of which is enough to lead a small model astray. */
+/** Nucleus sampling leaves out the improbable tokens, one of which is enough to lead a small model astray. */
 const TOP_P = 0.9
 
 const PLACEHOLDERS = { chat: 'Ask something', text: 'Begin a text' } as const

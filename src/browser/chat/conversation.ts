@@ -6,30 +6,33 @@ export interface Turn {
   readonly kind: Kind
   readonly question: string
   readonly answer: string
-  /** What a larger model has corrected. */
+  /** The first version of an answer that a larger model has corrected. */
   readonly draft?: string
-  /** What a larger model did. */
+  /** A line that says what a larger model did for this answer. */
   readonly origin?: string
-  /** Undefined while the model writes, and if it failed. */
+  /** The answer's length and speed. Undefined while the model writes, and if it failed. */
   readonly figures?: Figures
 }
 
-/** How an answer came, as the visitor saw it. Of a text that was continued several times: the newest continuation. */
+/**
+ * An answer's length and speed, as the visitor saw them. For a text that was continued several times, they describe the
+ * newest continuation.
+ */
 export interface Figures {
   readonly tokens: number
   readonly characters: number
   readonly firstMs: number | undefined
-  /** After the first token. */
+  /** The speed after the first token. */
   readonly tokensPerSecond: number | undefined
-  /** `length`: at the most tokens that were asked for, or that the model has room for. */
+  /** Why the answer ended. `length` means that it reached the requested number of tokens, or the end of the context. */
   readonly ending: 'complete' | 'length' | 'stopped'
-  /** Characters that the model read, where these are only the end of the text. */
+  /** How many characters the model read, if it got only the end of the text. */
   readonly read?: number
 }
 
 export interface Conversation {
   readonly turns: readonly Turn[]
-  /** The model no longer reads the turns before this one. */
+  /** The index of the first turn that the model still reads. */
   readonly from: number
 }
 
@@ -56,8 +59,8 @@ export function withLast({ turns, from }: Conversation, last: Turn): Conversatio
 }
 
 /**
- * As much of a text's end as leaves the model half of its room; a short text is whole.
- * @param context tokens that the model reads and writes
+ * Returns as much of a text's end as fits half of the model's context. A short text is returned whole.
+ * @param context the model's context length, in tokens
  */
 export function endOfText({ question, answer, figures }: Turn, context: number): string {
   const text = question + answer
@@ -67,7 +70,7 @@ export function endOfText({ question, answer, figures }: Turn, context: number):
   return text.slice(-most).replace(/^\S*\s+(?=\S)/, '') // from a whole word on
 }
 
-/** Reads what the browser kept. Anything else than a conversation is none. */
+/** Parses the conversation that the browser stored. Anything invalid gives an empty conversation. */
 export function parseConversation(kept: string | undefined): Conversation {
   try {
     const { turns, from } = JSON.parse(kept ?? '') as Conversation

@@ -5,7 +5,7 @@ export interface Origin {
   readonly peer?: string
   readonly escalated: boolean
   readonly reason?: 'asked' | 'question' | 'confidence' | 'context' | 'failure'
-  /** Why a larger model did not help. */
+  /** Why a larger model could not help, if it could not. */
   readonly unavailable?: string
   readonly confirmed?: boolean
   readonly checked_by?: string
@@ -19,7 +19,7 @@ const REASONS = {
   failure: 'as this model failed',
 } as const
 
-/** One line about what a larger model did; nothing if none was asked. */
+/** Returns one line about what a larger model did, or an empty string if none was asked. */
 export function originText({ answered_by, confirmed, escalated, reason, checked_by, unavailable }: Origin): string {
   if (unavailable !== undefined) return `This model answered alone. ${unavailable}`
   if (confirmed !== undefined) return `${confirmed ? 'Confirmed' : 'Corrected'} by ${checked_by}`

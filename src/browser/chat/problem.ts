@@ -9,7 +9,10 @@ export interface Problem {
   readonly way: Way
 }
 
-/** One clear line for whatever went wrong. @param tooLong what to do about a prompt that is too long */
+/**
+ * Turns any error into one clear line for the visitor.
+ * @param tooLong the remedy to offer for a prompt that is too long
+ */
 export function problemOf(error: unknown, tooLong: Way): Problem {
   if (!(error instanceof Refused)) {
     return { text: 'The server does not answer. What was written stays here.', way: 'again' }

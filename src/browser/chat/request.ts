@@ -5,13 +5,13 @@ import { type Conversation, endOfText, messagesOf } from './conversation.ts'
 export interface Request {
   readonly path: ApiPath
   readonly fields: object
-  /** Characters of a text that it carries, where these are only its end. */
+  /** How many characters of a text the request carries, if it carries only the text's end. */
   readonly read?: number
 }
 
 /**
- * Asks for an answer to the last turn of a conversation, or for more of a text.
- * @param shorten sends only the end of a long text
+ * Builds the request for an answer to the last turn of a conversation, or for more of a text.
+ * @param shorten whether to send only the end of a long text
  */
 export function requestFor(conversation: Conversation, model: ServedModel, shorten: boolean): Request {
   const turn = conversation.turns.at(-1)!

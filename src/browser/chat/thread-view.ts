@@ -2,10 +2,10 @@ import { byId, element } from '../element.ts'
 import type { Conversation } from './conversation.ts'
 import { type TurnEvents, type TurnState, type TurnView, turnView } from './turn-view.ts'
 
-/** Pixels from the end of the page within which it follows what is written. */
+/** The page scrolls along with new text while the visitor is within this many pixels of its end. */
 const NEAR = 120
 
-/** All turns of the conversation, one below the other. `last` is the state of the last one. */
+/** Shows all turns of the conversation, one below the other. `last` is the state of the last turn. */
 export function threadView(events: TurnEvents): { show(conversation: Conversation, last: TurnState): void } {
   const place = byId('thread', HTMLElement)
   const unread = element('p', { class: 'unread' }, 'The model reads only what follows.')

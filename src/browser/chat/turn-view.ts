@@ -65,14 +65,14 @@ function button(text: string, click: () => void): HTMLButtonElement {
   return made
 }
 
-/** A browser offers its clipboard only to secure addresses, such as those of this machine. */
+/** Copies an element's text. A browser offers its clipboard only to secure addresses, such as those of this machine. */
 async function copy(from: HTMLElement): Promise<void> {
   if (navigator.clipboard) return await navigator.clipboard.writeText(from.textContent)
   getSelection()?.selectAllChildren(from)
   document.execCommand('copy')
 }
 
-/** 41 tokens, 23 per second, the first after 180 ms */
+/** Describes an answer, as in "41 tokens, 23 per second, first token after 180 ms". */
 function figuresText({ tokens, tokensPerSecond, firstMs, ending, read }: Figures): string {
   const speed = tokensPerSecond === undefined ? [] : [`${quantity(tokensPerSecond)} per second`]
   const first = firstMs === undefined ? [] : [`first token after ${duration(firstMs)}`]

@@ -1,6 +1,6 @@
 import type { Figures } from './conversation.ts'
 
-/** Measures how an answer comes. */
+/** Measures how soon and how fast the pieces of an answer arrive. */
 export class TypingSpeed {
   readonly #now: () => number
   readonly #began: number
@@ -9,7 +9,7 @@ export class TypingSpeed {
   #pieces = 0
   #characters = 0
 
-  /** @param now milliseconds from any moment on */
+  /** @param now returns the time in milliseconds since any fixed moment */
   constructor(now: () => number) {
     this.#now = now
     this.#began = now()
@@ -22,7 +22,10 @@ export class TypingSpeed {
     this.#characters += text.length
   }
 
-  /** @param tokens as the server counted them; an answer that was stopped has as many as pieces, or a few more */
+  /**
+   * Returns the figures of the answer once it has ended.
+   * @param tokens the server's count. A stopped answer has none, so its pieces are counted, which may be a few too few.
+   */
   figures(ending: Figures['ending'], tokens = this.#pieces): Figures {
     const first = this.#first
     const seconds = first === undefined ? 0 : (this.#last - first) / 1000

@@ -5,8 +5,8 @@ import type { Request } from './request.ts'
 import { TypingSpeed } from './typing-speed.ts'
 
 /**
- * Lets the model write at the end of a turn's answer. The signal ends it there.
- * @param onPiece hears of the turn with each piece that comes
+ * Lets the model write at the end of a turn's answer. If the signal fires, the answer ends where it is.
+ * @param onPiece is called with the updated turn after each piece
  * @throws Refused; what `fetch` throws if the server is gone
  */
 export async function write(

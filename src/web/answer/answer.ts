@@ -8,7 +8,7 @@ import type { AnswerPart, AskModel } from '../api/answer-protocol.ts'
 
 const questions = { '/v1/chat/completions': chatQuestion, '/v1/completions': completionQuestion }
 
-/** Nobody counts on this device. */
+/** A meter that does nothing, because this device collects no metrics. */
 const meter: AnswerMeter = { token() {}, end() {} }
 
 /** Answers a question as `murmur serve` does. */

@@ -6,11 +6,13 @@ const MEMORY = 6
 interface Device {
   /** Bytes of memory that a page may take. */
   free: number
-  /** Whether its person asked the browser to load little. */
+  /** Whether the device's user asked the browser to load little. */
   savesData: boolean
 }
 
-/** The most exact file that suits a device, or the smallest. @param files the largest first */
+/**
+ * Returns the most exact file that suits a device, or else the smallest. @param files the offered files, largest first
+ */
 export function fittingFile(files: readonly OfferedFile[], { free, savesData }: Device): OfferedFile {
   const fitting = savesData ? undefined : files.find(({ bytes }) => bytes * MEMORY <= free)
   return fitting ?? files.at(-1)!

@@ -8,13 +8,16 @@ const CACHE = 'murmur-model'
 const DESCRIPTION = '/model.json'
 const FILE = '/model'
 
-/** Milliseconds in which the server must answer: it may have to write the file first. Where one is kept, nobody waits for that. */
+/**
+ * The milliseconds in which the server must answer: it may have to write the file first. A browser with a cached model
+ * waits less.
+ */
 const ANSWER_MS = 60_000
 const NEWER_MS = 10_000
 /** Bytes a millisecond below which a download is given up. */
 const SLOWEST = 20
 
-/** What the browser keeps beside a file. */
+/** What the browser caches beside a model's file. */
 interface KeptDescription extends OfferedFile {
   name: string
 }
@@ -22,14 +25,14 @@ interface KeptDescription extends OfferedFile {
 interface KeptModel {
   name: string
   blob: Blob
-  /** The server did not answer. */
+  /** Whether the server did not answer. */
   isOffline: boolean
 }
 
 /**
- * The model that the page's server offers. The browser keeps it, where it lets pages keep anything: it is loaded again only if the server
- * has another one, and opens without a network.
- * @param onProgress called at most ten times a second
+ * Returns the model that the page's server offers. The browser caches it, if it lets pages cache anything: it is then
+ * loaded again only if the server has another one, and opens without a network.
+ * @param onProgress is called at most ten times a second
  * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`
  */
 export async function keptModel(onProgress: (received: number, bytes: number) => void): Promise<KeptModel> {
@@ -52,11 +55,14 @@ async function keep(cache: Cache, offered: KeptDescription, blob: Blob): Promise
   await cache.put(DESCRIPTION, Response.json(offered))
 }
 
-/** @param known what the browser has kept: it is enough where the server cannot be reached */
+/**
+ * Asks the server which model it offers. @param known the cached model, which serves if the server cannot be reached
+ */
 async function offeredModel(
   known: KeptDescription | undefined,
 ): Promise<{ offered: KeptDescription; isOffline: boolean }> {
   const signal = AbortSignal.timeout(known ? NEWER_MS : ANSWER_MS)
+  // A failed request means that the server cannot be reached, for which the cached model may serve.
   const response = await fetch(DESCRIPTION, { cache: 'no-store', signal }).catch(() => undefined)
   const isOffline = response === undefined
   if (response?.ok) {
@@ -73,12 +79,13 @@ async function offeredModel(
 }
 
 async function load(offered: OfferedFile, onProgress: (received: number, bytes: number) => void): Promise<Blob> {
+  // A broken download gets the same advice below as a damaged one.
   const blob = await receive(offered, onProgress).catch(() => undefined)
   if (blob) return blob
   throw new MurmurError({ code: 'MODEL_MISMATCH', message: "The model's download was incomplete: load it again" })
 }
 
-/** Undefined if it is another one. */
+/** Downloads a model's file. Returns undefined if it does not have the expected hash. */
 async function receive(
   { bytes, sha256 }: OfferedFile,
   onProgress: (received: number, bytes: number) => void,

@@ -14,14 +14,14 @@ interface LongEvent extends Event {
 
 interface RequestEvent extends LongEvent {
   request: Request
-  /** Who asks. */
+  /** The id of the page or worker that makes the request. */
   clientId: string
   /** The page or worker that begins with the answer. */
   resultingClientId: string
   respondWith(answer: Promise<Response>): void
 }
 
-/** Pages and workers that began with a kept file: they ask no server for the others. */
+/** The pages and workers that began with a cached file. They ask no server for the other files. */
 const offline = new Set<string>()
 
 addEventListener('install', event => (event as LongEvent).waitUntil(keepNewest()))
@@ -43,13 +43,14 @@ async function answer({ request, clientId, resultingClientId }: RequestEvent): P
   const kept = await (await caches.open(CACHE)).match(request, { ignoreSearch: true, ignoreVary: true })
   if (!kept) return await fetch(request)
   const isOffline = request.mode !== 'navigate' && offline.has(clientId) // a page that is opened again asks anew
+  // If the server cannot be reached, the cached file answers.
   const fromServer = isOffline ? undefined : await fetch(request).catch(() => undefined)
   if (fromServer) return fromServer
   offline.add(resultingClientId || clientId)
   return kept
 }
 
-/** Keeps all files or, if one does not come, those that it has. */
+/** Caches the newest version's files. If one of them does not arrive, the earlier version stays. */
 async function keepNewest(): Promise<void> {
   const answer = await fetch(LIST, { cache: 'no-store' })
   if (!answer.ok) throw new TypeError(`The server answered ${answer.status}`)

@@ -15,7 +15,7 @@ import { BlobFile } from './blob-file.ts'
 /** Up to so many parameters a model is computed with float32 weights: as fast as with integers, and exact. */
 const SMALL = 4_000_000
 
-/** Bytes of keys and values: the runtime copies all of them for each token. */
+/** The most bytes of the KV cache, since the runtime copies all of it for each token. */
 const ROOM = 32 << 20
 
 /**

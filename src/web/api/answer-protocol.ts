@@ -3,7 +3,7 @@ import type { ErrorData } from '../../core/errors.ts'
 /** What a page tells the worker that writes with a model on this device. The first message is `OpenModel`. */
 export interface AskModel {
   path: '/v1/chat/completions' | '/v1/completions'
-  /** Fields of OpenAI's API. */
+  /** The request's fields, as in OpenAI's API. */
   question: object
   port: AnswerPort
 }
@@ -22,13 +22,13 @@ export interface OpenModel {
 
 /** What the worker tells its page until the model answers. */
 export type OpeningModel =
-  /** At most ten times a second. */
+  /** The download's progress, which is sent at most ten times a second. */
   | { type: 'loading'; received: number; bytes: number }
   /** `isOffline`: the page's server does not answer, and the browser had kept the model. */
   | { type: 'opened'; model: ModelOnDevice; isOffline: boolean }
   | { type: 'failed'; error: ErrorData }
 
-/** In the words of the API's list of models. */
+/** A model as the API's list of models describes it. */
 export interface ModelOnDevice {
   id: string
   context_length: number

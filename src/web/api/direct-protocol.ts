@@ -1,7 +1,7 @@
-/** By which a peer's worker asks its page for a WebRTC connection. */
+/** The message by which a peer's worker asks its page for a WebRTC connection. */
 export interface DirectMessage {
   type: 'connect'
-  /** For this connection alone. */
+  /** A port for this connection alone. */
   port: MessagePort
   iceServers: RTCIceServer[]
 }
@@ -12,7 +12,7 @@ export type DirectRequest =
   { type: 'describe'; offer?: string; gatheringMs: number } | { type: 'accept'; answer: string } | { type: 'close' }
 
 export type DirectReply =
-  /** Not open yet. */
+  /** The connection's data channel, which is not open yet. */
   | { type: 'channel'; channel: RTCDataChannel }
   | { type: 'description'; description: string }
   /** The connection failed, was lost, or cannot be made in this browser. */

@@ -2,7 +2,7 @@
 export interface PageInvitation {
   /** Id of the peer that serves the page. */
   peer: string
-  /** What others call it. */
+  /** The name by which others know that peer. */
   name: string
   /** What stands behind `#` in an invitation. Undefined for a bootstrap node, which belongs to no run. */
   admission?: string

@@ -8,6 +8,6 @@ export interface OfferedModel {
 /** `GET /model?sha256=` sends it, or 404 if there is a newer model. */
 export interface OfferedFile {
   bytes: number
-  /** In hexadecimal digits. */
+  /** The file's SHA-256, in hexadecimal digits. */
   sha256: string
 }

@@ -17,7 +17,7 @@ export type PageMessage =
 export type PeerMessage =
   | { type: 'run'; run: RunDescription }
   | { type: 'state'; state: PeerState; detail?: string }
-  /** At most once a second. */
+  /** The peer's progress, which is sent at most once a second. */
   | { type: 'progress'; progress: Progress }
   | { type: 'written'; text: string }
   /** The peer has ended; `look` begins anew. */
@@ -37,7 +37,7 @@ export interface JoinSettings {
   files: readonly File[]
 }
 
-/** What a person decides by. */
+/** What a person needs to know of a run to decide whether to join. */
 export interface RunDescription {
   id: string
   name: string
@@ -46,10 +46,10 @@ export interface RunDescription {
   model: { kind: string; parameters: number }
   /** Whether the run's text can be had; without it, the person needs files. */
   text: boolean
-  /** Bytes: to load before the first step; in memory while training. */
+  /** The bytes to load before the first step, and (in the next field) those in memory while training. */
   loadBytes: number
   memoryBytes: number
-  /** As few parts of a batch, computed one after the other, as fit into this device's memory. */
+  /** The fewest micro-batches with which a batch fits into this device's memory. */
   microBatches: number
   /** Estimated bytes sent and received in an hour. */
   hourlyBytes: number
@@ -60,11 +60,11 @@ export interface RunDescription {
 export interface Progress {
   /** Files and records that are left out, a line each. */
   skipped?: readonly string[]
-  /** That this peer made. */
+  /** The steps that this peer has made. */
   steps: number
   /** Mean training loss of the last steps; null before the first. */
   loss: number | null
-  /** Of the swarm's newest average, as its peers report it. */
+  /** The loss of the swarm's newest average, as its peers report it. */
   swarmLoss: number | null
   peers: number
   tokensPerSecond: number

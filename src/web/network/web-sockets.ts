@@ -1,7 +1,10 @@
 import type { Transport } from '@libp2p/interface'
 import { webSockets } from '@libp2p/websockets'
 
-/** libp2p resets a WebSocket with a code that browsers refuse to send: it would stay open. */
+/**
+ * libp2p's WebSocket transport, patched to close without a code. libp2p resets a socket with a code that browsers
+ * refuse to send, so it would stay open.
+ */
 export const resettableWebSockets: ReturnType<typeof webSockets> = components => {
   const transport = webSockets()(components) as Transport & { _connect(...dialled: unknown[]): Promise<WebSocket> }
   const connect = transport._connect.bind(transport)

@@ -25,7 +25,7 @@ export class Attendance {
     return this.#wanted
   }
 
-  /** Why it waits though the person wants it to train. */
+  /** Why the peer waits though the person wants it to train. */
   get hindrance(): Hindrance | undefined {
     return this.#wanted ? this.#hindrances.find(each => !this.#accepted.has(each)) : undefined
   }
@@ -35,30 +35,30 @@ export class Attendance {
     this.#settle()
   }
 
-  /** The person says that it may train all the same, until the page is closed. */
+  /** Records that the person allows training despite a hindrance, until the page is closed. */
   accept(hindrance: Hindrance): void {
     this.#accepted.add(hindrance)
     this.#settle()
   }
 
-  /** @param hindrances the weightiest first */
+  /** Sets the current hindrances, the weightiest first, and pauses or resumes the peer accordingly. */
   face(hindrances: readonly Hindrance[]): void {
     this.#hindrances = hindrances
     this.#settle()
   }
 
-  /** The peer has found the swarm. */
+  /** Is called when the peer has found the swarm. */
   arrive(): void {
     this.#stage = 'ready'
     this.#settle()
   }
 
-  /** The peer has ended, or begins anew. */
+  /** Is called when the peer has ended, or begins anew. */
   end(): void {
     this.#stage = 'away'
   }
 
-  /** The person has changed the settings: they hold from the next `join` on. */
+  /** Is called when the person has changed the settings, which apply from the next `join` on. */
   rejoin(): void {
     if (this.#stage === 'away') return
     this.#stage = 'ready'

@@ -7,7 +7,7 @@ const TURN = Math.PI * (3 - Math.sqrt(5))
 /** Milliseconds between two pictures. A bird moves about a pixel meanwhile. Without a GPU, 60 pictures a second take up to a core. */
 const FRAME_MS = 250
 
-/** One bird for each peer; the first is this device. They fly while it trains. */
+/** Draws one bird for each peer; the first is this device. They fly while it trains. */
 export class Birds {
   readonly #sky: SVGSVGElement
   #frames: ReturnType<typeof setInterval> | undefined

@@ -22,5 +22,6 @@ chatPage(model).start()
 
 /** Lets the browser open this page without its server. Browsers do so at secure addresses alone, and some in no private window. */
 async function keepPage(): Promise<void> {
+  // If the browser refuses, the page still works while its server answers.
   await navigator.serviceWorker?.register('/chat-offline.js', { scope: '/chat' }).catch(() => {})
 }

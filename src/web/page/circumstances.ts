@@ -1,6 +1,6 @@
 import type { Hindrance } from './attendance.ts'
 
-/** In Chromium alone, and there on secure pages. */
+/** The browser's battery API, which only Chromium has, and only on secure pages. */
 interface BatteryManager extends EventTarget {
   readonly charging: boolean
 }
@@ -64,7 +64,10 @@ export function watchCircumstances(hear: (hindrances: readonly Hindrance[]) => v
   look()
 }
 
-/** Phones suspend a page that nobody looks at. Chromium says so first (`freeze`), Safari and Firefox do not. */
+/**
+ * Whether this browser may suspend the page without notice. Phones suspend a page that nobody looks at. Chromium says
+ * so first (`freeze`), but Safari and Firefox do not.
+ */
 function sleepsUnannounced(): boolean {
   return !('onfreeze' in document) && matchMedia('(pointer: coarse)').matches
 }

@@ -8,9 +8,11 @@ import {
 import type { AnswerPart, AskModel, OpeningModel, OpenModel } from '../api/answer-protocol.ts'
 
 interface ModelEvents {
-  /** Bytes that have come, and all. */
+  /** Is called with the bytes that have arrived, and their total. */
   loading(received: number, bytes: number): void
-  /** @param isOffline whether the page's server does not answer: the browser had kept this model */
+  /**
+   * Is called once the model answers. @param isOffline whether it came from the cache, as the server does not answer
+   */
   opened(isOffline: boolean): void
 }
 

@@ -9,13 +9,17 @@ export function mostThreads(): number {
   return crossOriginIsolated ? (navigator.hardwareConcurrency ?? 1) : 1
 }
 
-/** Half of them leaves the device usable; a phone would become hot and slow down. */
+/**
+ * Returns the default number of threads: half of them, which leaves the device usable, and one on a phone, which would
+ * become hot and slow down.
+ */
 export function usualThreads(): number {
   return deviceKind() === 'phone' ? 1 : Math.max(1, Math.floor(mostThreads() / 2))
 }
 
 /** Whether the browser computes on a real GPU, and not on one that the processor imitates. */
 export async function hasGpu(): Promise<boolean> {
+  // A browser that refuses an adapter has no GPU to offer.
   const adapter = await navigator.gpu?.requestAdapter().catch(() => null)
   return adapter ? !adapter.info.isFallbackAdapter : false
 }

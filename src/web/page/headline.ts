@@ -4,7 +4,7 @@ import type { Hindrance } from './attendance.ts'
 import type { PageState } from './page-state.ts'
 
 interface Headline {
-  /** Before the run's name. */
+  /** The words before the run's name. */
   readonly lead: string
   readonly status: string
 }

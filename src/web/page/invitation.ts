@@ -2,7 +2,7 @@ import type { PageInvitation } from '../api/invitation.ts'
 
 const TIMEOUT_MS = 15_000
 
-/** @throws what `fetch` throws if the server is gone */
+/** Asks the page's server for its invitation. @throws what `fetch` throws if the server is gone */
 export async function fetchInvitation(): Promise<PageInvitation> {
   const response = await fetch('/invitation.json', { signal: AbortSignal.timeout(TIMEOUT_MS) })
   if (!response.ok) throw new TypeError(`The server answered ${response.status}`)

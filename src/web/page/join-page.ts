@@ -20,10 +20,10 @@ import { asked, newSession, type Session, told } from './session.ts'
 import { settingsForm } from './settings.ts'
 import { showWork } from './work.ts'
 
-/** After a failure that may pass. */
+/** How long to wait before trying again after a failure that may pass. */
 const RETRY_MS = 20_000
 
-/** From a link to a device that trains with the swarm. */
+/** Creates the page that leads from a link to a device that trains with the swarm. */
 export function joinPage(): { start(): void } {
   let session: Session = newSession
   let invitation: PageInvitation | undefined
@@ -69,7 +69,7 @@ export function joinPage(): { start(): void } {
     show()
   }
 
-  /** Trying again would not help: the person has to choose other files. */
+  /** Reports files that cannot be trained on. Trying again would not help: the person has to choose others. */
   function refuseFiles(reason: string): void {
     files.report(reason)
     void look()

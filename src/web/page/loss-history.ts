@@ -4,7 +4,7 @@ export interface LossPoint {
   readonly loss: number
 }
 
-/** As many as a phone has room to tell apart. */
+/** The most points, which are as many as a phone has room to tell apart. */
 const MOST = 240
 
 /** Adds a point. A full history keeps every second one, and so always spans the whole time. */

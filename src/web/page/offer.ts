@@ -4,7 +4,7 @@ import type { RunDescription } from '../api/page-protocol.ts'
 import { showFigures } from './figure-list.ts'
 import type { PageState } from './page-state.ts'
 
-/** What a person decides by, before anything is computed. */
+/** Shows what a person needs to know to decide whether to join, before anything is computed. */
 export function showOffer({ session: { state, run } }: PageState): void {
   byId('offer', HTMLElement).hidden = state !== 'ready'
   if (!run) return

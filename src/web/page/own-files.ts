@@ -6,11 +6,11 @@ const PROBE = 1 << 16
 
 export interface OwnFiles {
   readonly files: readonly File[]
-  /** Opens the browser's dialogue to choose some. */
+  /** Opens the browser's dialogue for choosing files. */
   choose(): void
-  /** Shows what the peer found when it read them. */
+  /** Shows the problem that the peer found when it read the files. */
   report(problem: string): void
-  /** @param shared whether the run's own text can be had too */
+  /** Shows the chosen files. @param shared whether the run's own text is available too */
   show(shared: boolean): void
 }
 
@@ -96,7 +96,7 @@ async function isText(file: File): Promise<boolean> {
   return start !== undefined && !start.includes(0)
 }
 
-/** Anywhere on the page: a file that misses a small target would replace the page. */
+/** Accepts drops anywhere on the page: a file that misses a small target would replace the page. */
 function acceptDrops(drop: (files: readonly File[]) => void): void {
   const hasFiles = (event: DragEvent) => event.dataTransfer?.types.includes('Files') === true
   const mark = (isOver: boolean) => document.body.classList.toggle('dropping', isOver)

@@ -7,7 +7,7 @@ export interface PeerWorker {
   tell(message: PageMessage): void
 }
 
-/** @param hear also hears of a worker that does not load or breaks */
+/** Starts the worker. @param hear receives its messages, and a failure if it does not load or breaks */
 export function startPeerWorker(hear: (message: PeerMessage) => void): PeerWorker {
   const worker = new Worker('/peer.js', { type: 'module', name: 'peer' })
   worker.addEventListener('message', ({ data }: MessageEvent<PeerMessage | DirectMessage>) => {

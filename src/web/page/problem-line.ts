@@ -8,7 +8,10 @@ const LABELS: Readonly<Record<Way, string>> = {
   none: '',
 }
 
-/** The line that says what went wrong, with a button that solves it. @param solve hears what the person pasted, if asked for it */
+/**
+ * Creates the line that says what went wrong, with a button that solves it.
+ * @param solve is called with the chosen remedy, and with what the person pasted, if asked for it
+ */
 export function problemLine(solve: (way: Way, pasted: string) => void): { show(problem: Problem | undefined): void } {
   const line = byId('problem', HTMLFormElement)
   const pasted = byId('invitation', HTMLInputElement)

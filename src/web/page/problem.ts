@@ -18,7 +18,7 @@ export const noInvitation: Problem = {
   way: 'give-invitation',
 }
 
-/** @param feature that the browser lacks */
+/** Describes the problem of a browser that lacks a feature. */
 export const oldBrowser = (feature: string): Problem => ({
   text: `This browser lacks ${feature}, without which a page cannot train. Open the link in a current browser, outside of its strictest mode.`,
   way: 'none',

@@ -20,6 +20,7 @@ export class ScreenLock {
 
   #settle(): void {
     const isNeeded = this.#wanted && !document.hidden && matchMedia('(pointer: coarse)').matches
+    // A browser may refuse the lock to save power. Training goes on while the screen stays on.
     if (isNeeded) this.#lock ??= navigator.wakeLock?.request('screen').catch(() => undefined)
     else {
       void this.#lock?.then(lock => lock?.release())

@@ -8,7 +8,7 @@ export interface Session {
   readonly detail?: string
   readonly run?: RunDescription
   readonly progress?: Progress
-  /** Of the swarm, while this page was open. */
+  /** The swarm's losses while this page was open. */
   readonly losses: readonly LossPoint[]
   /** What the model wrote last. */
   readonly sample?: string

@@ -11,7 +11,7 @@ export interface Settings {
   giveUpGpu(): boolean
 }
 
-/** The quiet corner: what others call this device, and what it computes with. This browser remembers it. */
+/** Creates the form for this device's name and what it computes with. The browser remembers both. */
 export function settingsForm(changed: () => void): Settings {
   const form = byId('settings-form', HTMLFormElement)
   const name = byId('peer-name', HTMLInputElement)
@@ -51,7 +51,7 @@ export function settingsForm(changed: () => void): Settings {
   }
 }
 
-/** The same server answers at https, where browsers allow a page more. */
+/** Links to the same server at https, where browsers allow a page more. */
 function showSecureLink(): void {
   byId('insecure', HTMLElement).hidden = isSecureContext
   byId('secure-link', HTMLAnchorElement).href = location.href.replace(/^http:/, 'https:')

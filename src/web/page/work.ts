@@ -40,7 +40,7 @@ function showCurve(losses: readonly LossPoint[]): void {
   setText(byId('loss-from', HTMLElement), ago(first.at, last.at))
 }
 
-/** In a square of 100: time to the right, the highest loss at its top. */
+/** Places the losses in a square of 100, with time to the right and the highest loss at the top. */
 function pointsOf(losses: readonly LossPoint[]): string {
   const [from, to] = [losses[0]!.at, losses.at(-1)!.at]
   const values = losses.map(point => point.loss)

@@ -19,8 +19,9 @@ const EXCHANGING = 0.03
 const USUAL_LINK = 1250
 
 /**
- * What a person decides by, from the run's specification and what this browser says about itself.
- * @param tokenizer content of the run's tokenizer.json, if it has one
+ * Describes a run so that a person can decide whether to join, from its specification and what this browser says about
+ * itself.
+ * @param tokenizer the content of the run's tokenizer.json, if it has one
  */
 export async function describeRun(
   specification: RunSpecification,
@@ -53,7 +54,7 @@ function fewestParts(batch: number, fits: (parts: number) => boolean): number {
   return batch
 }
 
-/** Why no page can take part; undefined if it can. */
+/** Says why no page can take part in a run, or returns undefined if pages can. */
 export function obstacleOf(specification: RunSpecification): string | undefined {
   return conflictsOf({ ...runFeatures(specification), browser: true })[0]?.message
 }
@@ -84,7 +85,7 @@ async function activationBytes(
   return 4 * batch * context * (layers * layer + 3 * vocabulary)
 }
 
-/** Sent and received. */
+/** Estimates the bytes that a page sends and receives in an hour. */
 function hourlyBytes({ averaging }: RunSpecification): number {
   const { connection } = navigator as { connection?: { downlink?: number } } // megabits a second, in Chromium alone
   const link = connection?.downlink ? (connection.downlink * 1e6) / 8000 : USUAL_LINK

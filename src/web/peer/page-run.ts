@@ -24,7 +24,7 @@ export interface PageRunInit {
   /** See `claimIdentity`. */
   identity: string | undefined
   settings: Omit<JoinSettings, 'files'>
-  /** What it trains on. */
+  /** The files that the page trains on. */
   files: readonly File[]
   telemetry: Telemetry
   onStatus(peer: PeerId, status: Status): void
@@ -39,7 +39,7 @@ export class PageRun {
   #partition: number | undefined
   #trainer: Trainer | undefined
   #writer: Promise<SampleWriter | undefined> | undefined
-  /** How far the last stay came. */
+  /** How far the page had come when it last left the swarm. */
   #resumed: SwarmMemberInit['resumed']
 
   constructor(init: PageRunInit) {
@@ -52,8 +52,9 @@ export class PageRun {
   }
 
   /**
-   * Continues a text with the newest parameters. @param count tokens at most
-   * @returns undefined before it trains, while it writes another one, and for a model that does not write
+   * Continues a text with the newest parameters.
+   * @param count the most tokens to generate
+   * @returns undefined before training begins, while another text is being written, and for a model that does not write
    */
   async write(prompt: string, count: number, signal: AbortSignal): Promise<string | undefined> {
     return await (await this.#writer)?.write(prompt, count, signal)
@@ -67,7 +68,10 @@ export class PageRun {
     }
   }
 
-  /** @returns whether it slept: the others have given this peer up, and went on without it */
+  /**
+   * Joins the swarm and trains until that ends.
+   * @returns whether the page slept, so that the others have given this peer up, and went on without it
+   */
   async #stay(signal: AbortSignal): Promise<boolean> {
     await using resources = new AsyncDisposableStack()
     const { invitation, identity, settings, telemetry, onStatus } = this.#init
@@ -81,7 +85,8 @@ export class PageRun {
       AbortSignal.any([signal, over.signal]),
     )
     this.#trainer ??= await this.#openTrainer(place, this.#partition, signal)
-    this.#writer ??= SampleWriter.open(specification, this.#trainer, tokenizer).catch(() => undefined) // a sample is not worth a failure
+    // If no samples can be written, training goes on without them.
+    this.#writer ??= SampleWriter.open(specification, this.#trainer, tokenizer).catch(() => undefined)
     await serveJoiners({
       transport,
       specification,
@@ -92,8 +97,8 @@ export class PageRun {
     const watching = awakened(systemClock, 1000 * specification.heartbeat.timeout, over.signal)
     watching.then(
       () => slept.abort(),
-      () => {},
-    ) // it has left
+      () => {}, // the page has left the swarm, which ends the watch
+    )
     const components = {
       transport,
       trainer: this.#trainer,
@@ -132,7 +137,10 @@ export class PageRun {
     return trainer
   }
 
-  /** In memory: the parameters are the trainer's, and a page that returns later gets the swarm's. */
+  /**
+   * Holds only the position, in memory: the parameters are the trainer's, and a page that returns later gets the
+   * swarm's.
+   */
   readonly #checkpoints: CheckpointStore = {
     write: async ({ step, tokens, othersTokens, hosts }) => {
       this.#resumed = { step, tokens, othersTokens, hosts }
@@ -142,8 +150,8 @@ export class PageRun {
 }
 
 /**
- * A browser compiles a model when it first runs, which may take seconds: better before partners wait for it. The parameters
- * of the swarm replace what this step learns.
+ * Makes one step before joining, because a browser compiles a model when it first runs, and partners would wait seconds
+ * for that. The parameters of the swarm replace what this step learns.
  */
 async function warmUp(trainer: Trainer, signal: AbortSignal): Promise<void> {
   await trainer.run(1, () => {}, signal)

@@ -12,9 +12,9 @@ const MOST_PEERS = 4096
 export class PageProgress implements Telemetry {
   readonly #meter = new ProgressMeter()
   readonly #exchanges = { succeeded: 0, failed: 0 }
-  /** Of those that left too: what they trained on is still in the model. */
+  /** The tokens of each peer, including those that left: what they trained on is still in the model. */
   readonly #tokens = new Map<PeerId, number>()
-  /** Of live peers. */
+  /** The losses of the live peers. */
   readonly #losses = new Map<PeerId, number>()
   readonly #skipped = new Set<string>()
   #tokensPerStep = 0

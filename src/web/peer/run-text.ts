@@ -36,7 +36,7 @@ export async function loadRunText({ documents, sha256 }: SharedText, signal: Abo
   return documents.map(({ name, bytes: length }, i) => new File([bytes.subarray(starts[i], starts[i]! + length)], name))
 }
 
-/** This text alone, so that the cache does not grow with every run. */
+/** Caches this text and removes all others, so that the cache does not grow with every run. */
 async function keep(address: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
   const cache = await openCache()
   if (!cache) return
@@ -44,7 +44,7 @@ async function keep(address: string, bytes: Uint8Array<ArrayBuffer>): Promise<vo
   await cache.put(address, new Response(bytes)).catch(() => {}) // no room: it is loaded again next time
 }
 
-/** Undefined where the browser has none, as on plain http. */
+/** Opens the browser's cache. Returns undefined where it has none, as on plain http. */
 async function openCache(): Promise<Cache | undefined> {
   return globalThis.caches ? await caches.open(CACHE) : undefined
 }

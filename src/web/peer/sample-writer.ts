@@ -26,7 +26,8 @@ export class SampleWriter {
   }
 
   /**
-   * @param tokenizerContent of the run's tokenizer.json, if it has one
+   * Opens a writer for a run's model.
+   * @param tokenizerContent the content of the run's tokenizer.json, if it has one
    * @returns undefined for a model that does not continue texts token by token
    */
   static async open(
@@ -45,8 +46,9 @@ export class SampleWriter {
   }
 
   /**
-   * Continues a text. @param count tokens at most
-   * @returns undefined while it writes another one
+   * Continues a text.
+   * @param count the most tokens to generate
+   * @returns undefined while another text is being written
    */
   async write(prompt: string, count: number, signal: AbortSignal): Promise<string | undefined> {
     if (this.#isWriting) return undefined

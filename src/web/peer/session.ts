@@ -99,7 +99,8 @@ export class Session {
 
   async #write(prompt: string, tokens: number): Promise<void> {
     const { signal } = this.#current
-    const text = await this.#run?.write(prompt, tokens, signal).catch(() => undefined) // the training goes on without it
+    // If this sample cannot be written, training goes on without it.
+    const text = await this.#run?.write(prompt, tokens, signal).catch(() => undefined)
     if (text !== undefined && !signal.aborted) this.#post({ type: 'written', text })
   }
 

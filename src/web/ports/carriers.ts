@@ -2,7 +2,7 @@ import { noise } from '@libp2p/noise'
 import { resettableWebSockets } from '../network/web-sockets.ts'
 import { timedEncryption } from './timed-encryption.ts'
 
-/** A browser dials by WebSocket and is reached through relays. */
+/** Returns a browser's transports. It dials by WebSocket, and is reached through relays. */
 export async function carriers() {
   return {
     transports: [resettableWebSockets],

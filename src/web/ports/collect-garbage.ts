@@ -1,2 +1,2 @@
-/** Browsers free memory when they need some. */
+/** Does nothing, because browsers free memory when they need some. */
 export function collectGarbage(): void {}

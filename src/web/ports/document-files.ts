@@ -1,6 +1,6 @@
 import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
 
-/** Only workers have it, for which TypeScript has no types beside those of a page. */
+/** The synchronous file reader of workers, whose types TypeScript cannot load beside those of a page. */
 declare const FileReaderSync: new () => { readAsArrayBuffer(blob: Blob): ArrayBuffer }
 
 /** Bytes of documents that are kept in memory: a browser takes as long to read a few bytes as to read a whole chapter. */
@@ -29,7 +29,7 @@ export class DocumentFiles {
     this.#kept.clear()
   }
 
-  /** Undefined if there is no room for it. */
+  /** Returns a whole file from memory, or undefined if there is no room for it. */
   #whole(index: number, file: File): Uint8Array | undefined {
     const kept = this.#kept.get(index)
     if (kept || file.size > this.#room) return kept

@@ -1,7 +1,10 @@
 import type { EagerBackend, Engine } from '../../compute/engine/engine.ts'
 import { MurmurError } from '../../core/errors.ts'
 
-/** Browsers run traced graphs alone: tfjs's own backends are many times slower, and to be loaded besides. */
+/**
+ * Refuses eager backends. Browsers run only traced graphs: tfjs's own backends are many times slower, and a further
+ * download.
+ */
 export async function eagerEngine(backend: EagerBackend): Promise<Engine> {
   throw new MurmurError({
     code: 'BACKEND_UNAVAILABLE',

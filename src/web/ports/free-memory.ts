@@ -1,6 +1,9 @@
 const GIB = 2 ** 30
 
-/** Browsers say how much the whole device has, if anything; a tab gets a part of it, and WebAssembly at most 4 GiB. */
+/**
+ * Estimates a tab's free memory. Browsers say how much the whole device has, if anything; a tab gets a part of it, and
+ * WebAssembly at most 4 GiB.
+ */
 export function freeMemory(): number {
   const { deviceMemory = 4 } = navigator as { deviceMemory?: number }
   return Math.min(4, deviceMemory / 2) * GIB

@@ -1,4 +1,4 @@
-/** Of what the browser tells; other tabs and programs are unknown to it. */
+/** Returns all the cores that the browser reports, since it knows nothing of other tabs and programs. */
 export async function threadShare(): Promise<number> {
   return navigator.hardwareConcurrency
 }

@@ -10,7 +10,7 @@ export async function openModule({ path }: ModuleFile): Promise<Model> {
   throw refused(path)
 }
 
-/** It is somebody's program. */
+/** Creates the error for a model that is a module. A browser does not run those, since each is somebody's program. */
 function refused(path: string): MurmurError {
   return new MurmurError({
     code: 'MODEL_MISSING',

@@ -1,4 +1,4 @@
-/** By a message to itself: a timer waits for 4 ms at least, and in hidden pages for a second. */
+/** Yields by a message to this thread: a timer waits for 4 ms at least, and in hidden pages for a second. */
 export function nextTurn(): Promise<void> {
   const { port1, port2 } = new MessageChannel()
   return new Promise(resolve => {

@@ -2,9 +2,10 @@ import { ChannelConnection } from '../../network/libp2p/ice/channel-connection.t
 import { GATHERING_MS, type IceSession, type SessionInit } from '../../network/libp2p/ice/session.ts'
 import type { DirectMessage, DirectReply, DirectRequest } from '../api/direct-protocol.ts'
 
-/** A browser has room for some hundred, in all its pages. */
+/** The most WebRTC connections of a page. A browser has room for some hundred, in all its pages. */
 export const MAX_SESSIONS: number = 32
 
+/** Opens a WebRTC connection through this worker's page, since browsers have WebRTC in pages only. */
 export async function openSession(init: SessionInit): Promise<IceSession> {
   return new PageSession(init)
 }
@@ -60,7 +61,7 @@ class PageSession implements IceSession {
     else this.close()
   }
 
-  /** In the turn in which the channel arrives: it does not keep what nobody listens to. */
+  /** Wraps a data channel. Call it in the turn in which the channel arrives: a channel drops what nobody listens to. */
   #wrap(channel: RTCDataChannel): ChannelConnection {
     const connection = new ChannelConnection(channel, this.#init)
     connection.addEventListener('close', () => this.close())

@@ -1,10 +1,13 @@
 import type { ProcessorTime } from '../../core/processor-time.ts'
 import { encryptionMs } from './timed-encryption.ts'
 
-/** Browsers do not tell it. Encryption is most of what an exchange takes of its thread; the trainer keeps a core busy meanwhile. */
+/**
+ * Estimates the processor time, which browsers do not tell. Encryption is most of what an exchange takes of its thread;
+ * the trainer keeps a core busy meanwhile.
+ */
 export function processorTime(): ProcessorTime {
   return { thread: encryptionMs(), process: performance.now() }
 }
 
-/** A page starts no processes. */
+/** Does nothing, because a page starts no processes. */
 export function addChildTime(_ms: number): void {}

@@ -11,7 +11,7 @@ export class QuantizedWeights implements GraphWeights {
   readonly roundsAlike = false
   readonly #memory: ModelMemory
 
-  /** Of 8 bits, however few are asked for. */
+  /** The weights get 8 bits, however few are asked for. */
   constructor(memory: ModelMemory, _bits: 4 | 8) {
     this.#memory = memory
   }
@@ -20,7 +20,10 @@ export class QuantizedWeights implements GraphWeights {
     return writer.constant(tensor, tensorOf(this.#memory, tensor))
   }
 
-  /** The product rounds all rows of x by one scale, so they are brought to one size before: a single large value would cost the others theirs. */
+  /**
+   * Appends a product with a matrix. It rounds all rows of x by one scale, so they are brought to one size before: a
+   * single large value would cost the others their precision.
+   */
   multiply(writer: ModelWriter, x: string, matrix: Matrix): string {
     const { inputs, outputs, bias } = matrix
     const name = nameOf(matrix)
@@ -41,7 +44,7 @@ export class QuantizedWeights implements GraphWeights {
 /** The code of 0. */
 const MIDDLE = 128
 
-/** @returns codes [inputs, outputs] */
+/** Quantizes a matrix to codes [inputs, outputs], with a scale for each output. */
 function columns(values: Float32Array, { inputs, outputs, transposed }: Matrix) {
   const codes = new Uint8Array(inputs * outputs)
   const scales = new Float32Array(outputs)

@@ -24,7 +24,10 @@ export async function loadRuntime(provider: TracedBackend = 'cpu'): Promise<Runt
   }
 }
 
-/** @throws MurmurError `BACKEND_UNAVAILABLE` if this browser has no such device */
+/**
+ * Compiles a model for an execution provider.
+ * @throws MurmurError `BACKEND_UNAVAILABLE` if this browser has no such device
+ */
 export async function openNativeSession(
   runtime: Runtime,
   model: Uint8Array,

@@ -6,5 +6,5 @@ class Refused {
   }
 }
 
-/** Browsers are refused by such runs, so they need not load the sums. */
+/** Secure runs refuse browsers, so a page need not load the code for sums. */
 export const SecureAverager = Refused as new () => never

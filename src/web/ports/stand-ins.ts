@@ -1,6 +1,6 @@
 type Class<Init extends unknown[], Instance> = new (...init: Init) => Instance
 
-/** What a module's users can reach: of classes only what is public. */
+/** What a module's users can reach, which of classes is only their public part. */
 type Public<Module> = {
   [Name in keyof Module]: Module[Name] extends Class<infer Init, infer Instance>
     ? Class<Init, Pick<Instance, keyof Instance>>

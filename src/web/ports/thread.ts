@@ -24,7 +24,10 @@ export function startThread<Sent, Received>(name: string, _caller: string, data:
   }
 }
 
-/** The first message is the data. The entry calls this in its first turn, as a browser drops what nobody listens to. */
+/**
+ * Runs a worker's entry point, whose first message is its data. Call this in the worker's first turn, as a browser
+ * drops what nobody listens to.
+ */
 export function runThread<Data, Sent, Received>(
   task: (port: ThreadPort<Sent, Received>, data: Data) => Promise<void>,
 ): void {

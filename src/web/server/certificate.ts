@@ -5,9 +5,9 @@ import * as x509 from '@peculiar/asn1-x509'
 import type { Certificate } from '../../http/tls-on-same-port.ts'
 
 export interface CertificateInit {
-  /** Host names and IP addresses that it is for. */
+  /** The host names and IP addresses that the certificate is for. */
   hosts: readonly string[]
-  /** Milliseconds since the Unix epoch. */
+  /** When the certificate becomes valid, in milliseconds since the Unix epoch. */
   from: number
   until: number
 }

@@ -10,12 +10,12 @@ const RUNTIME = ['/ort-wasm-simd-threaded.mjs', '/ort-wasm-simd-threaded.wasm']
 const WORKER = '/chat-answer.js'
 
 interface ChatPage {
-  /** Where browsers open it. */
+  /** The path at which browsers open the chat. */
   address: string
   file: string
 }
 
-/** The list is made once: murmur starts anew after an update. */
+/** Adds the route that lists the chat's files. The list is made once, since murmur starts anew after an update. */
 export function addChatFiles(
   routes: Routes,
   chat: ChatPage,

@@ -9,17 +9,17 @@ import { selfSigned } from './certificate.ts'
 
 const DAY_MS = 86_400_000
 
-/** Apple's devices refuse certificates for a longer time. */
+/** How long a certificate is valid. Apple's devices refuse a longer time. */
 const VALID_MS = 825 * DAY_MS - 1
 
-/** Of addresses that the machine had earlier: it may get them again. */
+/** The most hosts in a certificate. It includes addresses that the machine had earlier, and may get again. */
 const MOST_HOSTS = 32
 
 /**
- * This user's certificate on this machine, for all runs: who has accepted it once is not asked again. A new one is made where the machine
- * has an address that it lacks, or it ends soon.
- * @param path of a file with the key, which only this user can read
- * @param hosts that the machine has now
+ * Returns this user's certificate on this machine, for all runs, so that whoever has accepted it once is not asked
+ * again. A new one is made if it lacks an address of the machine, or expires soon.
+ * @param path the file with the key, which only this user can read
+ * @param hosts the names and addresses that the machine has now
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function keptCertificate(path: string, hosts: readonly string[], now: number): Promise<Certificate> {
@@ -38,7 +38,7 @@ export async function keptCertificate(path: string, hosts: readonly string[], no
   return made
 }
 
-/** Undefined if there is none, or none that can be read: it is replaced. */
+/** Reads the stored certificate. Returns undefined if it is missing or unreadable, so that it is replaced. */
 async function readCertificate(path: string): Promise<Certificate | undefined> {
   const text = await readFile(path, 'utf8').catch(() => '')
   const [key, cert] = text.match(/-----BEGIN ([A-Z ]+)-----[\s\S]+?-----END \1-----\n/g) ?? []
@@ -56,7 +56,7 @@ function hostsOf(certificate: string): string[] {
   return names.map(name => name.replace(/^(DNS|IP Address):/, '')).map(host => (isIP(host) ? canonical(host) : host))
 }
 
-/** As the operating system writes it: `FE80:0:0:0:0:0:0:1` is `fe80::1`. */
+/** Spells an address as the operating system does: `FE80:0:0:0:0:0:0:1` becomes `fe80::1`. */
 function canonical(address: string): string {
   return isIP(address) === 6 ? new URL(`http://[${address}]`).hostname.slice(1, -1) : address
 }

@@ -14,7 +14,7 @@ export interface PageModel extends OfferedModel {
 /** The newest model that pages may have. */
 export type NewestModel = () => Promise<PageModel>
 
-/** @param newest undefined where pages get none */
+/** Adds the routes from which pages load a model. @param newest returns undefined where pages get none */
 export function addModelRoutes(routes: Routes, newest: () => NewestModel | undefined): void {
   let last: PageModel | undefined
   routes.get('/model.json', async c => {

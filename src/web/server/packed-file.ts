@@ -11,17 +11,17 @@ const decompressBrotli = promisify(zlib.brotliDecompress)
 /** Quality 9 takes eight times as long, for 7% fewer bytes of WebAssembly. */
 const QUALITY = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: 5, [zlib.constants.BROTLI_PARAM_LGWIN]: 24 } }
 
-/** For browsers, and for the published package. */
+/** Compresses a file for browsers, and for the published package. */
 export const brotli = (bytes: Uint8Array): Promise<Uint8Array> => compressBrotli(bytes, QUALITY)
 
 export interface PackedFileInit {
   type: string
-  /** As it is kept. */
+  /** The encoding in which the file is stored. */
   encoding: Extract<Encoding, 'identity' | 'br'>
   read(): Promise<Uint8Array>
 }
 
-/** In one encoding. */
+/** A file's bytes in one encoding. */
 export interface Packed {
   bytes: Uint8Array
   /** SHA-256 of the bytes, in hexadecimal digits. */
@@ -42,7 +42,10 @@ export class PackedFile {
     this.#kept = init
   }
 
-  /** @param far whether the bytes cross a network: compressing costs more than it saves on one machine */
+  /**
+   * Chooses an encoding that a browser accepts.
+   * @param far whether the bytes cross a network: on one machine, compressing costs more than it saves
+   */
   choose(accepted: string | undefined, far: boolean): Encoding {
     const takes = (encoding: Encoding) => new RegExp(`\\b${encoding}\\b`).test(accepted ?? '')
     const kept = this.#kept.encoding

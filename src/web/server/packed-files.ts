@@ -9,7 +9,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.wasm': 'application/wasm',
 }
 
-/** Only the published package has it. */
+/** The folder of the packed files, which only the published package has. */
 const BUILT = new URL('../packed/', import.meta.url)
 
 /** What browsers run besides the page, by its path below it. From a clone it is packed now, which takes some seconds: `onPacking` is called before. */

@@ -30,7 +30,7 @@ const PAGE = fileURLToPath(new URL('../page', import.meta.url))
 
 const CHAT = { address: '/chat', file: '/browser/chat/index.html' } as const
 
-/** Short addresses. */
+/** Maps the pages' short addresses to their files. */
 const PAGES: Readonly<Record<string, string>> = { '/': '/index.html', [CHAT.address]: CHAT.file }
 
 /**
@@ -49,7 +49,7 @@ const REVALIDATE = { 'cache-control': 'no-cache' } as const
 
 const PIECE = 64 << 10
 
-/** Nothing that a page asks for takes long to answer. */
+/** The idle timeout of a connection. Nothing that a page asks for takes long to answer. */
 const IDLE_MS = 30_000
 
 /** Everybody on the network may load the page of a node that belongs to no run. */
@@ -85,7 +85,7 @@ export class PageServer {
     return (await this.#server.start()).port
   }
 
-  /** See `HttpServer.onUpgrade`. */
+  /** Sets the handler for other protocols: see `HttpServer.onUpgrade`. Call it only after `start`. */
   onUpgrade(upgrade: Upgrade): void {
     this.#server!.onUpgrade(upgrade)
   }
@@ -109,7 +109,7 @@ export class PageServer {
     this.#model = model
   }
 
-  /** Idempotent. */
+  /** Stops the server. Calling it again does nothing. */
   async stop(): Promise<void> {
     await this.#server?.stop()
   }
@@ -153,7 +153,7 @@ async function packedResponse(c: Context, file: PackedFile): Promise<Response> {
   return c.body(body, 200, encoding === 'identity' ? headers : { ...headers, 'content-encoding': encoding })
 }
 
-/** Megabytes at once would wait in memory for every slow reader. */
+/** Cuts bytes into pieces, since megabytes at once would wait in memory for every slow reader. */
 function* piecesOf(bytes: Uint8Array): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += PIECE) yield bytes.subarray(at, at + PIECE)
 }

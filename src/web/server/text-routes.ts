@@ -8,12 +8,12 @@ import type { SharedText } from '../api/shared-text.ts'
 /** A file of the run's text. */
 export interface TextFile {
   path: string
-  /** The same on every machine. */
+  /** The file's name, which is the same on every machine. */
   name: string
   bytes: number
 }
 
-/** A page holds all of it in memory. */
+/** The largest text that is shared, since a page holds all of it in memory. */
 const MOST_BYTES = 256 << 20
 
 const REASONS = {
@@ -21,7 +21,10 @@ const REASONS = {
   TEXT_TOO_LARGE: `The text of this run is larger than the ${MOST_BYTES >> 20} MiB that a page may hold: choose files of your own`,
 } as const
 
-/** @param shared what pages may train on; undefined if the run's text stays with its peers */
+/**
+ * Adds the routes from which pages load the run's text.
+ * @param shared returns what pages may train on, or undefined if the text stays with the run's peers
+ */
 export function addTextRoutes(routes: Routes, shared: () => readonly TextFile[] | undefined): void {
   let described: Promise<SharedText> | undefined
   const refused = (c: Context): Response | undefined => {
@@ -50,7 +53,7 @@ async function describe(files: readonly TextFile[]): Promise<SharedText> {
   return { documents: files.map(({ name, bytes }) => ({ name, bytes })), sha256: hash.hex() }
 }
 
-/** As many bytes of each file as were counted, whatever was added since. */
+/** Yields as many bytes of each file as were counted, whatever was added since. */
 async function* bytesOf(files: readonly TextFile[]): AsyncGenerator<Buffer> {
   for (const { path, bytes } of files) yield* createReadStream(path, { end: bytes - 1 })
 }
