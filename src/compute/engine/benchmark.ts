@@ -39,9 +39,9 @@ export interface StepBenchmark {
   optimizerMs: number
   /** 6 x parameters x tokens of a step / `forwardBackwardMs`, in 10^9 per second. */
   gflops: number
-  /** The same for a product of two 1152 x 1152 matrices: the upper bound on this backend. */
+  /** The GFLOPS of a product of two 1152 x 1152 matrices: the upper bound on this backend. */
   matmulGflops: number
-  /** gflops / matmulGflops */
+  /** `gflops` as a share of `matmulGflops`. */
   fraction: number
   /** Share of the update in the time of the whole step. */
   optimizerFraction: number
@@ -108,7 +108,7 @@ export async function benchmarkStep(given: BenchmarkStepInit): Promise<StepBench
   }
 }
 
-/** Not 1,024, with which the product is slower than it can be: see passes/padded-products.ts. */
+/** The side is not 1,024, with which the product is slower than it can be: see passes/padded-products.ts. */
 const side = 1152
 
 function openProduct(threads: number): Promise<Session> {

@@ -12,7 +12,7 @@ export class GraphBuilder {
     return this.#append('Input', [], { name, shape: type.shape, dtype: type.dtype })[0]!
   }
 
-  /** `data` holds all elements, or a single one if all are equal. */
+  /** Appends a constant. `data` holds all elements, or a single one if all are equal. */
   constant(data: ConstantData, type: TensorType): Value {
     return this.#append('Constant', [], { shape: type.shape, dtype: type.dtype }, data)[0]!
   }
@@ -37,7 +37,7 @@ export class GraphBuilder {
     return this.#append(node.op, inputs, node.attributes, node.data)
   }
 
-  /** Returns the value itself if it has the shape already. */
+  /** Appends a reshape, or returns the value itself if it has the shape already. */
   reshape(value: Value, shape: readonly number[]): Value {
     return sameShape(value.shape, shape) ? value : this.add('Reshape', [value], { shape })
   }

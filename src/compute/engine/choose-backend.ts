@@ -4,19 +4,19 @@ import type { BuiltInBackend } from './engine.ts'
 /** Result of a test computation on a backend. */
 export interface BackendProbe {
   name: BuiltInBackend
-  /** Whether its library is installed. */
+  /** Whether the backend's library is installed. */
   installed: boolean
-  /** Whether it computed the correct result. */
+  /** Whether the backend computed the correct result. */
   works: boolean
-  /** Whether it uses a device that is faster than all cores of this machine. */
+  /** Whether the backend uses a device that is faster than all cores of this machine. */
   accelerated: boolean
-  /** One line: the device, or why the backend does not work. */
+  /** One line that names the device, or says why the backend does not work. */
   found: string
 }
 
 export interface ChosenBackend {
   backend: BuiltInBackend
-  /** One line. */
+  /** One line that says why the backend was chosen. */
   why: string
 }
 

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { isInstalled } from './eager/packages.ts'
 
-/** The provider opens it on demand, so it is not among the linked libraries. */
+/** The CUDA provider opens this library on demand, so it is not among the linked ones. */
 const CUDNN = 'libcudnn.so.9'
 
 /** The folder of the onnxruntime-node package, if it is installed. */
@@ -22,7 +22,10 @@ export function cudaProvider(): string | undefined {
     .find(path => statSync(path).size > 0)
 }
 
-/** All libraries that the provider needs and the dynamic loader cannot find. ONNX Runtime's own error names at most one. */
+/**
+ * Lists the libraries that the provider needs and the dynamic loader cannot find. ONNX Runtime's own error names at
+ * most one.
+ */
 export function missingLibraries(provider: string, onDemand: string = CUDNN): string[] {
   const env = { ...process.env, LC_ALL: 'C', LD_PRELOAD: onDemand }
   const { stdout, stderr, error } = spawnSync('ldd', [provider], { env, encoding: 'utf8', timeout: 10_000 })

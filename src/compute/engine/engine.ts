@@ -15,7 +15,7 @@ export type EagerBackend = (typeof eagerBackends)[number]
 
 export type BuiltInBackend = TracedBackend | EagerBackend
 
-/** `pytorch` is a Python process, which computes only pretrained models. */
+/** The name of any backend. `pytorch` is a Python process, which computes only pretrained models. */
 export type BackendName = BuiltInBackend | 'pytorch'
 
 /** Values of the option `backend`; `auto` selects the best backend that works on this machine. */
@@ -55,18 +55,18 @@ export interface TrainingGraph {
    * @default false
    */
   readonly isWaiting?: boolean
-  /** See `Replica.waitedMs`. */
+  /** The time spent waiting for other peers: see `Replica.waitedMs`. */
   readonly waitedMs?: number
   /** Forward and backward pass. Returns the loss and writes d loss / d parameters to `gradients`. */
   lossAndGradients(batch: Batch, init?: GradientInit): Promise<number>
-  /** Called when the gradients of the last step have been read. */
+  /** Is called once the gradients of the last step have been read. */
   updated?(): void
   /** Loss and metrics of the model's `evaluate`. Forward pass only, without dropout. */
   evaluate(batch: Batch): Promise<Measurement>
   /**
    * Replaces the matrices between layers (`TensorSpec.matrices`) in a vector of the layout, such as a momentum, by
    * nearly orthogonal ones of the same direction: see `orthogonalize.ts`. Other values stay.
-   * @param layout of the vector. @default the memory's
+   * @param layout the vector's layout. @default the memory's
    */
   orthogonalize(vector: Float32Array, layout?: ParameterLayout): Promise<void>
   /** Frees native sessions and other resources. */
@@ -123,9 +123,12 @@ export interface Engine {
   readonly backend: BackendName
   readonly threads: number
   readonly precision: Precision
-  /** @throws MurmurError `KERNEL_UNSUPPORTED` naming the kernel, `BACKEND_UNAVAILABLE` */
+  /**
+   * Compiles a model's loss and gradients for one batch size.
+   * @throws MurmurError `KERNEL_UNSUPPORTED` naming the kernel, `BACKEND_UNAVAILABLE`
+   */
   compileTraining(model: Model, batchSize: number, memory: TrainingMemory): Promise<TrainingGraph>
-  /** `forward` maps parameters and inputs to a tensor, as plain tfjs code. */
+  /** Compiles `forward`, which maps parameters and inputs to a tensor as plain tfjs code. */
   compileInference(
     forward: (parameters: NamedTensors, batch: NamedTensors) => Tensor,
     inputs: readonly InputSpec[],

@@ -20,7 +20,7 @@ export async function evaluationGraph(model: Model, layout: ParameterLayout, bat
   return disableDropout(traced)
 }
 
-/** Converts the outputs of that graph. */
+/** Converts the outputs of an `evaluationGraph`. */
 export function measurementOf({ loss, ...metrics }: Readonly<Record<string, Elements>>): Measurement {
   const values = Object.entries(metrics).map(([name, [value]]) => [name, value!] as const)
   return { loss: loss![0]!, metrics: Object.fromEntries(values) }

@@ -9,24 +9,24 @@ export interface BackendNotice {
   kernels: readonly string[]
   from: BackendName | RemovedBackend
   to: BackendName
-  /** One readable line. */
+  /** One readable line about the fallback. */
   message: string
 }
 
 /** Backends in the order of preference. */
 export interface BackendOrder<Name extends BackendName = BuiltInBackend> {
-  /** Not empty. */
+  /** The backends' names; there is at least one. */
   names: readonly Name[]
-  /** The first backend was requested by name and must be available. */
+  /** `required` if the first backend was requested by name, and so must be available. */
   first: 'required' | 'preferred'
   /** What was requested, if it no longer exists. */
   replaces?: RemovedBackend
 }
 
 export interface FallbackInit {
-  /** Throws instead of falling back to another backend. @default false */
+  /** Whether to throw instead of falling back to another backend. @default false */
   strict?: boolean
-  /** Called with each reason for a fallback to another backend. */
+  /** Is called with each reason for a fallback to another backend. */
   onNotice?: (notice: BackendNotice) => void
 }
 

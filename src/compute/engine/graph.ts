@@ -22,18 +22,18 @@ export interface Node {
   readonly inputs: readonly Value[]
   readonly attributes: Attributes
   readonly outputs: readonly Value[]
-  /** Only for op `Constant`. */
+  /** The elements, if the operator is `Constant`. */
   readonly data?: ConstantData
 }
 
 export interface Value extends TensorType {
-  /** Unique in its graph and increasing along the nodes. */
+  /** An id that is unique in the value's graph, and increases along the nodes. */
   readonly id: number
   readonly node: Node
 }
 
 export interface Graph {
-  /** In topological order: every node comes after the nodes whose values it reads. */
+  /** The nodes in topological order: every node comes after the nodes whose values it reads. */
   readonly nodes: readonly Node[]
   readonly outputs: ReadonlyMap<string, Value>
 }
@@ -47,7 +47,7 @@ export const bytesOf = ({ shape, dtype }: TensorType): number => sizeOf(shape) *
 /** The value whose memory this one shares. */
 export const owner = (value: Value): Value => (value.node.op === 'Reshape' ? owner(value.node.inputs[0]!) : value)
 
-/** Whether no operation computes it. */
+/** Whether a value is an input or a constant, which no operation computes. */
 export const isGiven = ({ node }: Value): boolean => node.op === 'Input' || node.op === 'Constant'
 
 export const sameShape = (a: readonly number[], b: readonly number[]): boolean =>

@@ -2,7 +2,10 @@ import type { Tensor } from 'onnxruntime-node'
 import { sizeOf } from './graph.ts'
 import type { Runtime } from './runtime.ts'
 
-/** A tensor that uses the given memory without a copy. @param name of the graph's input or output, for the error */
+/**
+ * Creates a tensor that uses the given memory without a copy.
+ * @param name the name of the graph's input or output, for the error
+ */
 export function hostTensor(
   runtime: Runtime,
   name: string,

@@ -1,7 +1,7 @@
 /** A compiled graph that is shared within this thread. */
 export interface Lease<Native> {
   readonly native: Native
-  /** Frees it after its last use. */
+  /** Ends this lease. The graph is freed when its last lease ends. */
   release(): Promise<void>
 }
 
@@ -14,7 +14,7 @@ export class Leases<Native> {
     this.#free = free
   }
 
-  /** @param open compiles the graph, unless somebody has leased it */
+  /** Leases the graph with this key. @param open compiles the graph, unless somebody has leased it already */
   async lease(key: string, open: () => Promise<Native>): Promise<Lease<Native>> {
     const entry = this.#entries.get(key) ?? { native: open(), users: 0 }
     this.#entries.set(key, entry)
@@ -34,7 +34,7 @@ export class Leases<Native> {
   }
 }
 
-/** Releasing twice does not release for another user. */
+/** Makes a task run only once, so that releasing twice does not release for another user. */
 function once(task: () => Promise<void>): () => Promise<void> {
   let done: Promise<void> | undefined
   return () => {

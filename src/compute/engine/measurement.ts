@@ -1,13 +1,13 @@
-/** Means over examples. */
+/** A model's loss and metrics, as means over examples. */
 export interface Measurement {
   readonly loss: number
   /** The model's metrics by name. */
   readonly metrics: Readonly<Record<string, number>>
-  /** The most probable token in place of each trained one. Only some graphs tell, and only of examples. */
+  /** The most probable token in place of each trained one. Only some graphs report this, and only for examples. */
   readonly best?: readonly number[] | undefined
 }
 
-/** @param weights in proportion to the numbers of examples. @default equal ones */
+/** Averages measurements. @param weights in proportion to their numbers of examples. @default equal weights */
 export function meanMeasurement(parts: readonly Measurement[], weights = parts.map(() => 1)): Measurement {
   const total = weights.reduce((sum, weight) => sum + weight, 0)
   const mean = (of: (part: Measurement) => number) =>

@@ -22,7 +22,10 @@ export class ModelSession {
     this.#native = native
   }
 
-  /** @throws MurmurError `BACKEND_UNAVAILABLE` if onnxruntime's native library does not load */
+  /**
+   * Compiles a model.
+   * @throws MurmurError `BACKEND_UNAVAILABLE` if onnxruntime's native library does not load
+   */
   static async open(model: Uint8Array, threads: number, weightsFolder?: string): Promise<ModelSession> {
     const runtime = await loadRuntime()
     return new ModelSession(

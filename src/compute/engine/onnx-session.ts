@@ -24,7 +24,7 @@ class OnnxSession implements BindableSession {
   readonly #runtime: Runtime
   readonly #lease: SessionLease
   readonly #inPlace: boolean
-  /** Those that are not bound. */
+  /** The inputs that are not bound to memory. */
   readonly #inputs: ReadonlyMap<string, Value>
   readonly #outputs: ReadonlyMap<string, Value>
   readonly #ports: Record<'inputs' | 'outputs', ReadonlyMap<string, Value>>

@@ -39,7 +39,7 @@ export interface OptimizeInit {
   threads?: number
   /** @default 'float32' */
   precision?: Precision
-  /** Uses only operators of ai.onnx, for other runtimes. @default false */
+  /** Whether to use only operators of ai.onnx, for other runtimes. @default false */
   plain?: boolean
 }
 

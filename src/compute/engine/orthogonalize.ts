@@ -15,7 +15,7 @@ const POLYNOMIALS = [
   [3.5875, -2.5845, 0.4893],
   [2.6604, -1.9134, 0.4194],
 ] as const
-/** Keeps the direction of a zero matrix zero. */
+/** The smallest norm to divide by, so that the direction of a zero matrix stays zero. */
 const SMALLEST_NORM = 1e-12
 /** Root mean square of a direction's elements, about that of an update of AdamW (Liu et al. 2025, arXiv:2502.16982). */
 const DIRECTION_SIZE = 0.2
@@ -42,7 +42,7 @@ export function orthogonalize(tensors: readonly MatrixTensor[]): tf.Tensor[] {
   return results
 }
 
-/** [...inputs, matrices outputs] -> [matrices, inputs, outputs] */
+/** Stacks a tensor's matrices: [...inputs, matrices x outputs] becomes [matrices, inputs, outputs]. */
 function separate({ value, matrices }: MatrixTensor): tf.Tensor3D {
   const columns = value.shape.at(-1)! / matrices
   return tf.transpose(tf.reshape(value, [-1, matrices, columns]), [1, 0, 2]) as tf.Tensor3D
@@ -88,7 +88,7 @@ function newtonSchulz(stack: tf.Tensor3D): tf.Tensor {
 /** The Frobenius norm of each matrix of a stack. */
 const norms = (stack: tf.Tensor): tf.Tensor => tf.sqrt(tf.sum(tf.square(stack), [1, 2], true))
 
-/** Computed in the graph, whose file would otherwise contain size^2 numbers. */
+/** Computes an identity matrix in the graph, whose file would otherwise contain size^2 numbers. */
 function identity(size: number): tf.Tensor {
   const places = tf.range(0, size, 1, 'int32')
   return tf.cast(tf.equal(tf.reshape(places, [size, 1]), places), 'float32')
@@ -122,10 +122,10 @@ export class Orthogonalizers {
 export class Orthogonalizer {
   readonly #engine: Compiler
   readonly #groups: readonly Tensors[]
-  /** All runs write to the same output. */
+  /** Only one run may go on at a time, because all write to the same output. */
   readonly #lock = new Semaphore(1)
   #output: Float32Array<SharedArrayBuffer> | undefined
-  /** By the shapes of a group. */
+  /** The compiled graphs, by the shapes of a group. */
   readonly #graphs = new Map<string, InferenceGraph>()
 
   constructor(engine: Compiler, layout: ParameterLayout) {
@@ -136,7 +136,7 @@ export class Orthogonalizer {
     )
   }
 
-  /** In place; see `TrainingGraph.orthogonalize`. */
+  /** Orthogonalises a vector in place; see `TrainingGraph.orthogonalize`. */
   async run(vector: Float32Array): Promise<void> {
     await this.#lock.run(async () => {
       for (const group of this.#groups) await this.#replace(vector, group)

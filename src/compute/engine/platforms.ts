@@ -1,7 +1,7 @@
-/** Those for which onnxruntime-node has a library. */
+/** The platforms for which onnxruntime-node has a library. */
 const PLATFORMS = ['linux/x64', 'linux/arm64', 'darwin/arm64', 'win32/x64', 'win32/arm64']
 
-/** What that library needs of a system. A new Windows lacks MSVCP140.dll. */
+/** What onnxruntime's library needs of each system. A new Windows lacks MSVCP140.dll. */
 const NEEDS: Readonly<Record<string, string>> = {
   win32: "install Microsoft's Visual C++ Redistributable; if you have it, ",
   darwin: 'it needs macOS 14 or newer; if you have that, ',

@@ -61,7 +61,7 @@ export async function inChild<T>(call: Call, deadlineMs: number, signal?: AbortS
 
 const MAX_OUTPUT = 64 * 1024
 
-/** Native libraries also write to stdout, so the answer is the last line. */
+/** Parses the child's answer, which is its last line, because native libraries also write to stdout. */
 function parseAnswer<T>(output: string): Answer<T> | undefined {
   try {
     return JSON.parse(output.trim().split('\n').at(-1) ?? '') as Answer<T>

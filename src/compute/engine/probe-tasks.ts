@@ -12,7 +12,10 @@ export type Working = Pick<BackendProbe, 'accelerated' | 'found'>
 
 const matrix = { values: [1, 2, 3, 4], squared: '7,10,15,22' }
 
-/** @public called in a child process by `probeBackend` */
+/**
+ * Runs a small computation on a backend.
+ * @public called in a child process by `probeBackend`
+ */
 export function tryBackend(name: BuiltInBackend, threads: number): Promise<Working> {
   return isEager(name) ? tryEager(name) : tryTraced(name, threads)
 }
@@ -30,7 +33,7 @@ async function tryTraced(provider: TracedBackend, threads: number): Promise<Work
   return { accelerated: provider === 'cuda', found: `computes, onnxruntime-node ${env.versions.node ?? ''}`.trim() }
 }
 
-/** CUDA multiplies matrices without cuDNN, which models need. A convolution loads it. */
+/** Runs a convolution, which loads cuDNN. CUDA multiplies matrices without that library, but models need it. */
 async function convolve(provider: TracedBackend): Promise<void> {
   const build = new GraphBuilder()
   const x = build.input('x', { shape: [1, 1, 2, 2], dtype: 'float32' })

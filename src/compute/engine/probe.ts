@@ -11,7 +11,10 @@ interface ProbeInit {
   signal?: AbortSignal
 }
 
-/** For a device that hangs. A busy machine needs half a minute to load the libraries of all backends. */
+/**
+ * The deadline of a probe, for a device that hangs. A busy machine needs half a minute to load the libraries of all
+ * backends.
+ */
 const DEADLINE_MS = 60_000
 
 /** Probes all backends concurrently. */

@@ -14,7 +14,7 @@ export interface NativeSessionInit {
   threads: number
   /** Outputs that stay on the device. @default [] */
   resident?: readonly string[]
-  /** Holds the files of the model's external constants. */
+  /** The folder with the files of the model's external constants. */
   weightsFolder?: string | undefined
 }
 
@@ -22,8 +22,8 @@ export interface NativeSessionInit {
 export const readsInPlace: boolean = true
 
 /**
- * onnxruntime's native library.
- * @param _provider that it will run on: browsers load another library for each
+ * Loads onnxruntime's native library.
+ * @param _provider the provider that will run on it: browsers load another library for each
  * @throws MurmurError `BACKEND_UNAVAILABLE` if it does not load
  */
 export async function loadRuntime(_provider?: TracedBackend): Promise<Runtime> {
@@ -43,7 +43,10 @@ export async function loadRuntime(_provider?: TracedBackend): Promise<Runtime> {
   }
 }
 
-/** @throws MurmurError `BACKEND_UNAVAILABLE` if the provider has no library or no device here */
+/**
+ * Compiles a model for an execution provider.
+ * @throws MurmurError `BACKEND_UNAVAILABLE` if the provider has no library or no device here
+ */
 export async function openNativeSession(
   runtime: Runtime,
   model: Uint8Array,

@@ -22,13 +22,13 @@ export interface BindableSession extends Session {
   bind(bound: Bindings): void
 }
 
-/** @throws TypeError if one is missing */
+/** @throws TypeError if a named input is missing from the feeds */
 export function requireInputs(names: Iterable<string>, feeds: Bindings): void {
   const missing = [...names].find(name => !feeds[name])
   if (missing) throw new TypeError(`Expected \`${missing}\` among the inputs, got ${Object.keys(feeds).join(', ')}`)
 }
 
-/** Releases the others if one fails. */
+/** Waits for several sessions to open. If one fails, the others are released. */
 export async function allOrNone<Open extends Pick<Session, 'release'>>(
   sessions: readonly Promise<Open>[],
 ): Promise<Open[]> {

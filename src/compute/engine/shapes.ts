@@ -12,7 +12,10 @@ import {
 } from './shapes/inference.ts'
 import { convolution, transposedConvolution } from './shapes/windows.ts'
 
-/** @throws TypeError that describes the inconsistency */
+/**
+ * Returns the types of a node's outputs.
+ * @throws TypeError that describes the inconsistency
+ */
 export function inferTypes(node: Pick<Node, 'op' | 'inputs' | 'attributes'>): readonly TensorType[] {
   const inference = inferences.get(node.op)
   if (!inference) throw new TypeError(`unknown operator ${node.op}`)

@@ -60,7 +60,7 @@ export async function traceTraining(
 /** The compiled forward and backward pass of a training graph. */
 export type Step = Pick<TrainingGraph, 'activationBytes' | 'lossAndGradients' | 'release'>
 
-/** @param gradients memory of the graph's outputs */
+/** Compiles a traced training graph. @param gradients the memory that the graph's outputs are written to */
 export async function openStep(
   graph: Graph,
   memory: ReadMemory,
@@ -102,6 +102,7 @@ export function trainingGraph(
     },
     orthogonalize: (vector, of = memory.layout) => orthogonalizers.run(vector, of),
     release: async () => {
+      // An evaluation that failed to compile has told its caller, and leaves nothing to release.
       const open = [step, orthogonalizers, await evaluation?.catch(() => undefined)]
       await Promise.all(open.map(session => session?.release()))
     },

@@ -38,7 +38,7 @@ function verifyNode(node: Node, known: ReadonlySet<Value>): void {
   }
 }
 
-/** `%7: float32[2,3] = Add(%5: float32[2,3], %6: float32[]) {}` */
+/** Prints a node, as in `%7: float32[2,3] = Add(%5: float32[2,3], %6: float32[])`. */
 export function printNode(node: Node): string {
   const print = (value: Value) => `%${value.id}: ${value.dtype}[${value.shape}]`
   const attributes = Object.keys(node.attributes).length > 0 ? ` ${JSON.stringify(node.attributes)}` : ''

@@ -17,7 +17,10 @@ export function characterClass(member: RegExp): { ascii: string | undefined; oth
   return { ascii: ascii.length > 0 ? byteClass(ascii) : undefined, others: byteSequences(encoded, 0) }
 }
 
-/** In XGrammar 0.1.27 a class that is not negated matches bytes, so UTF-8 is spelled out. Bytes with equal continuations share a class. */
+/**
+ * Spells out characters as sequences of UTF-8 bytes, because in XGrammar 0.1.27 a class that is not negated matches
+ * bytes. Bytes with equal continuations share a class.
+ */
 function byteSequences(encoded: readonly Uint8Array[], at: number): string[] {
   if (encoded[0]?.length === at) return ['']
   const branches = [...Map.groupBy(encoded, bytes => bytes[at]!)].flatMap(([byte, group]) =>
@@ -29,7 +32,7 @@ function byteSequences(encoded: readonly Uint8Array[], at: number): string[] {
   )
 }
 
-/** @param bytes in ascending order */
+/** Writes a class of bytes. @param bytes its members, in ascending order */
 export function byteClass(bytes: readonly number[]): string {
   const firsts = bytes.filter((byte, i) => bytes[i - 1] !== byte - 1)
   const lasts = bytes.filter((byte, i) => bytes[i + 1] !== byte + 1)

@@ -17,9 +17,9 @@ interface ConstrainedModel {
   generator: Pick<TokenGenerator, 'generate'>
 }
 
-/** Each holds a copy of the vocabulary. Further constrained requests wait. */
+/** The most grammar threads, each of which holds a copy of the vocabulary. Further constrained requests wait. */
 const MOST_THREADS = 8
-/** For compiling a grammar, and for any one mask. */
+/** The deadline for compiling a grammar, and for computing any one mask. */
 const GRAMMAR_MS = 30_000
 
 /**
@@ -30,7 +30,7 @@ export class ConstrainedDecoding {
   readonly #clock: Clock
   readonly #places = new Semaphore(MOST_THREADS)
   readonly #vocabularies = new Map<string, Promise<Vocabulary>>()
-  /** The most recently used one is last, and the likeliest to have a grammar cached. */
+  /** The idle threads. The most recently used one is last, and the likeliest to have a grammar cached. */
   readonly #idle: GrammarThread[] = []
   #isOpen = true
 
@@ -38,7 +38,10 @@ export class ConstrainedDecoding {
     this.#clock = clock
   }
 
-  /** @throws MurmurError `USAGE` for a schema that cannot be enforced, or not in time; see `TokenGenerator` */
+  /**
+   * Generates an answer that satisfies a constraint.
+   * @throws MurmurError `USAGE` for a schema that cannot be enforced, or not in time; see `TokenGenerator`
+   */
   async *generate(
     model: ConstrainedModel,
     constraint: Constraint,
@@ -56,7 +59,7 @@ export class ConstrainedDecoding {
     }
   }
 
-  /** Threads in use end with their answers. */
+  /** Ends the idle threads. Threads in use end with their answers. */
   async close(): Promise<void> {
     this.#isOpen = false
     await Promise.all(this.#idle.splice(0).map(thread => thread.close()))

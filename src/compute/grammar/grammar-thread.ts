@@ -5,7 +5,10 @@ import type { GrammarReply, GrammarRequest, Vocabulary } from './worker-protocol
 /** XGrammar in a thread of its own, since compiling blocks and can only be stopped with the thread. Takes one request at a time. */
 export class GrammarThread {
   readonly vocabulary: Vocabulary
-  /** False while it works on a request, and after XGrammar failed, which leaves its memory in an unknown state. */
+  /**
+   * Whether the thread can take a request. It cannot while it works on one, or after XGrammar failed, which leaves its
+   * memory in an unknown state.
+   */
   isReusable = true
   readonly #thread: Thread<GrammarRequest, GrammarReply>
   #reply: PromiseWithResolvers<GrammarReply> | undefined
@@ -19,7 +22,10 @@ export class GrammarThread {
     )
   }
 
-  /** @throws MurmurError `USAGE` for a schema that cannot be enforced */
+  /**
+   * Sends a request, and resolves once the next mask is published. Call it only while `isReusable`.
+   * @throws MurmurError `USAGE` for a schema that cannot be enforced
+   */
   async ask(request: GrammarRequest): Promise<void> {
     this.isReusable = false
     this.#reply = Promise.withResolvers()

@@ -7,7 +7,10 @@ export interface NumberBounds {
   exclusiveMaximum?: number | undefined
 }
 
-/** Fifteen digits survive a round trip through float64. The limit also stops a model that repeats a digit. */
+/**
+ * The largest number. Fifteen digits survive a round trip through float64, and the limit stops a model that repeats a
+ * digit.
+ */
 const LARGEST = 10 ** 15 - 1
 const MOST_DECIMALS = 9
 const ANY_NUMBER = '"-"? ("0" | [1-9] [0-9]{0,14}) ("." [0-9]{1,17})? ([eE] [+\\-]? [0-9]{1,2})?'

@@ -6,7 +6,7 @@ import { type Count, choice, repeat, Unsupported } from './rules.ts'
 /** A piece of grammar, and the lengths of the strings that it matches. */
 interface Piece extends Count {
   ebnf: string
-  /** A faster form of any number of them. */
+  /** A faster grammar for any number of repetitions of this piece. */
   star?: string | undefined
 }
 
@@ -38,7 +38,7 @@ function parse(source: string): AST.Pattern {
 
 const needsUnicode = (source: string): boolean => /\\[pPu]\{|[\u{10000}-\u{10ffff}]/u.test(source)
 
-/** A pattern may match anywhere in a string, unless it is anchored. */
+/** Writes the grammar of a whole string for a pattern, which may match anywhere in it unless it is anchored. */
 function wholeMatch({ elements }: AST.Alternative): string {
   const parts = elements.map(({ raw }) => raw)
   if (parts[0] === '^') parts.shift()

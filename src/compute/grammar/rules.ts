@@ -1,7 +1,7 @@
 /** A part of a schema that no grammar here enforces. Whoever catches it knows where in the schema it is. */
 export class Unsupported extends Error {}
 
-/** XGrammar keeps a token mask for each position in a grammar, so this bounds its memory. */
+/** The longest grammar. XGrammar holds a token mask for each position in a grammar, so this bounds its memory. */
 const MOST_CHARACTERS = 1 << 18
 
 /** A growing grammar in XGrammar's EBNF. */
@@ -32,12 +32,13 @@ export class Rules {
   }
 }
 
-/** EBNF has the escapes of JSON. */
+/** Writes a text as a literal of EBNF, which has the escapes of JSON. */
 export const literal = (text: string): string => JSON.stringify(text)
 
 /**
- * XGrammar 0.1.27 merges the common prefixes and suffixes of alternatives in one step, and then accepts mixtures of them. Ending each
- * with an empty rule of its own leaves no common suffix. A bare `|` is safe where alternatives begin differently.
+ * Writes a choice between alternatives. XGrammar 0.1.27 merges the common prefixes and suffixes of alternatives in one
+ * step, and then accepts mixtures of them. Ending each with an empty rule of its own leaves no common suffix. A bare
+ * `|` is safe where alternatives begin differently.
  */
 export const choice = (options: readonly string[]): string =>
   options.length === 1 ? `(${options[0]})` : `(${options.map((option, i) => `${option} empty${i}`).join(' | ')})`

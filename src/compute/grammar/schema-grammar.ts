@@ -17,11 +17,11 @@ import {
 } from './schema-keywords.ts'
 import { stringGrammar } from './string-grammar.ts'
 
-/** Small models fill their whole budget with whitespace where they may. */
+/** A comma and at most one space. Small models fill their whole budget with whitespace where they may. */
 const COMMA = '"," " "?'
 const COLON = '":" " "?'
 
-/** References and unions in a row, without an object or array between them. A cycle exceeds it. */
+/** The most references and unions in a row, without an object or array between them. A cycle exceeds it. */
 const MOST_HOPS = 32
 /** Larger values of `maxItems` count as this. */
 const MOST_ITEMS = 10_000
@@ -40,6 +40,7 @@ export class SchemaGrammar {
   }
 
   /**
+   * Returns the rule for the whole schema.
    * @param also what the value must satisfy beside the schema
    * @throws MurmurError `USAGE` that names the keyword and its place
    */
@@ -121,7 +122,10 @@ export class SchemaGrammar {
     }
   }
 
-  /** Declared properties come in their order, and no others: a free key could repeat a declared one. */
+  /**
+   * Writes an object's members: the declared properties in their order, and no others, since a free key could repeat
+   * one.
+   */
   #members(keywords: Keywords, at: string): string {
     const { properties, required = [], additionalProperties = true, propertyNames = true } = keywords
     if (!properties && required.length === 0) return this.#entries(propertyNames, additionalProperties, at)
@@ -168,7 +172,10 @@ export class SchemaGrammar {
   }
 }
 
-/** Whoever lists properties expects an object, though any other value would be valid too. */
+/**
+ * Infers the types of a schema that names none. Whoever lists properties expects an object, though any other value
+ * would be valid too.
+ */
 function impliedTypes({ properties, items }: Keywords): readonly JsonType[] {
   if (properties) return ['object']
   return items ? ['array'] : JSON_TYPES
@@ -180,7 +187,7 @@ function requireNames(names: readonly string[], { type = ['string'], enum: liste
     throw new Unsupported('`propertyNames` beside `properties` or `required` is not supported')
 }
 
-/** A grammar cannot say "exactly one", so no value may fit two branches. */
+/** Refuses a `oneOf` in which a value may fit two branches, because a grammar cannot say "exactly one". */
 function requireDisjoint(branches: readonly Keywords[][]): void {
   for (const [i, branch] of branches.entries()) {
     const earlier = branches.slice(0, i).flat()

@@ -69,7 +69,7 @@ export function conceded(schema: unknown, steps: number): unknown {
 /** Whether a schema says that no value is allowed. */
 export const isNever = (schema: unknown): boolean => schema === false || isDeepStrictEqual(schema, { not: {} })
 
-/** @throws Unsupported */
+/** Returns the assertions at one level of a schema. @throws Unsupported */
 export function keywordsOf(schema: unknown): Keywords {
   if (schema === true) return {}
   if (isNever(schema)) throw new Unsupported('no value is allowed')

@@ -35,7 +35,10 @@ const FORMATS: ReadonlyMap<string, string> = new Map([
 const QUOTE = '"\\""'
 const UNESCAPED = '[^\\0-\\x1f"\\\\]'
 const TAIL = '[\\x80-\\xbf]'
-/** The same in bytes (RFC 3629), for counting: a negated class admits malformed UTF-8, which decodes to several characters. */
+/**
+ * An unescaped character as well-formed UTF-8 (RFC 3629), for counting: a negated class admits malformed UTF-8, which
+ * decodes to several characters.
+ */
 const WELL_FORMED = [
   '[\\x20-\\x21\\x23-\\x5b\\x5d-\\x7f]',
   `[\\xc2-\\xdf] ${TAIL}`,
@@ -44,12 +47,15 @@ const WELL_FORMED = [
   `${byteClass([0xed])} [\\x80-\\x9f] ${TAIL}`,
   `${byteClass([0xf0])} [\\x90-\\xbf] ${TAIL} ${TAIL}`,
 ]
-/** Each counted position costs a pass over the vocabulary to compile, so long strings reuse blocks of this many. */
+/** Long strings reuse blocks of this many characters, since each counted position costs a pass over the vocabulary. */
 const BLOCK = 32
 /** Larger values of `maxLength` count as this. */
 const LONGEST = 8192
 
-/** JSON strings. zod sends both `format` and the `pattern` that defines it, so the pattern has priority. @throws Unsupported */
+/**
+ * Writes the grammar of a JSON string. zod sends both `format` and the `pattern` that defines it, so the pattern has
+ * priority. @throws Unsupported
+ */
 export function stringGrammar(
   rules: Rules,
   { minLength: min = 0, maxLength, pattern, format }: StringKeywords,
@@ -69,7 +75,10 @@ function formatPattern(format: string | undefined): string | undefined {
   throw new Unsupported(`\`format\` ${JSON.stringify(format.slice(0, 40))} is not supported: expected one of ${known}`)
 }
 
-/** One character, then `next`. Escaped surrogates are left out, since many parsers reject a lone one. */
+/**
+ * Writes the grammar of one character, followed by `next`. Escaped surrogates are left out, since many parsers reject a
+ * lone one.
+ */
 function character(rules: Rules, next: string, unescaped = WELL_FORMED): string {
   const escaped = rules.add('["\\\\/bfnrt] | "u" ([0-9a-cefA-CEF] [0-9a-fA-F] | [dD] [0-7]) [0-9a-fA-F] [0-9a-fA-F]')
   return [...unescaped, `"\\\\" ${escaped}`].map(each => `${each} ${next}`).join(' | ')
@@ -81,7 +90,7 @@ function exactly(rules: Rules, count: number, next = '""'): string {
   return rules.add(character(rules, exactly(rules, count - 1, next)))
 }
 
-/** Up to `count` characters and the closing quote. */
+/** Writes the grammar of up to `count` characters and the closing quote. */
 function closedWithin(rules: Rules, count: number): string {
   if (count === 0) return QUOTE
   return rules.once(`string of ${count}`, self => {

@@ -9,7 +9,7 @@ import { loadXGrammar } from './xgrammar.ts'
 
 const CACHED_GRAMMARS = 16
 
-/** Least recently used first. */
+/** The compiled grammars, the least recently used first. */
 const cache = new Map<string, CompiledGrammar>()
 
 /** Entry point of a grammar thread, which follows one answer at a time. */

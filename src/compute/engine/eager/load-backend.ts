@@ -25,7 +25,10 @@ const loaders: Readonly<Record<EagerBackend, () => Promise<LoadedBackend>>> = {
   },
 }
 
-/** @throws MurmurError `BACKEND_UNAVAILABLE` */
+/**
+ * Registers a backend of tfjs in this thread.
+ * @throws MurmurError `BACKEND_UNAVAILABLE`
+ */
 export async function loadBackend(backend: EagerBackend): Promise<LoadedBackend> {
   try {
     return await loaders[backend]()

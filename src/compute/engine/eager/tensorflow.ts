@@ -11,7 +11,7 @@ import { tensorflowPackages } from './packages.ts'
 
 export interface LoadedTensorflow {
   package: (typeof tensorflowPackages)[number]
-  /** Whether it uses a GPU. tfjs-node-gpu uses the CPU if it finds none. */
+  /** Whether TensorFlow uses a GPU. tfjs-node-gpu uses the CPU if it finds none. */
   gpu: boolean
 }
 
@@ -39,7 +39,7 @@ export async function loadTensorflow(): Promise<LoadedTensorflow> {
   })
 }
 
-/** The packages activate their backend while they load, so this restores the previous one. */
+/** Loads a package, and then restores the active backend, because the packages activate their own while they load. */
 async function load(name: string): Promise<void> {
   const state = engine()
   const previous = state.backendName

@@ -6,7 +6,9 @@ import type { Graph, Node, Value } from '../graph.ts'
  */
 export type ExampleAxis = number | 'shared' | 'mixed'
 
-/** @param isBatch says which inputs hold examples, along their first axis */
+/**
+ * Finds where the examples are in each value. @param isBatch says which inputs hold examples, along their first axis
+ */
 export function exampleAxes(
   graph: Graph,
   examples: number,
@@ -33,17 +35,23 @@ function axisAfter(node: Node, axes: ReadonlyMap<Value, ExampleAxis>, examples: 
 
 type Place = number | 'shared'
 
-/** @returns the axis of the output; undefined if the examples mix there */
+/** Follows the examples through one operator. @returns their axis in the output; undefined if they mix there */
 type Rule = (node: Node, before: readonly Place[], examples: number) => number | undefined
 
-/** Broadcasting aligns the last axes. Examples must be at the same place in all inputs that have them. */
+/**
+ * Follows examples through an elementwise operator. Broadcasting aligns the last axes, and the examples must be at the
+ * same place in all inputs that have them.
+ */
 const elementwise: Rule = ({ inputs, outputs }, before) => {
   const rank = outputs[0]!.shape.length
   const places = before.flatMap((axis, i) => (axis === 'shared' ? [] : [axis + rank - inputs[i]!.shape.length]))
   return places.every(place => place === places[0]) ? places[0] : undefined
 }
 
-/** For operators that change each slice along the axis of the examples by itself. */
+/**
+ * Makes the rule for an operator that treats each example by itself, unless `touches` says that it works along their
+ * axis.
+ */
 const unless =
   (touches: (node: Node, axis: number) => boolean): Rule =>
   (node, before) => {
@@ -59,7 +67,7 @@ const reduction: Rule = ({ attributes }, [axis]) => {
     : (axis as number) - reduced.filter(each => each < (axis as number)).length
 }
 
-/** The axis before which there are as many elements as before the old one. */
+/** After a reshape, the examples are on the axis before which there are as many elements as before the old one. */
 const reshape: Rule = ({ inputs, outputs }, [axis], examples) => {
   const product = (shape: readonly number[], end: number) => shape.slice(0, end).reduce((all, size) => all * size, 1)
   const before = product(inputs[0]!.shape, axis as number)
@@ -68,7 +76,10 @@ const reshape: Rule = ({ inputs, outputs }, [axis], examples) => {
   return found < 0 ? undefined : found
 }
 
-/** Examples in the rows or columns of a product stay there; those in both factors must be apart, along one of the first axes. */
+/**
+ * Follows examples through a matrix product. In its rows or columns they stay there. If both factors have them, they
+ * must lie along one of the first axes.
+ */
 const matMul: Rule = ({ inputs, outputs, attributes }, [a, b]) => {
   const rank = outputs[0]!.shape.length
   const place = (axis: Place | undefined, i: 0 | 1, transposed: unknown) => {

@@ -6,9 +6,9 @@ export interface Separation {
   build: GraphBuilder
   /** Examples in a batch. */
   examples: number
-  /** Of the values of the traced graph. */
+  /** Where the examples are in each value of the traced graph. */
   axes: ReadonlyMap<Value, ExampleAxis>
-  /** What stands for them in the new one. */
+  /** Maps the values of the traced graph to those of the new one. */
   copies: ReadonlyMap<Value, Value>
 }
 
@@ -25,17 +25,17 @@ export function separate(sum: Value, separation: Separation): Value | undefined 
 
 type Rule = (node: Node, separation: Separation) => Value | undefined
 
-/** With a term for each example, or as it is. */
+/** Returns the values if none is undefined. */
 const all = (values: readonly (Value | undefined)[]): Value[] | undefined =>
   values.every(value => value !== undefined) ? (values as Value[]) : undefined
 
-/** Both terms are sums over examples. */
+/** Separates an addition, whose terms must both be sums over examples. */
 const addition: Rule = ({ op, inputs }, separation) => {
   const terms = all(inputs.map(input => separate(input, separation)))
   return terms && separation.build.add(op, terms)
 }
 
-/** The second operand is the same for all examples. */
+/** Separates a scaling, whose second operand is the same for all examples. */
 const scaling: Rule = ({ op, inputs, outputs }, separation) => {
   const [sum, factor] = inputs as [Value, Value]
   const isScale = separation.axes.get(factor) === 'shared' && sum.shape.length === outputs[0]!.shape.length

@@ -9,9 +9,10 @@ import { LEAST_SAVED, partsOf } from './parts.ts'
 import { workspaceOf } from './workspace.ts'
 
 /**
- * Opens a graph for one thread of the CPU, with chains of elementwise operations and of copies as loops in WebAssembly. onnxruntime would
- * pass over memory once for each operation. It computes the parts between the loops, above all the matrix products.
- * @param leastSaved reads and writes of elements that a loop must save
+ * Opens a graph for one thread of the CPU, with chains of elementwise operations and of copies as loops in WebAssembly.
+ * onnxruntime would pass over memory once for each operation. It computes the parts between the loops, above all the
+ * matrix products.
+ * @param leastSaved how many reads and writes of elements a loop must save
  * @returns undefined if no loop pays, or WebAssembly cannot be used
  */
 export async function openFusedSession(
@@ -53,7 +54,10 @@ interface Program {
 }
 
 class FusedSession implements BindableSession {
-  /** Undefined after the release: it refers to the workspace, which only the garbage collector frees. */
+  /**
+   * The compiled parts. They are dropped on release, so that the garbage collector can free the workspace that they
+   * use.
+   */
   #program: Program | undefined
 
   constructor(program: Program) {

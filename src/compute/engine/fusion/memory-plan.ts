@@ -3,22 +3,25 @@ import type { Part } from './parts.ts'
 
 /** Where the values lie that pass from one part of a graph to another. Those whose lives do not overlap may share memory. */
 export interface MemoryPlan {
-  /** In bytes. */
+  /** The address of each value, in bytes. */
   addresses: ReadonlyMap<Value, number>
   /** Address of the memory that each loop may use while it runs. */
   scratch: number
   /** The index of the part from which on a value has its place. */
   firstUses: ReadonlyMap<Value, number>
-  /** Of the values and the scratch memory. */
+  /** The total size of the values and the scratch memory. */
   bytes: number
 }
 
 const CACHE_LINE = 64
 
-/** Between two values. Most are a multiple of 4 KiB long, and a loop over several would use one set of the cache for all of them. */
+/**
+ * The gap between two values. Most are a multiple of 4 KiB long, and a loop over several would use one set of the cache
+ * for all of them.
+ */
 const GAP = 5 * CACHE_LINE
 
-/** In parts. A value that lives longer is probably kept for the backward pass. */
+/** A short life, in parts of the graph. A value that lives longer is probably held for the backward pass. */
 const SHORT_LIFE = 3
 
 /** Memory for values that begin at the same address, from the first part that uses one of them to the last. */

@@ -11,7 +11,7 @@ import type { Part } from './parts.ts'
 
 /** A part of a graph in onnxruntime. */
 export interface PartModel {
-  /** The function returns when the part's results are in their memory. */
+  /** Binds the part to memory. The returned function runs it, and returns when the results are in their memory. */
   bind(memoryOf: (value: Value) => ConstantData): () => void
   release(): Promise<void>
 }

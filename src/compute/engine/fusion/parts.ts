@@ -10,7 +10,7 @@ export interface Part {
   nodes: readonly Node[]
   reads: readonly Value[]
   writes: readonly Value[]
-  /** Computes the nodes. Without one, onnxruntime does. */
+  /** The loop that computes the nodes. Without one, onnxruntime does. */
   loop?: Loop
 }
 
@@ -85,7 +85,8 @@ function longestLoop(nodes: readonly Node[], first: number): Loop | undefined {
 }
 
 /**
- * Apart, each node would read its inputs from memory and write its results there.
+ * Estimates the reads and writes that a loop saves. Without it, each node would read its inputs from memory and write
+ * its results there.
  * @param isCopied whether a value has to be copied to or from the memory of the loops
  */
 function savedBy({ nodes, reads, writes }: Part, { relativeCost }: Loop, isCopied: (value: Value) => boolean): number {

@@ -1,9 +1,9 @@
 import { loopsIn, PAGE, reserveMemory, type SharedMemory } from '../../../core/simd/loops.ts'
 
-/** Bytes. Addresses stay positive as 32-bit integers. */
+/** The largest workspace, in bytes, with which addresses stay positive as 32-bit integers. */
 const MOST_BYTES = 2 ** 31
 
-/** Weak, so that the memory is freed after the last session. */
+/** The shared workspace. The reference is weak, so that the memory is freed after the last session. */
 let current: WeakRef<SharedMemory> | undefined
 
 /**

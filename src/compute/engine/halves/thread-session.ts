@@ -33,7 +33,7 @@ export async function openThreadSession(graph: Graph, bound: Bindings, init: Ses
       return await answer()
     },
     async release() {
-      // To end a thread in the middle of a run would abort the process.
+      // To end a thread in the middle of a run would abort the process. That run's caller gets its failure.
       await awaited.promise.catch(() => {})
       await thread.terminate()
     },

@@ -7,7 +7,7 @@ import { sliceAlong } from './window.ts'
 
 type Pairs = readonly (readonly [number, number])[]
 
-/** `count` elements along `axis` from `start` on, in reverse order. */
+/** Returns `count` elements along `axis` from `start` on, in reverse order. */
 function mirrored(build: GraphBuilder, x: Value, axis: number, start: number, count: number): Value {
   return build.add('Slice', [x], {
     starts: x.shape.map((_, i) => (i === axis ? start + count - 1 : 0)),

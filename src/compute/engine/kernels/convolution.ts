@@ -118,7 +118,7 @@ function convolveBack(
   return build.add('ConvTranspose', [dy, filter], { ...slidingAttributes(slides), extra, group })
 }
 
-/** With fewer channels, the matrix products are too narrow to be efficient. */
+/** With fewer channels than this, the matrix products are too narrow to be efficient. */
 const fewChannels = 8
 
 /**

@@ -8,7 +8,7 @@ function divisorOf(build: GraphBuilder, b: Value): Value {
   return build.add('Where', [build.add('Equal', [b, scalarLike(build, 0, b)]), scalarLike(build, 1, b), b])
 }
 
-/** a - b floor(a / b), which has the sign of the divisor. */
+/** Computes a - b floor(a / b), which has the sign of the divisor. */
 function remainder(build: GraphBuilder, a: Value, b: Value): Value {
   const rest = build.add('Mod', [a, b])
   if (b.dtype !== 'float32') return rest

@@ -37,7 +37,7 @@ type Triple = [number, number, number]
 type Shape4D = [number, number, number, number]
 type Shape5D = [number, number, number, number, number]
 
-/** The last spatial axis comes first, so that the maximum of each row is known before rows are compared. */
+/** Lists the last spatial axis first, so that the maximum of each row is known before rows are compared. */
 const axesLastFirst = (slides: readonly SlidingWindow[]) =>
   slides.map((slide, i) => ({ slide, axis: i + 1 })).toReversed()
 
@@ -99,7 +99,10 @@ const averagePool: KernelRule = (build, { x }, attributes) => {
   return overCounts(build, sums, slides)
 }
 
-/** Differs from tfjs, which divides by the size of the whole window even where part of it is padding. */
+/**
+ * The gradient of average pooling. It differs from tfjs's, which divides by the size of the whole window even where
+ * part of it is padding.
+ */
 const averagePoolGradient: KernelRule = (build, { dy, input }, attributes) => {
   const slides = poolOf(input!.shape, attributes)
   return slides.reduce(

@@ -5,13 +5,13 @@ import { scalarLike } from './rule.ts'
 
 /** A window that slides along one spatial axis. */
 export interface SlidingWindow {
-  /** Elements of the axis. */
+  /** The length of the axis. */
   length: number
   /** Elements of the window, spaced by `dilation`. */
   size: number
   stride: number
   dilation: number
-  /** Padding. */
+  /** The padding before the axis and, in the next field, after it. */
   before: number
   after: number
   /** Number of positions of the window: the length of the result. */
@@ -72,7 +72,7 @@ export const slidingAttributes = (slides: readonly SlidingWindow[]): Attributes 
   after: slides.map(({ after }) => after),
 })
 
-/** `size` elements along `axis` from `start` on, spaced by `step`. */
+/** Returns `size` elements along `axis` from `start` on, spaced by `step`. */
 export function sliceAlong(build: GraphBuilder, x: Value, axis: number, start: number, size: number, step = 1): Value {
   if (size === x.shape[axis]) return x
   return build.add('Slice', [x], {
@@ -97,7 +97,7 @@ export function views(build: GraphBuilder, x: Value, axis: number, slide: Slidin
   return Array.from({ length: size }, (_, i) => sliceAlong(build, padded, axis, i * dilation, places, stride))
 }
 
-/** Windows without overlaps and gaps are split in one pass. */
+/** Does what `views` does in one split, for windows without overlaps and gaps. */
 function tiles(build: GraphBuilder, x: Value, axis: number, size: number, places: number): Value[] {
   const whole = sliceAlong(build, x, axis, 0, places * size)
   const split = build.reshape(whole, x.shape.toSpliced(axis, 1, places, size))

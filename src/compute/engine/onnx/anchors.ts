@@ -1,6 +1,9 @@
 import { type Graph, type Node, sizeOf, type Value } from '../graph.ts'
 
-/** Smaller values stay in the cache in any order, and an anchor costs a microsecond. */
+/**
+ * The fewest elements of a value with an anchor. Smaller ones stay in the cache anyway, and an anchor costs a
+ * microsecond.
+ */
 const LEAST_VALUES = 16_384
 
 /**
@@ -10,7 +13,7 @@ const LEAST_VALUES = 16_384
  * onnxruntime ignores the order of a file. It begins with the last node whose result nothing reads, runs what that one needs, and goes on
  * with the one before. It would compute the gradients of all weights after the whole backward pass, from values that have left the caches
  * and that take memory until then.
- * @returns in the order in which they should be computed; their anchors belong at the end of the file, in reverse
+ * @returns the values in the order of their computation; their anchors belong at the end of the file, in reverse
  */
 export function anchoredValues({ nodes, outputs }: Graph): Value[] {
   const results = new Set([...outputs.values()].map(({ node }) => node))

@@ -4,7 +4,7 @@ import { elementType } from './schema.ts'
 /** The ONNX form of a node: static parameters become attributes or constant inputs. */
 export interface Lowered {
   op: string
-  /** '' for ai.onnx. */
+  /** The operator's domain; an empty string means ai.onnx. */
   domain: string
   /** Constant inputs after the node's own: lists of int64 unless typed otherwise. */
   constants: readonly (readonly number[] | TypedList)[]
@@ -22,7 +22,7 @@ type Lowering = (node: Node) => Partial<Lowered>
 const list = (attributes: Attributes, name: string) => attributes[name] as readonly number[]
 const flag = (value: unknown) => (value ? 1 : 0)
 
-/** Over no axes, it leaves every value as it is; by default ONNX would reduce all of them. */
+/** Lowers a reduction. One over no axes leaves every value as it is, where by default ONNX would reduce all axes. */
 const reduction: Lowering = ({ attributes }) => {
   const axes = list(attributes, 'axes')
   const none: Lowered['attributes'] = axes.length === 0 ? { noop_with_empty_axes: 1 } : {}
@@ -106,6 +106,7 @@ const lowerings: Readonly<Record<string, Lowering>> = {
   Transpose: ({ attributes }) => ({ attributes: { perm: list(attributes, 'order') } }),
 }
 
+/** Converts a node of the engine's graph to its ONNX form. */
 export function lower(node: Node): Lowered {
   return { op: node.op, domain: '', constants: [], attributes: {}, ...lowerings[node.op]?.(node) }
 }

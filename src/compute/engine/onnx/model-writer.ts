@@ -29,7 +29,7 @@ const CONTRIBUTED = new Set([
  */
 export class ModelWriter {
   #nodes: object[] = [{ op_type: 'SequenceEmpty', output: [COPY_BARRIER] }]
-  /** Results that were named here. */
+  /** How many results have been given a generated name. */
   #named = 0
   readonly #constants = new Map<string, object>()
   readonly #inputs: object[] = []
@@ -51,7 +51,7 @@ export class ModelWriter {
     return name
   }
 
-  /** Stored once for each name. */
+  /** Adds a constant, which is stored once for each name. */
   constant(name: string, values: Values, shape: readonly number[] = [values.length]): string {
     const { buffer, byteOffset, byteLength } = values
     this.#constants.set(name, {
@@ -80,12 +80,12 @@ export class ModelWriter {
     return this.constant(`[${values}]`, BigInt64Array.from(values, BigInt))
   }
 
-  /** Appends an operator. @param inputs '' is an optional one that is left out. @returns its first output */
+  /** Appends an operator, and returns its first output. @param inputs their names; '' leaves out an optional one */
   add(op: string, inputs: readonly string[], attributes: Readonly<Record<string, WrittenAttribute>> = {}): string {
     return this.addMany(op, inputs, [`%${this.#named++}`], attributes)[0]!
   }
 
-  /** @param outputs their names; '' is an optional one that is left out */
+  /** Appends an operator with several outputs. @param outputs their names; '' leaves out an optional one */
   addMany<Names extends readonly string[]>(
     op: string,
     inputs: readonly string[],
@@ -148,7 +148,7 @@ function dtypeOf(values: Values): keyof typeof elementType {
   return values instanceof Uint8Array ? 'uint8' : 'int64'
 }
 
-/** @param shape left out if it is not known */
+/** Describes an input or output. @param shape is left out if it is not known */
 function valueInfo(name: string, dtype: 'float32' | 'int32', shape?: readonly Dimension[]): object {
   const dim = shape?.map(size => (typeof size === 'string' ? { dim_param: size } : { dim_value: size }))
   return { name, type: { tensor_type: { elem_type: elementType[dtype], shape: dim && { dim } } } }

@@ -81,10 +81,10 @@ export const messages = {
   ],
 } as const
 
-/** AttributeProto.AttributeType */
+/** The values of ONNX's `AttributeProto.AttributeType`. */
 export const attributeType = { float: 1, int: 2, string: 3, graph: 5, floats: 6, ints: 7 } as const
 
-/** TensorProto.DataType */
+/** The values of ONNX's `TensorProto.DataType`. */
 export const elementType = { float32: 1, uint8: 2, int32: 6, int64: 7, bool: 9, float16: 10 } as const
 
 /** The newest operator set for which onnxruntime 1.30 has CPU kernels for all operators used here. */

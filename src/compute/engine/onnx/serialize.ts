@@ -17,9 +17,9 @@ export interface SerializeInit {
   metadata?: Readonly<Record<string, string>>
   /** Name of an additional first output: an empty sequence. @default none */
   sequence?: string
-  /** Adds nodes that make onnxruntime's CPU provider keep the order of the graph. @default false */
+  /** Whether to add nodes that make onnxruntime's CPU provider keep the order of the graph. @default false */
   ordered?: boolean
-  /** Rejects operators outside the ai.onnx domain. @default false */
+  /** Whether to reject operators outside the ai.onnx domain. @default false */
   plain?: boolean
 }
 

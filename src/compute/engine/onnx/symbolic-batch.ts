@@ -8,9 +8,9 @@ export interface SymbolicGraph {
   axes: SymbolicAxes
 }
 
-/** In a shape: the remaining size. */
+/** This length in a shape means the remaining size. */
 const REST = -1
-/** In a slice: to the end. */
+/** This size in a slice means up to the end. */
 const EVERYTHING = 2 ** 31 - 1
 
 /**

@@ -1,12 +1,12 @@
 import { type Graph, sameShape, sizeOf, type Value } from '../graph.ts'
 import { type Pass, rewrite } from './rewrite.ts'
 
-/** Each half packs the right factor again, which must pay. */
+/** The fewest rows of a product that is halved. Each half packs the right factor again, which must pay. */
 const LEAST_ROWS = 256
 
 /**
- * onnxruntime gives each product of a stack to one thread, so three KV heads on two threads take as long as four. This halves the
- * products of a short stack where the threads can then share them evenly.
+ * Returns a pass that halves the products of a short stack, where the threads can then share them evenly. onnxruntime
+ * gives each product of a stack to one thread, so three KV heads on two threads take as long as four.
  */
 export function evenStacks(threads: number): Pass {
   return function halveProducts(graph: Graph): Graph {

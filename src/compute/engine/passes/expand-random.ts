@@ -30,7 +30,7 @@ function bitsOf(node: Node, seed: Value, build: GraphBuilder): Value {
   return build.reshape(build.add('Mul', [keyed, factors(columns, [columns])]), shape)
 }
 
-/** Uniform in [0, 1), with a resolution of 2^-24 or finer. */
+/** Turns random bits into values that are uniform in [0, 1), with a resolution of 2^-24 or finer. */
 function uniform(build: GraphBuilder, bits: Value): Value {
   const scalar = (value: number) => build.fill(value, { shape: [], dtype: 'float32' })
   const centred = build.add('Mul', [build.add('Cast', [bits], { to: 'float32' }), scalar(2 ** -32)])

@@ -33,7 +33,10 @@ export function transposeLeftFactors(graph: Graph): Graph {
   })
 }
 
-/** The same for a stack of matrices, as in the gradients of attention: onnxruntime would transpose each one a value at a time. */
+/**
+ * Does what `transposeLeftFactors` does for a stack of matrices, as in the gradients of attention: onnxruntime would
+ * transpose each one a value at a time.
+ */
 export function transposeLeftStacks(graph: Graph): Graph {
   return rewrite(graph, ({ op, attributes }, [a, b], build) => {
     if (op !== 'MatMul' || !attributes.transposeA || a!.shape.length < 3) return undefined

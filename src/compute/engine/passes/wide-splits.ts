@@ -1,7 +1,7 @@
 import type { Graph } from '../graph.ts'
 import { rewrite } from './rewrite.ts'
 
-/** WebGPU guarantees a shader eight storage buffers, and the input takes one. */
+/** The most outputs of a split: WebGPU guarantees a shader eight storage buffers, and the input takes one. */
 const MOST_OUTPUTS = 7
 
 /** Replaces a split with more outputs than a shader can write by one slice for each. */

@@ -24,7 +24,7 @@ export interface DeviceResults {
 
 /** A compiled graph that reads tensors from the device or from main memory and can keep outputs on the device. */
 export interface DeviceSession {
-  /** @param into memory for outputs that return to main memory, by name. @default new arrays */
+  /** Runs the graph. @param into memory for the outputs that return to main memory, by name. @default new arrays */
   run(feeds: DeviceFeeds, into?: Readonly<Record<string, Elements>>): Promise<DeviceResults>
   release(): Promise<void>
 }
@@ -35,7 +35,10 @@ export interface DeviceSessionInit {
   resident: readonly string[]
 }
 
-/** @throws MurmurError `BACKEND_UNAVAILABLE` */
+/**
+ * Compiles a graph for a device.
+ * @throws MurmurError `BACKEND_UNAVAILABLE`
+ */
 export async function openDeviceSession(graph: Graph, init: DeviceSessionInit): Promise<DeviceSession> {
   const runtime = await loadRuntime(init.provider)
   const lease = await leaseSession(runtime, serialize(graph), { ...init, threads: 1 })

@@ -109,7 +109,7 @@ export async function updateGraph(init: StepGraphInit, update: UpdateExpression,
   })
 }
 
-/** See `clipBounds`. */
+/** Returns the factor by which a gradient of this norm is clipped: see `clipBounds`. */
 const clipScale = (norm: Tensor, { threshold, ceiling }: NamedTensors): Tensor =>
   mul(ceiling!, reciprocal(maximum(norm, threshold!)))
 

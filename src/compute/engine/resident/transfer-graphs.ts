@@ -9,13 +9,13 @@ export const scaleName = 'scale'
 
 type Shapes = readonly (readonly number[])[]
 
-/** `result/i` = `value/i`: copies tensors to the outputs of the session. */
+/** Builds the graph `result/i` = `value/i`, which copies tensors to the outputs of the session. */
 export function copyGraph(shapes: Shapes): Graph {
   const build = new GraphBuilder()
   return graphOf(build, shapes, value => build.add('Identity', [value]))
 }
 
-/** `result/i` = `value/i` + `scale` x `delta/i`. */
+/** Builds the graph `result/i` = `value/i` + `scale` x `delta/i`. */
 export function additionGraph(shapes: Shapes): Graph {
   const build = new GraphBuilder()
   const scale = build.input(scaleName, { shape: [], dtype: 'float32' })

@@ -12,7 +12,7 @@ interface UpdatedTensor {
   parameter: tf.Tensor
   /** The clipped gradient. */
   gradient: tf.Tensor
-  /** Its state vectors by name. */
+  /** The parameter's optimizer state, by the names of its vectors. */
   state: NamedTensors
   /** Whether weight decay applies. */
   decays: boolean
@@ -31,9 +31,9 @@ export interface UpdateExpression extends Expression {
 interface Expression {
   /** Names of the scalars that change from step to step. */
   readonly scalars: readonly string[]
-  /** Their values. */
+  /** Returns the values of the `scalars` for one step. */
   at(learningRate: number, age: number, pooling: Pooling): Readonly<Record<string, number>>
-  /** All tensors and their state after the update. */
+  /** Returns all tensors and their state after the update. */
   update(tensors: readonly UpdatedTensor[], scalars: NamedTensors): Updated[]
 }
 

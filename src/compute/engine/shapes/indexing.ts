@@ -9,7 +9,7 @@ export const gather: Inference = (inputs, attributes) => {
   return [{ shape: [...x.shape.slice(0, axis), ...indices.shape, ...x.shape.slice(axis + 1)], dtype: x.dtype }]
 }
 
-/** x[indices[..., 0], ..., indices[..., k - 1]] for every list of k indices. */
+/** Infers the type of x[indices[..., 0], ..., indices[..., k - 1]] for every list of k indices. */
 export const gatherTuples: Inference = inputs => {
   const [x, indices] = only(inputs, 2) as [TensorType, TensorType]
   const depth = indices.shape.at(-1) ?? 0
@@ -18,7 +18,7 @@ export const gatherTuples: Inference = inputs => {
   return [{ shape: [...indices.shape.slice(0, -1), ...x.shape.slice(depth)], dtype: x.dtype }]
 }
 
-/** x[indices[i, 0]] += updates[i], or = updates[i], for every row i of the updates. */
+/** Infers the type of x[indices[i, 0]] += updates[i], or = updates[i], for every row i of the updates. */
 export const scatterRows: Inference = inputs => {
   const [x, indices, updates] = only(inputs, 3) as [TensorType, TensorType, TensorType]
   sameType(x, updates)
@@ -29,7 +29,7 @@ export const scatterRows: Inference = inputs => {
   return [{ shape: x.shape, dtype: x.dtype }]
 }
 
-/** x[indices[i, j], j] += updates[i, j], in sequence. */
+/** Infers the type of x[indices[i, j], j] += updates[i, j], applied in sequence. */
 export const scatterElements: Inference = inputs => {
   const [x, indices, updates] = only(inputs, 3) as [TensorType, TensorType, TensorType]
   sameType(x, updates)

@@ -15,7 +15,10 @@ function slide(spatial: readonly number[], sizes: readonly number[], attributes:
   })
 }
 
-/** x [batch, in, ...spatial], filter [out, in / group, ...window] and optional bias [out]. */
+/**
+ * Infers a convolution's type from x [batch, in, ...spatial], filter [out, in / group, ...window] and an optional bias
+ * [out].
+ */
 export const convolution: Inference = (inputs, attributes) => {
   const [x, filter, bias] = inputs as [TensorType, TensorType, TensorType | undefined]
   expect(inputs.length === 2 || inputs.length === 3, `takes 2 or 3 inputs, has ${inputs.length}`)

@@ -11,18 +11,18 @@ export class Locals {
   readonly #constants = new Map<number, string>()
   #count = 0
 
-  /** The name of a new one. */
+  /** Declares a new vector variable, and returns its name. */
   vector(): string {
     return `$${this.#count++}v`
   }
 
-  /** V8 would build a constant inside a loop anew in each iteration. */
+  /** Returns a variable that holds a constant. V8 would build a constant inside a loop anew in each iteration. */
   constant(value: number): string {
     const [bits] = new Int32Array(Float32Array.of(value).buffer)
     return `(local.get ${this.#constants.get(bits!) ?? this.#constants.set(bits!, this.vector()).get(bits!)})`
   }
 
-  /** Their declarations, and the statements that set the constants. */
+  /** Returns the variables' declarations, and the statements that set the constants. */
   text(): string[] {
     return [
       ...Array.from({ length: this.#count }, (_, i) => `(local $${i}v v128)`),
@@ -60,7 +60,7 @@ export class Block {
     return this.define(copy => `(${instruction} ${operands.map(operand => operand(copy)).join(' ')})`)
   }
 
-  /** @param lanes for each lane of the result, that of `a` from 0 to 3, or of `b` from 4 to 7 */
+  /** Picks lanes of two vectors. @param lanes the source of each lane of the result: 0 to 3 in `a`, or 4 to 7 in `b` */
   shuffle(a: Term, b: Term, lanes: readonly number[]): Term {
     const bytes = lanes.flatMap(lane => Array.from({ length: VALUE_BYTES }, (_, byte) => lane * VALUE_BYTES + byte))
     return this.apply(`i8x16.shuffle ${bytes.join(' ')}`, a, b)
@@ -75,7 +75,7 @@ export class Block {
   }
 }
 
-/** Adds to an integer, and has its new value. */
+/** Returns an expression that adds to an integer variable, and evaluates to its new value. */
 export const advanced = (name: string, step: number): string =>
   `(local.tee ${name} ${plus(`(local.get ${name})`, step)})`
 

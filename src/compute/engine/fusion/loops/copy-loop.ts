@@ -55,7 +55,10 @@ function hasRowsOfVectors({ dtype, shape }: Value): boolean {
   return dtype === 'float32' && sizeOf(shape) > 0 && width % LANES === 0
 }
 
-/** `$view0` is the address of the current place in the result, and the others are those of its sources. */
+/**
+ * Writes the code that copies one piece. `$view0` is the address of the current place in the result, and the other
+ * views are those of its sources.
+ */
 function pieceText(result: Value, { start, size, sources }: Piece, addresses: LoopMemory['addresses']): string[] {
   const views = [viewOf(result, start), ...sources]
   const run = RUNS.find(length => size.at(-1)! % length === 0)!

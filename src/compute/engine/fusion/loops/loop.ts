@@ -2,9 +2,9 @@ import type { Node, Value } from '../../graph.ts'
 
 /** Expressions for addresses, in bytes. */
 export interface LoopMemory {
-  /** Of the values that a loop reads and of those that it has to write. */
+  /** The addresses of the values that a loop reads, and of those that it has to write. */
   addresses: ReadonlyMap<Value, string>
-  /** Of the loop's `scratchBytes`. */
+  /** The address of the loop's `scratchBytes` of memory. */
   scratch: string
 }
 
@@ -12,9 +12,9 @@ export interface LoopMemory {
 export interface Loop {
   readonly nodes: readonly Node[]
   readonly scratchBytes: number
-  /** Whether its result begins at the address of its input, which it leaves as it is. */
+  /** Whether the loop's result begins at the address of its input, which it leaves as it is. */
   readonly inPlace: boolean
-  /** Its time for an element that it reads or writes, if onnxruntime's is 1. */
+  /** The loop's time for an element that it reads or writes, relative to onnxruntime's. */
   readonly relativeCost: number
   /** Appends a node, if it fits. */
   add(node: Node): boolean

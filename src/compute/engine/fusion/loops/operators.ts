@@ -11,15 +11,15 @@ const instruction =
 const POWER_OF_TWO = [0.00132647272, 0.00967151281, 0.0555073374, 0.240222421, 0.693146978, 1]
 
 /**
- * Adding it rounds a number n to an integer, and leaves the exponent bits of the float32 2^(n - 1) in the lowest bits. 2^n itself would
- * overflow before the result does.
+ * Adding this rounds a number n to an integer, and leaves the exponent bits of the float32 2^(n - 1) in the lowest
+ * bits. 2^n itself would overflow before the result does.
  */
 const ROUNDER = 1.5 * 2 ** 23 + 126
 
 /** ln 2 in two parts, of which the first has so few bits that its product with an exponent is exact (Cody and Waite 1980). */
 const LN2 = [0.693359375, Math.LN2 - 0.693359375]
 
-/** In this order of the operands, both keep a NaN. */
+/** Clamps x to a range. With the operands in this order, both operations preserve a NaN. */
 const clamped = (block: Block, x: Term, least: number, most: number): Term =>
   block.apply('f32x4.pmax', block.apply('f32x4.pmin', x, block.constant(most)), block.constant(least))
 
@@ -31,7 +31,7 @@ function powerOfTwo(block: Block, rounded: Term, fraction: Term): [Term, Term] {
   return [polynomial, block.apply('i32x4.shl', rounded, block.literal('(i32.const 23)'))]
 }
 
-/** With a relative error of at most 3e-7. Results below 2e-38 are 0. */
+/** Computes e^x with a relative error of at most 3e-7. Results below 2e-38 are 0. */
 const exp: Operator = (block, given) => {
   const x = clamped(block, given, -87.5, 89)
   const rounded = block.apply('f32x4.relaxed_madd', x, block.constant(Math.LOG2E), block.constant(ROUNDER))
@@ -42,8 +42,9 @@ const exp: Operator = (block, given) => {
 }
 
 /**
- * 1 - 1 / (1 + e^x), to within 2e-7. Unlike 1 / (1 + e^-x) it is 0 far to the left, as in onnxruntime: tiny values would make denormal
- * numbers in later products, which are slow on some processors. An absolute error allows a shorter way to e^x than `exp`.
+ * Computes the sigmoid as 1 - 1 / (1 + e^x), to within 2e-7. Unlike 1 / (1 + e^-x) it is 0 far to the left, as in
+ * onnxruntime: tiny values would make denormal numbers in later products, which are slow on some processors. An
+ * absolute error allows a shorter way to e^x than `exp`.
  */
 const sigmoid: Operator = (block, x) => {
   const one = block.constant(1)

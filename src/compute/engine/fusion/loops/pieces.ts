@@ -62,7 +62,7 @@ export function reshaped(pieces: Pieces, from: readonly number[], to: readonly n
   return pieces.map(piece => withAxes(piece, order))
 }
 
-/** @param order the piece's axis for each new one, or undefined for a new one of length one */
+/** Reorders a piece's axes. @param order the piece's axis for each new one, or undefined for a new one of length one */
 function withAxes({ start, size, sources }: Piece, order: readonly (number | undefined)[]): Piece {
   const ordered = (list: readonly number[], fresh: number) =>
     order.map(axis => (axis === undefined ? fresh : list[axis]!))
@@ -73,7 +73,7 @@ function withAxes({ start, size, sources }: Piece, order: readonly (number | und
   }
 }
 
-/** Of values that follow each other along an axis. */
+/** Returns where each value starts, if they follow each other along an axis. */
 const startsOf = (values: readonly Value[], axis: number): number[] =>
   values.map((_, i) => values.slice(0, i).reduce((sum, { shape }) => sum + shape[axis]!, 0))
 
@@ -82,7 +82,7 @@ const shifted = (piece: Piece, axis: number, by: number): Piece => ({
   start: piece.start.with(axis, piece.start[axis]! + by),
 })
 
-/** What lies within `length` places from `from` on, counted from there. */
+/** Returns what of a piece lies within `length` places from `from` on along an axis, counted from there. */
 function clipped({ start, size, sources }: Piece, axis: number, from: number, length: number): Piece[] {
   const first = Math.max(start[axis]!, from)
   const count = Math.min(start[axis]! + size[axis]!, from + length) - first

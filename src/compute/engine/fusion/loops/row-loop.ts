@@ -40,7 +40,7 @@ export class RowLoop implements Loop, RowOperations {
     return true
   }
 
-  /** A row for each result, which a later sweep may need. */
+  /** The scratch memory has a row for each result, which a later sweep may need. */
   get scratchBytes(): number {
     return this.operations.length * this.width * VALUE_BYTES
   }
@@ -67,7 +67,7 @@ export class RowLoop implements Loop, RowOperations {
     return { op, operands, result: { value, extent } }
   }
 
-  /** Of an operand that is broadcast to the shape of `result`. */
+  /** Returns the extent of an operand that is broadcast to the shape of `result`. */
   #extentOf(operand: Value, result: Value): Extent | undefined {
     const [size, last] = [sizeOf(operand.shape), operand.shape.at(-1)]
     if (size === 1 || uniformValue(owner(operand)) !== undefined) return 'whole'

@@ -4,7 +4,7 @@ import type { Value } from '../../graph.ts'
 export type Extent = 'element' | 'row' | 'column' | 'whole'
 
 export interface Operand {
-  /** The owner of its memory. */
+  /** The value that owns the operand's memory. */
   value: Value
   extent: Extent
 }

@@ -23,7 +23,7 @@ class RowWriter {
   readonly #locals = new Locals()
   readonly #beforeRows = new Block(this.#locals)
   readonly #inRow = new Block(this.#locals)
-  /** Of the current row, in all lanes. */
+  /** The values of the current row, each repeated in all lanes. */
   readonly #rowValues = new Map<Value, Term>()
   /** The sweep from which on a result is known. */
   readonly #knownFrom = new Map<Value, number>()
@@ -113,7 +113,7 @@ class RowWriter {
     this.#inRow.write(() => `(f32.store (i32.add ${address} (local.get $row)) (f32x4.extract_lane 0 ${term(0)}))`)
   }
 
-  /** Whether other parts or later sweeps read it. */
+  /** Whether other parts or later sweeps read a value. */
   #isStored(value: Value): boolean {
     const readsLater = (operation: Operation) =>
       operation.operands.some(operand => operand.value === value) &&
@@ -131,7 +131,7 @@ class RowWriter {
     return `offset=${row * width * VALUE_BYTES + copy * VECTOR_BYTES} (i32.add ${own ?? scratch} (local.get ${index}))`
   }
 
-  /** @returns the variables with the partial sums */
+  /** Adds a term to the sum of the current row. @returns the variables with the partial sums */
   #addToRowSum(body: Block, term: Term): string[] {
     const partial = Array.from({ length: this.#copies }, () => this.#locals.vector())
     for (const name of partial) this.#inRow.write(() => `(local.set ${name} ${this.#locals.constant(0)})`)

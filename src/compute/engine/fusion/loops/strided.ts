@@ -3,9 +3,9 @@ import { advanced, VALUE_BYTES } from './block.ts'
 /** A variable with an address that moves along the axes of a loop. */
 export interface Pointer {
   name: string
-  /** An expression for its first value. */
+  /** An expression for the pointer's first value. */
   address: string
-  /** In elements, for each axis. */
+  /** The pointer's step along each axis, in elements. */
   strides: readonly number[]
 }
 
