@@ -8,14 +8,15 @@ import { readTokenSources } from './token-file.ts'
 export interface CachedCopy {
   path: string
   bytes: number
-  /** In ISO 8601. */
+  /** When the copy was last used, in ISO 8601. */
   lastUsed: string
-  /** Null if it is unfinished or damaged, or an earlier release wrote it. */
+  /** The files whose text the copy holds. Null if it is unfinished or damaged, or an earlier release wrote it. */
   sources: string[] | null
 }
 
 /**
- * @param of files, folders and globs, which may be gone; none for all. Copies of unknown sources may be theirs, so they are included.
+ * Lists the cached copies of some files. Copies of unknown sources may be theirs, so they are included.
+ * @param of files, folders and globs, which need no longer exist; an empty list selects all copies
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function cachedCopies(directory: string, of: readonly string[]): Promise<CachedCopy[]> {
@@ -38,6 +39,6 @@ async function describe(path: string): Promise<CachedCopy> {
   return { path, bytes: size, lastUsed: mtime.toISOString(), sources: readTokenSources(path) ?? null }
 }
 
-/** A file may have been named through a link. */
+/** Adds the targets of links to some paths, because a file may have been named through a link. */
 const withTargets = async (paths: readonly string[]): Promise<string[]> =>
   paths.concat(await Promise.all(paths.map(path => realpath(path).catch(() => path))))

@@ -26,20 +26,22 @@ export interface TemplateMessage {
 }
 
 export interface ChatOptions {
-  /** False ends the text with the last message, as in training. @default true */
+  /**
+   * Whether to append the start of an answer. False ends the text with the last message, as in training. @default true
+   */
   addGenerationPrompt?: boolean
-  /** A template may ignore them: see `renderChat`. */
+  /** The tools that the model may call. A template may ignore them: see `renderChat`. */
   tools?: readonly Tool[]
   /** Further variables of the template, such as `enable_thinking`. */
   variables?: Readonly<Record<string, unknown>> | undefined
-  /** For templates that print the date. @default the time of the call */
+  /** The time for templates that print the date. @default the time of the call */
   now?: Date
 }
 
 /** Writes a conversation as the text that a model continues with its answer. */
 export interface ChatTemplate {
   (messages: readonly TemplateMessage[], options?: ChatOptions): string
-  /** As the model's files have it, in Jinja. Absent where they have none. */
+  /** The Jinja source, as the model's files have it. Absent if they have none. */
   readonly source?: TemplateSource
 }
 
@@ -54,8 +56,8 @@ export interface TemplateTokens {
 }
 
 /**
- * For models without a template, which continue any text: the messages as they are. An answer continues the line of its question, as
- * the model wrote it; every other message begins a line.
+ * The format for models without a template, which continue any text: it writes the messages as they are. An answer
+ * continues the line of its question, as the model wrote it; every other message begins a line.
  */
 export const plainChat: ChatTemplate = messages =>
   messages.map(({ role, content }, i) => (i === 0 || role === 'assistant' ? content : `\n${content}`)).join('')

@@ -24,16 +24,17 @@ export interface ClassSplit<T> extends Split<T> {
 
 /** Names of units and classes, for messages. */
 export interface UnitNames {
-  /** In the plural. */
+  /** What the units are called, in the plural. */
   units: string
   /** What distinguishes classes, in the plural. */
   classes: string
 }
 
 /**
- * As `splitByClass`, for the chunks that `iid` would use. A chunk has the class of the document at its middle.
- * @param sizes of the documents, in tokens
- * @param classes of the documents
+ * Splits text as `splitByClass` does, in the chunks that `iid` would use. A chunk has the class of the document at its
+ * middle.
+ * @param sizes the documents' lengths, in tokens
+ * @param classes the class of each document
  * @throws MurmurError `CORPUS_TOO_SMALL`
  */
 export function splitTextByClass(
@@ -60,8 +61,8 @@ export function splitTextByClass(
  * draw proportions of classes for each partition). A partition's share of a class is p_c to within a unit. The sizes of
  * partitions differ too. A partition with fewer than `least` units then receives random units of the largest partition
  * until it has `least`. With `classesPerPartition`, `dealClasses` distributes the units instead.
- * @param sizes of the units, about equal
- * @param classes of the units. A class's proportions depend on its name and the seed alone.
+ * @param sizes the units' sizes, which are about equal
+ * @param classes the class of each unit. A class's proportions depend on its name and the seed alone.
  * @returns indexes of units, ascending
  * @throws MurmurError `CORPUS_TOO_SMALL` when there are fewer units than parts, or all are of one class
  */
@@ -117,7 +118,10 @@ function assignMembers(
   }
 }
 
-/** A partition with more than `least` units always exists, because the mean is at least `least`. */
+/**
+ * Moves units from the largest partition to those with fewer than `least`, and returns how many it moved. A partition
+ * with more than `least` units always exists, because the mean is at least `least`.
+ */
 function topUp(partitions: readonly number[][], least: number, stream: Random): number {
   let moved = 0
   for (const poor of partitions) {
@@ -158,7 +162,7 @@ export function textClasses(documents: readonly Pick<CorpusDocument, 'name'>[]):
   return new Set(folders).size > 1 ? folders : documents.map((_, index) => String(index))
 }
 
-/** The name of a scoped npm package spans two folders. */
+/** Returns a document's top folder. The name of a scoped npm package spans two folders. */
 function folderOf(name: string): string {
   return /^(@[^/]+\/)?[^/]+(?=\/)/.exec(name)?.[0] ?? ''
 }

@@ -3,7 +3,7 @@ import type { CorpusDocument } from './corpus-document.ts'
 import { DocumentFiles } from './document-files.ts'
 
 interface CorpusInit {
-  /** Most files open at a time; the least recently used one is closed first. @default 64 */
+  /** The most files that are open at a time; the least recently used one is closed first. @default 64 */
   openFiles?: number
 }
 

@@ -5,11 +5,12 @@ import type { Split } from './files/split-names.ts'
 import { openRedactor } from './personal/open-redactor.ts'
 import { findTextFiles } from './text-input.ts'
 
-/** Characters that are decoded, of all files together. */
+/** The most characters that are decoded, in all files together. */
 const MOST = 16_000_000
 
 /**
- * Text in UTF-8 to draw samples from. Files that need decoding cannot be read by position, so each gives only its start.
+ * Returns UTF-8 text to draw samples from. Files that need decoding cannot be read by position, so each gives only its
+ * start.
  * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
  */
 export async function decodedCorpus(
@@ -36,7 +37,10 @@ export async function decodedCorpus(
   }
 }
 
-/** Any of a record's text will do as a sample, and not every command that draws some takes `data.fields`. */
+/**
+ * Yields the texts of a file's records. Any of them will do as a sample, and not every command that draws samples takes
+ * `data.fields`.
+ */
 async function* recordTexts(file: DataFile, settings: ReadSettings): AsyncGenerator<string> {
   for await (const {
     values,

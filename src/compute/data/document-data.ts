@@ -30,10 +30,10 @@ interface DocumentSettings {
   validation: number
 }
 
-/** The caller closes `tokens`. */
+/** Documents with their split into partitions. The caller closes `tokens`. */
 export interface SplitDocuments extends Documents {
   split: Split<Segment> | ClassSplit<Segment>
-  /** Of the user's own validation files. */
+  /** The batches and token count of the user's own validation files. */
   validation?: { batches: Batch[]; tokens: number } | undefined
   partOf(segments: readonly Segment[]): TextPart
 }
@@ -115,7 +115,10 @@ async function openWithValidation(
   }
 }
 
-/** @throws MurmurError `CORPUS_TOO_SMALL`; see `openDocuments` */
+/**
+ * Opens documents, and splits them into a validation set and the peers' partitions.
+ * @throws MurmurError `CORPUS_TOO_SMALL`; see `openDocuments`
+ */
 export async function splitDocuments(
   found: TextFiles,
   input: TextInput,

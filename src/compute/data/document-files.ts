@@ -8,13 +8,13 @@ export class DocumentFiles {
   /** Document index -> file descriptor, least recently used first. */
   readonly #descriptors = new Map<number, number>()
 
-  /** @param openFiles most files open at a time; the least recently used one is closed first */
+  /** @param openFiles the most files that are open at a time; the least recently used one is closed first */
   constructor(documents: readonly CorpusDocument[], openFiles: number) {
     this.#documents = documents
     this.#openFiles = openFiles
   }
 
-  /** @returns the number of bytes read: fewer than asked for at the end of the file */
+  /** Reads from a document at an offset. @returns the number of bytes read, which is fewer at the end of the file */
   read(index: number, offset: number, into: Uint8Array): number {
     const descriptor = this.#descriptor(index)
     let filled = 0

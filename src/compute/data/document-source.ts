@@ -67,7 +67,7 @@ export function documentSource(
   }
 }
 
-/** Only counts the personal details of files whose bytes are read in place, whatever they hold. */
+/** Returns a source that writes no tokens and only counts personal details, for files whose bytes are read in place. */
 export function scanSource(files: readonly DataFile[], settings: ReadSettings): TokenSource {
   return {
     files,

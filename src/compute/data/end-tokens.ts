@@ -1,7 +1,7 @@
 /** Texts of the special tokens with which common models end a text or a turn, whether or not their files declare all of them. */
 const ENDS = ['<|endoftext|>', '<|end_of_text|>', '<|im_end|>', '<|eot_id|>', '<|eom_id|>', '<|end|>', '</s>']
 
-/** Marks the conversation format of gpt-oss. */
+/** This token marks the conversation format of gpt-oss. */
 export const HARMONY = '<|channel|>'
 
 /** A token that texts name, such as `<|im_end|>`. */
@@ -10,7 +10,7 @@ export interface SpecialToken {
   content: string
 }
 
-/** @param declared by the model's files */
+/** Returns the tokens that end an answer. @param declared the end tokens that the model's files name */
 export function endTokens(special: readonly SpecialToken[], declared: readonly number[]): number[] {
   // gpt-oss closes its reasoning with <|end|>, and answers after it.
   const ends = special.some(({ content }) => content === HARMONY) ? ENDS.filter(end => end !== '<|end|>') : ENDS

@@ -46,6 +46,7 @@ export function findDocuments(
 
 function documentsAt(path: string, directory: string, onSkip: OnSkip): CorpusDocument[] {
   const absolute = path === shippedText ? shippedTextFolder : resolve(directory, path)
+  // A path that names no file may still be a glob.
   const stats = attempt(absolute, statOf, () => {})
   if (stats?.isFile())
     return stats.size > 0 ? [{ path: absolute, name: basename(absolute), bytes: stats.size, isNamed: true }] : []
@@ -60,7 +61,10 @@ function documentsAt(path: string, directory: string, onSkip: OnSkip): CorpusDoc
   )
 }
 
-/** @param visited real paths of folders, which links may lead back to */
+/**
+ * Yields the files below a folder. @param visited the real paths of the folders seen so far, to which links may lead
+ * back
+ */
 function* filesBelow(folder: string, visited: Set<string>, onSkip: OnSkip): Generator<string> {
   const real = realpathSync.native(folder)
   if (visited.has(real)) return onSkip({ path: folder, reason: 'reached twice through links' })
@@ -68,6 +72,7 @@ function* filesBelow(folder: string, visited: Set<string>, onSkip: OnSkip): Gene
   for (const name of attempt(folder, each => readdirSync(each).sort(), onSkip) ?? []) {
     if (name.startsWith('.') || name === 'node_modules') continue
     const path = join(folder, name)
+    // `described` reports an unreadable path later.
     if (attempt(path, statOf, () => {})?.isDirectory()) yield* filesBelow(path, visited, onSkip)
     else yield path
   }

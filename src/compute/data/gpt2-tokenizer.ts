@@ -42,7 +42,7 @@ async function readPieces(): Promise<Uint8Array[]> {
   return ranks.map(piece => (typeof piece === 'string' ? utf8.encode(piece) : Uint8Array.from(piece)))
 }
 
-/** One for each byte. */
+/** Returns a string with one character for each byte. */
 function charactersOf(bytes: Uint8Array): string {
   return Array.from(bytes, byte => String.fromCharCode(byte)).join('')
 }

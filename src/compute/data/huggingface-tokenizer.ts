@@ -15,7 +15,7 @@ const MOST_HELD = 16
  * Larger vocabularies are rejected as invalid or malicious: the largest known ones have a quarter of a million tokens.
  */
 const LARGEST_VOCABULARY = 1 << 24
-/** Ids without a token, for each token: a file of a few kilobytes must not take the memory of millions. */
+/** The most unused ids for each token. A file of a few kilobytes must not take the memory of millions of tokens. */
 const MOST_GAPS = 4
 
 /**
@@ -58,19 +58,21 @@ interface NativeDecoder {
   text_decoder?: unknown
 }
 
-/** The package drops a U+FEFF at the start of each row of byte tokens. */
+/** Patches the package's decoder, which drops a U+FEFF at the start of each row of byte tokens. */
 function keepByteOrderMarks(decoder: NativeDecoder | null): void {
   decoder?.decoders?.forEach(keepByteOrderMarks)
   if (decoder?.text_decoder) decoder.text_decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 }
 
-/** By a name such as `<0xF0>`. */
+/** Returns the byte that a token's name such as `<0xF0>` stands for, if any. */
 function byteNamed(name = ''): number | undefined {
   const hex = /^<0x([\dA-F]{2})>$/.exec(name)?.[1]
   return hex === undefined ? undefined : Number.parseInt(hex, 16)
 }
 
-/** The package takes memory for every id up to the largest one. */
+/**
+ * Refuses a vocabulary with too many unused ids, because the package takes memory for every id up to the largest one.
+ */
 function requireDense({ model, added_tokens: added = [] }: TokenizerJson): void {
   const ids = [...Object.values(model?.vocab ?? {}), ...added.map(({ id }) => id)]
   const largest = ids.reduce<number>((most, id) => (typeof id === 'number' ? Math.max(most, id) : most), 0)
@@ -78,7 +80,7 @@ function requireDense({ model, added_tokens: added = [] }: TokenizerJson): void 
   throw new Error(`expected ids without large gaps, found ${ids.length} tokens with ids up to ${largest}`)
 }
 
-/** The package finds some faults of a file only when it comes to a text that they concern. */
+/** Encodes a text and explains failures: the package finds some faults of a file only in a text that they concern. */
 function encodedBy(encoder: EncodePart, text: string, id: string): Int32Array {
   try {
     return encodeText(encoder, text)
@@ -89,7 +91,9 @@ function encodedBy(encoder: EncodePart, text: string, id: string): Int32Array {
   }
 }
 
-/** For decoders whose output depends on neighbouring tokens: compares the text with and without the new tokens. */
+/**
+ * Decodes a stream where the output depends on neighbouring tokens, by comparing the text with and without new tokens.
+ */
 function textDecoder(decode: (tokens: number[]) => string, after?: number): TokenDecoder {
   let shown = after === undefined ? [] : [after]
   let held: number[] = []

@@ -10,15 +10,15 @@ export interface LabelledImages {
   count: number
   /** Rows, columns and channels: each image lies row by row, its channels innermost. */
   shape: readonly [number, number, number]
-  /** Values of an image: the product of its shape. */
+  /** The number of values in an image: the product of its shape. */
   inputs: number
   /** Labels are in [0, classes). */
   classes: number
-  /** [count * inputs], 0 to 255. */
+  /** The values of all images, from 0 to 255, with shape [count * inputs]. */
   pixels: Uint8Array
-  /** [count] */
+  /** The label of each image. */
   labels: Uint8Array | Uint16Array
-  /** The first so many are the user's own validation set. @default 0 */
+  /** How many images at the start are the user's own validation set. @default 0 */
   heldOut?: number
   warnings?: readonly string[]
 }
@@ -71,7 +71,7 @@ export function imageBatches(
   }
 }
 
-/** `batches` batches of examples spread evenly over `examples`, the same on every peer. */
+/** Returns `batches` batches of examples that are spread evenly over `examples`, and are the same on every peer. */
 export function evenImageBatches(
   images: LabelledImages,
   examples: readonly number[],

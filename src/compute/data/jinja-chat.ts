@@ -3,7 +3,10 @@ import { MurmurError } from '../../core/errors.ts'
 import { runWithin } from '../../core/run-within.ts'
 import type { ChatTemplate, TemplateTokens } from './chat-template.ts'
 
-/** Milliseconds for a conversation. A template is code of a model's author, perhaps of another peer, and may never end. */
+/**
+ * The deadline for rendering a conversation, in milliseconds. A template is code of a model's author, perhaps of
+ * another peer, and may never end.
+ */
 const RENDERING_MS = 5000
 
 /**

@@ -9,9 +9,10 @@ interface Piece extends Queued {
 }
 
 /**
- * Byte-pair encoding of a word in O(n log n): makes one piece of the two neighbours that have the lowest rank together, the first of several, until no
- * neighbours have one. Sennrich et al. 2016, arXiv:1508.07909.
- * @param word a character for each byte @param ranks of all pieces in this form; contains each single byte
+ * Encodes a word by byte pairs in O(n log n): joins the two neighbours that have the lowest rank together, the first of
+ * several, until no neighbours have one. Sennrich et al. 2016, arXiv:1508.07909.
+ * @param word a string with a character for each byte
+ * @param ranks the ranks of all pieces, spelled in the same way; each single byte has one
  */
 export function mergeBytes(word: string, ranks: ReadonlyMap<string, number>): number[] {
   const queue = new PriorityQueue<Piece>()

@@ -11,42 +11,48 @@ import type { TokenCacheInit } from './token-cache.ts'
 export interface OpenData {
   readonly train: BatchSource
   /**
-   * Batches of the same partition in another order, for a peer that shares it. Closed with `train`.
-   * @param hosted its experts, if the model has some. @default those of `train`
+   * Returns batches of the same partition in another order, for a peer that shares it. They are closed with `train`.
+   * @param hosted that peer's experts, if the model has some. @default the experts of `train`
    */
   reordered(stream: string | number | undefined, hosted?: readonly number[]): BatchSource
   /** The partition cut into examples without overlap; absent where a router chooses them, or others have the data. */
   readonly examples?: Examples | undefined
-  /** The same on every peer. Where the model has experts, each batch belongs to one: see `routing/routed-batch.ts`. */
+  /**
+   * The validation batches, which are the same on every peer. Where the model has experts, each batch belongs to one:
+   * see `routing/routed-batch.ts`.
+   */
   readonly validation: readonly Batch[]
-  /** Of examples with answers: at least those of `validation`, each as a batch of its own. */
+  /** For examples with answers: at least the examples of `validation`, each as a batch of its own. */
   readonly answers?: readonly Batch[] | undefined
   /** Whether those answers are sentences rather than labels. */
   readonly hasLongAnswers?: boolean
-  /** Of examples: an answer's tokens as text. */
+  /** Decodes an answer's tokens. Only data of examples has this. */
   answerText?(tokens: readonly number[]): string
-  /** Records of the training and validation data that cannot be used. A test split is not among them. */
+  /** How many records of the training and validation data cannot be used. A test split is not counted. */
   readonly skipped?: number
   /** Fraction of all data in this peer's partition. */
   readonly share: number
   /** The class of each image in this peer's partition. */
   labels?(): string[]
-  /** Present where batches hold examples of any length (`examples/example-batch.ts`), not the model's inputs. */
+  /**
+   * The examples' lengths, if batches hold examples of any length (`examples/example-batch.ts`) rather than the model's
+   * inputs.
+   */
   readonly lengths?: ExampleLengths | undefined
   /** Files and records that were left out, a line each. */
   readonly warnings?: readonly string[]
-  /** Of text: the personal details in training and validation data. */
+  /** The personal details in the training and validation data, if that is text. */
   readonly details?: readonly DetailCount[]
   /** What the training examples have in common. */
   readonly prompt?: FoundPrompt | undefined
   /** The `contentHash` of each example that is not held out. */
   trainedHashes?(): number[]
-  /** The same of each that is, in random order. */
+  /** The `contentHash` of each example that is held out, in random order. */
   heldHashes?(): number[]
   describe(): DataDescription
 }
 
-/** In input tokens, which leave out the last one of an example. */
+/** The lengths of examples in input tokens, which leave out the last token of each. */
 export interface ExampleLengths {
   mean: number
   longest: number
@@ -58,7 +64,7 @@ export interface ExampleLengths {
 /** Examples of a partition, each drawn by itself. */
 export interface Examples {
   count: number
-  /** Those with these indices, as one batch. */
+  /** Returns the examples with these indices as one batch. */
   batch(indices: readonly number[]): Batch
 }
 
@@ -67,11 +73,11 @@ export interface OpenDataInit extends TokenizerPlace {
   paths?: readonly string[]
   /** Paths of this machine's validation data. @default a share of the data is held out */
   validationPaths?: readonly string[] | undefined
-  /** @default nothing is scanned */
+  /** How personal details are treated. @default nothing is scanned */
   redaction?: Redaction | undefined
-  /** That of the base. @default no chat template, and the tokenizer's end token */
+  /** The base's format for documents and conversations. @default no chat template, and the tokenizer's end token */
   format?: TextFormat | undefined
-  /** In a browser, which has no paths: text in the order of the run's documents, instead of `paths`. None may be empty. */
+  /** The text in a browser, which has no paths, in the order of the run's documents. No file may be empty. */
   files?: readonly File[] | undefined
   /**
    * Examples in a batch, of training and validation alike. The same for every peer of a run, as is `context`: a
@@ -90,7 +96,7 @@ export interface OpenDataInit extends TokenizerPlace {
   stream?: string | number
   /** Number of batches in the fixed validation set. */
   validationBatches: number
-  /** For text that a router distributes to the experts of a model. */
+  /** Set if a router distributes the text to the experts of a model. */
   experts?: ExpertData | undefined
   /** Cache of tokenised text. Not used for byte tokens, which are read from the text itself. */
   cache: TokenCacheInit
@@ -101,14 +107,14 @@ export interface ExpertData {
   router: Uint8Array
   /** Indices of the experts for which this peer gets training batches. */
   hosted: readonly number[]
-  /** The text of this machine is a cluster of its own: the peer trains on all partitions. @default false */
+  /** Whether this machine's text is a cluster of its own, so that the peer trains on all partitions. @default false */
   ownText?: boolean
 }
 
 export type DataDescription = TextDescription | ImagesDescription
 
 interface CommonDescription {
-  /** One readable line. */
+  /** A description of the data in one readable line. */
   summary: string
   /** A hash of names and sizes: the same for peers with the same data. */
   fingerprint: string
@@ -119,7 +125,7 @@ interface TextDescription extends CommonDescription {
   vocabulary: number
   documents: number
   bytes: number
-  /** Tokens in all. */
+  /** The number of tokens in all the data. */
   tokens: number
   /** Bytes of text for each token that the validation set predicts. */
   bytesPerToken: number

@@ -14,24 +14,24 @@ import { noteWarnings, tokenise } from './tokenise.ts'
 /** Bytes of text from which the result of a scan is worth a file in the cache. */
 const LONG_SCAN = 8e6
 
-/** The caller closes `tokens`. */
+/** Tokenised documents. The caller closes `tokens`. */
 export interface Documents {
   tokens: TokenSequence
-  /** Tokens of each document. */
+  /** The number of tokens in each document. */
   sizes: readonly number[]
-  /** Documents from each file. */
+  /** The number of documents from each file. */
   counts: readonly number[]
-  /** Of the text in UTF-8, copies included. */
+  /** The length of the text in UTF-8, copies included. */
   bytes: number
-  /** Empty records and copies. */
+  /** The number of empty records and copies that were left out. */
   skipped: number
   warnings: string[]
   details?: DetailCount[] | undefined
 }
 
 /**
- * The tokens of all documents. Copies count once: else one could be held out while another is trained on.
- * @param held validation documents, which are left out too
+ * Opens the tokens of all documents. Copies count once: else one could be held out while another is trained on.
+ * @param held the validation documents, which are left out too
  * @throws MurmurError `DATA_INVALID`; see `tokenisedCorpus`
  */
 export async function openDocuments(

@@ -32,7 +32,7 @@ const tokenizerFile = z.strictObject({
   sha256: fileHash("SHA-256 of the file. Empty: filled in at the start, and part of the run's id."),
 })
 
-/** Setting of text data: the tokenizer. */
+/** Declares the setting that chooses the tokenizer of text data. */
 export const tokenizer = () =>
   z
     .discriminatedUnion('kind', [bytes, gpt2, tokenizerFile])
@@ -48,12 +48,13 @@ export interface TokenizerPlace {
   directory: string
   /** The tokenizer, with the path of its file on this machine. @default as in the settings */
   tokenizer?: TokenizerConfig
-  /** In a browser: the content of the run's tokenizer.json, if it has one. */
+  /** The content of the run's tokenizer.json, if it has one, for a browser. */
   tokenizerContent?: Uint8Array | undefined
 }
 
 /**
- * @param directory base of a relative path
+ * Opens the tokenizer that a setting names.
+ * @param directory the base of a relative path
  * @throws MurmurError `TOKENIZER_INVALID`
  */
 export async function openTokenizer(config: TokenizerConfig, directory: string): Promise<Tokenizer> {
@@ -118,7 +119,11 @@ export async function readTokenizerFile({ file, sha256 }: TokenizerFile, directo
   return content
 }
 
-/** @param origin how this machine got the content @throws MurmurError `TOKENIZER_INVALID` */
+/**
+ * Returns a tokenizer's content if it has the run's hash.
+ * @param origin how this machine got the content, for the error
+ * @throws MurmurError `TOKENIZER_INVALID`
+ */
 export function requireTokenizerHash({ file, sha256 }: TokenizerFile, content: Uint8Array, origin: string): Uint8Array {
   const found = sha256Of(content)
   if (found === sha256) return content

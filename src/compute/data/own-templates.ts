@@ -6,13 +6,13 @@ import { HERMES } from './tool-syntax.ts'
 
 // What training adds to a model's chat template, in Jinja, so that transformers and llama.cpp build the same prompts from an export.
 
-/** Jinja engines agree on few escapes. */
+/** Writes a text as a Jinja literal. Jinja engines agree on few escapes. */
 export const literal = (text: string): string =>
   `'${text.replaceAll(/['\\]/g, '\\$&').replaceAll('\n', '\\n').replaceAll('\r', '\\r')}'`
 
 export const statements = (lines: readonly string[]): string => lines.map(line => `{% ${line} %}\n`).join('')
 
-/** For a model without a template: `plainChat`, with the end token after each answer. */
+/** Writes a Jinja template for a model that has none: `plainChat`, with the end token after each answer. */
 export function plainTemplate(tokenizer: Tokenizer, { begins, ends }: TextFormat): string {
   const spelled = (tokens: readonly number[]): string => {
     const text = tokenizer.decode(tokens)
@@ -23,13 +23,16 @@ export function plainTemplate(tokenizer: Tokenizer, { begins, ends }: TextFormat
   return `{{ ${spelled(begins)} }}{% for message in messages %}${answer}${other}{% endfor %}`
 }
 
-/** Content as text, with its parts joined as `murmur serve` does. A loop over them would make vLLM send parts to every template. */
+/**
+ * Writes Jinja for a message's content as text, with its parts joined as `murmur serve` does. A loop over them would
+ * make vLLM send parts to every template.
+ */
 const textOf = (content: string): string =>
   `(${content} if ${content} is string else ((${content} or []) | selectattr('type', 'equalto', 'text') | map(attribute='text') | join('\\n')))`
 
 const TEXT = textOf("message['content']")
 
-/** Chat pages send a blank system message where their user wrote none. */
+/** Writes Jinja that supplies the system message. Chat pages send a blank one where their user wrote none. */
 export const systemPreamble = (system: string | undefined): string =>
   statements([
     "if messages and messages[0]['role'] == 'system'",

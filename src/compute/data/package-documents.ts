@@ -37,7 +37,7 @@ export const documentedPackages: readonly string[] = [
   'zod',
 ]
 
-/** In bytes. */
+/** The smallest declaration file that is included, in bytes. */
 const SMALLEST_DECLARATION = 1024
 
 /**

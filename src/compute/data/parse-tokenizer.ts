@@ -27,8 +27,8 @@ export function invalidTokenizer(path: string, problem: string, cause?: unknown)
 }
 
 /**
- * Also refuses settings that the package ignores, which would give other tokens than Python. A stored run is not held to this: its model
- * has learnt the package's tokens.
+ * Parses a tokenizer that is being imported, and refuses settings that the package ignores, which would give other
+ * tokens than Python. A stored run is not held to this: its model has learnt the package's tokens.
  */
 export async function parseImportedTokenizer(content: Uint8Array, path: string): Promise<Tokenizer> {
   const tokenizer = await parseTokenizer(content, path)

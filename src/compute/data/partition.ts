@@ -11,7 +11,7 @@ export interface Segment {
 }
 
 export interface SplitInit {
-  /** Determines the split: the same stream gives the same split on every peer. It is not advanced. */
+  /** The random stream that determines the split, so that every peer gets the same one. It is not advanced. */
   random: Random
   /** Number of training partitions. Must be >= 1. */
   partitions: number
@@ -26,13 +26,13 @@ export interface Split<T> {
    * The validation set: the same for every peer and every number of partitions, unless there are hardly enough units.
    */
   validation: T[]
-  /** One per partition. */
+  /** The units of each partition. */
   partitions: T[][]
 }
 
 /** Largest chunk of `iid`, in tokens: long enough for some hundred windows. */
 const CHUNK = 16 * 1024
-/** Windows stay within a chunk, so tokens near its ends are drawn less often: it should hold several. */
+/** A chunk should hold this many windows: they stay within it, so tokens near its ends are drawn less often. */
 const WINDOWS_IN_CHUNK = 8
 /** Number of chunks to aim for, so that partitions of a small corpus have similar sizes. */
 const FEWEST_CHUNKS = 512

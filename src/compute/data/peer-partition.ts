@@ -101,7 +101,9 @@ export function describePartition({ partition }: OpenDataInit): string {
   return `partition ${partition.index + 1} of ${partition.count}`
 }
 
-/** Describes how far a partition with label skew is from an iid one. @param unit in the singular */
+/**
+ * Describes how far a partition with label skew is from an iid one. @param unit what a unit is called, in the singular
+ */
 export function describeImbalance(
   split: Split<unknown> | ClassSplit<unknown>,
   { alpha, classesPerPartition }: PartitionSettings,

@@ -5,7 +5,7 @@ import { openRedactor } from './personal/open-redactor.ts'
 import type { Detail } from './personal/redactor.ts'
 
 interface ReadDocument extends Pick<DataRecord, 'place' | 'unread' | 'doubt'> {
-  /** Absent for a record without text. */
+  /** The document's text. Absent for a record without any. */
   pieces?: AsyncIterable<string> | string[] | undefined
 }
 

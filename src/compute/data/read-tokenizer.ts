@@ -6,7 +6,7 @@ import { decodeWhole, encodingOf } from './files/decode-text.ts'
 import { invalidTokenizer } from './parse-tokenizer.ts'
 import { LARGEST_TOKENIZER } from './tokenizer-json.ts'
 
-/** @param directory base of a relative path */
+/** Resolves the path of a tokenizer's file. @param directory the base of a relative path */
 export const tokenizerPath = (file: string, directory: string): string => resolve(directory, expandHome(file))
 
 /** The content of a tokenizer.json, not validated. @throws MurmurError `TOKENIZER_INVALID` when it is missing or too large */

@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url'
 
 const texts = new URL('../../../texts/', import.meta.url)
 
-/** A file for each chapter; texts/README.md names its source. */
+/** The folder of the built-in text, with a file for each chapter; texts/README.md names its source. */
 export const shippedTextFolder = fileURLToPath(new URL('moby-dick', texts))
 
 /** A byte-pair encoding of 2,048 tokens, made from that text. */

@@ -1,2 +1,4 @@
-/** In `data.paths`, the text that ships with this package: every peer has it, so a run on it needs no files. */
+/**
+ * This name in `data.paths` means the text that ships with this package. Every peer has it, so a run needs no files.
+ */
 export const shippedText = 'builtin:moby-dick'

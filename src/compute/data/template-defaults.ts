@@ -7,12 +7,12 @@ type Variables = NonNullable<ChatOptions['variables']>
 const RESERVED =
   /^(messages|add_generation_prompt|[Tt]rue|[Ff]alse|[Nn]one|if|else|and|or|not|in|is|loop|self|namespace|range)$/
 
-/** By which published templates turn reasoning on and off. */
+/** The variables by which published templates turn reasoning on and off. */
 const SWITCHES = ['enable_thinking', 'thinking', 'thinking_mode', 'reasoning_effort']
 
 /**
- * llama.cpp fills these in where a request has none, and training left them undefined. It alone sets `datetime`. Its own `true` looks
- * like a request's, so a request there turns reasoning on with 1.
+ * Jinja that undoes the variables which llama.cpp fills in where a request has none, and which training left undefined.
+ * Only llama.cpp sets `datetime`. Its own `true` looks like a request's, so a request there turns reasoning on with 1.
  */
 const LLAMA_CPP = {
   enable_thinking: [
@@ -38,7 +38,9 @@ export const asInLlamaCpp =
 
 const mentions = (jinja: string, name: string): boolean => new RegExp(`\\b${name}\\b`).test(jinja)
 
-/** The others change no prompt, and so have no business in an export. */
+/**
+ * Returns the variables that a template mentions. The others change no prompt, and so have no business in an export.
+ */
 export const usedVariables = (jinja: string, variables: Variables = {}): Variables =>
   Object.fromEntries(
     Object.entries(variables).filter(
@@ -68,7 +70,7 @@ export function withDefaults(
   return statements(Object.entries(LLAMA_CPP).flatMap(([name, lines]) => (mentions(body, name) ? lines : []))) + body
 }
 
-/** A JSON value in Jinja. Not every engine reads exponents. */
+/** Writes a JSON value in Jinja. Not every engine reads exponents. */
 function expression(value: unknown): string {
   if (value === null) return 'none'
   if (Array.isArray(value)) return `[${value.map(expression).join(', ')}]`

@@ -9,7 +9,7 @@ export interface TemplateMarks {
 
 const PROBE = 'probed-question'
 
-/** Such as <|im_start|> and [INST]. HTML has <s>, and answers may have <think>. */
+/** Matches a template's markers, such as <|im_start|> and [INST]. It skips HTML's <s>, and the <think> of answers. */
 const MARKER = /<(?!\/?(?:s|think)>)[^<>\s]+>|\[\/?[A-Z_]+\]/g
 
 export async function templateMarks({ template }: TextFormat): Promise<TemplateMarks> {

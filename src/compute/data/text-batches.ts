@@ -38,7 +38,7 @@ export function textBatches(part: TextPart, shape: TextBatchShape, random: Rando
   }
 }
 
-/** `batches` batches of windows spread evenly over a part, the same on every peer. */
+/** Returns `batches` batches of windows that are spread evenly over a part, and are the same on every peer. */
 export function evenTextBatches(part: TextPart, shape: TextBatchShape, batches: number): Batch[] {
   const windows = new Windows(part, shape)
   const rows = batches * shape.batchSize
@@ -51,7 +51,7 @@ export function evenTextBatches(part: TextPart, shape: TextBatchShape, batches: 
   })
 }
 
-/** Neighbouring windows. Each token, be it input or target, is in one of them only. */
+/** Cuts a part into neighbouring windows. Each token, be it input or target, is in one of them only. */
 export function textExamples(part: TextPart, { context }: Pick<TextBatchShape, 'context'>): Examples {
   const windows = new Windows(part, { context }, context + 1)
   return {
@@ -81,7 +81,7 @@ export class Windows {
   /** One window and the token after it. */
   readonly #window: Int32Array
 
-  /** @param stride tokens from the start of a window to that of the next */
+  /** @param stride the tokens from the start of one window to the start of the next */
   constructor(part: TextPart, { context }: Pick<TextBatchShape, 'context'>, stride = 1) {
     const counts = part.segments.map(({ length }) => Math.max(0, Math.ceil((length - context) / stride)))
     this.#part = part
@@ -99,7 +99,7 @@ export class Windows {
     batch.targets.set(this.#window.subarray(1), start)
   }
 
-  /** The inputs of a window, until the next call. */
+  /** Returns the inputs of a window. The next call reuses the array. */
   at(position: number): Int32Array {
     const i = indexAt(this.#starts, position)
     this.#part.tokens.read(this.#part.segments[i]!.start + (position - this.#starts[i]!) * this.#stride, this.#window)

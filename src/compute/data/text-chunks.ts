@@ -1,4 +1,4 @@
-/** In characters. Limits the memory, and the time that a tokenizer needs for text without white space. */
+/** The longest chunk, in characters. It limits the memory, and a tokenizer's time for text without white space. */
 const CHUNK = 64 * 1024
 
 /**

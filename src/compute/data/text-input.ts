@@ -19,12 +19,12 @@ export interface TextInput {
   format: TextFormat
   settings: ReadSettings & { system?: string | undefined }
   cache: TokenCacheInit
-  /** Only for advice. */
+  /** The base's longest context, which serves only for advice in warnings. */
   longestContext?: OpenDataInit['longestContext']
 }
 
 export interface TextFiles extends Survey {
-  /** With those of other splits. */
+  /** All files, including those of other splits. */
   all: Survey['files']
   /** The user's own validation files, instead of a share of `files`. */
   validation?: Survey['files'] | undefined
@@ -37,7 +37,10 @@ type TextPlaces = Pick<OpenDataInit, 'directory' | 'files' | 'validationPaths'> 
   purpose?: Split
 }
 
-/** @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
+/**
+ * Finds and surveys the files for a purpose, and the user's validation files.
+ * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
+ */
 export async function findTextFiles(
   { paths, files, directory, validationPaths, purpose = 'train' }: TextPlaces,
   settings: ReadSettings & { paths?: readonly string[] },

@@ -6,16 +6,16 @@ export interface TextKind {
   costs: Uint8Array
   /** Mean cost of a word. */
   mean: number
-  /** By how much more than that a word costs in the strangest passages. */
+  /** How much more than the mean a word costs in the strangest passages. */
   spread: number
 }
 
-/** Words with the same hash count as one: of some ten thousand in a text, few do. */
+/** The number of hashes. Words with the same hash count as one: of some ten thousand in a text, few do. */
 export const HASHES = 2 ** 17
 
 const STEPS_PER_NAT = 16
 const HIGHEST_COST = 255
-/** Added to every count, so that a word that never occurred is unusual and not impossible. */
+/** This is added to every count, so that a word that never occurred is unusual and not impossible. */
 const SMOOTHING = 0.1
 
 /** Bytes of a piece of text, and most pieces that are looked at. */
@@ -26,10 +26,10 @@ const MOST_PIECES = 256
 const PASSAGE = 32
 const USUAL = 0.97
 
-/** Words without which a question says nothing of its kind, and most that are looked at: the last ones. */
+/** A question needs `LEAST` words to say anything of its kind, and only its last `MOST` are looked at. */
 const [LEAST, MOST] = [4, 64]
 
-/** Characters: no more of a long question are cut into words. */
+/** The characters allowed for a word. A long question is cut into words only as far as these reach. */
 const LONGEST_WORD = 32
 
 const words = new Intl.Segmenter('und', { granularity: 'word' })
@@ -70,14 +70,14 @@ function costsOf(hashes: readonly number[]): Uint8Array {
 const meanCost = (hashes: readonly number[], costs: Uint8Array) =>
   hashes.reduce((sum, hash) => sum + costs[hash]!, 0) / hashes.length
 
-/** Of all words and signs. */
+/** Returns the hashes of all words and signs in a text. */
 function hashesOf(text: string): number[] {
   return Array.from(words.segment(text.toLowerCase()), ({ segment }) => segment)
     .filter(segment => segment.trim() !== '')
     .map(hashOf)
 }
 
-/** FNV-1a. */
+/** Hashes a word with FNV-1a. */
 function hashOf(word: string): number {
   let hash = 2166136261
   for (let i = 0; i < word.length; i++) hash = Math.imul(hash ^ word.charCodeAt(i), 16777619)

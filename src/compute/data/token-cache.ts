@@ -76,7 +76,8 @@ class TokenCache {
     // Closing the folder also covers what earlier releases wrote. Some file systems have no modes.
     await chmod(this.#init.directory, 0o700).catch(() => {})
     const now = new Date(this.#clock.date())
-    await utimes(this.#path, now, now).catch(() => {}) // it is removed earlier, and made again
+    // If the time cannot be set, the file is only removed earlier, and made again.
+    await utimes(this.#path, now, now).catch(() => {})
     return tokens
   }
 
@@ -131,6 +132,7 @@ class TokenCache {
   async #removeOlder(): Promise<void> {
     for (const { path, changed } of await this.#present(SUFFIX)) {
       const isOlder = basename(path).startsWith(`${this.#series}-`) && path !== this.#path
+      // A file that cannot be removed, as on Windows while it is open, only takes space until the next attempt.
       if (isOlder || this.#clock.date() - changed > UNUSED_MS) await rm(path, { force: true }).catch(() => {})
     }
   }

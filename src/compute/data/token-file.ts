@@ -31,7 +31,7 @@ type Contents = Pick<TokenisedCorpus, 'tokens' | 'notes'>
 
 const FORMAT = formatTag('tokens')
 const SUFFIX_BYTES = 8
-/** In bytes: enough for some ten million documents. */
+/** The largest description, in bytes: enough for some ten million documents. */
 const LARGEST_DESCRIPTION = 256 * 1024 * 1024
 /** Tokens that are buffered before a write. */
 const BUFFER = 1 << 18

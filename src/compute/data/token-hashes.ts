@@ -4,10 +4,10 @@ import type { TokenSequence } from './token-sequence.ts'
 const BLOCK = 1 << 16
 
 /**
- * A 52-bit hash of each document's tokens, by which copies are recognised: among a million documents, two different ones collide with a
- * chance of 1 in 9,000.
- * @param sizes of consecutive documents
- * @param isWanted the others are not read, and get distinct negative numbers
+ * Returns a 52-bit hash of each document's tokens, by which copies are recognised: among a million documents, two
+ * different ones collide with a chance of 1 in 9,000.
+ * @param sizes the lengths of the consecutive documents, in tokens
+ * @param isWanted selects documents by length. The others are not read, and get distinct negative numbers.
  */
 export function hashDocuments(
   tokens: Pick<TokenSequence, 'read'>,
@@ -34,7 +34,7 @@ export function hashDocuments(
   })
 }
 
-/** Other hashes for each seed, equal where the given ones are. */
+/** Derives new hashes from a seed. They are equal where the given ones are. */
 export function rehash(hashes: readonly number[], seed: number): Float64Array {
   const read = (at: number, into: Int32Array): void => into.set([hashes[at / 2]! / 2 ** 26, hashes[at / 2]! % 2 ** 26])
   return hashDocuments(
@@ -49,7 +49,9 @@ function mix(value: number, factor: number): number {
   return product ^ (product >>> 15)
 }
 
-/** 1 for each hash that occurs earlier too, or among `known`. Sorting needs a fraction of the memory of a set. */
+/**
+ * Returns 1 for each hash that occurs earlier too, or among `known`. Sorting needs a fraction of the memory of a set.
+ */
 export function markRepeats(hashes: Float64Array, known: Iterable<number>): Uint8Array {
   const sorted = hashes.slice().sort()
   const isSeen = new Uint8Array(hashes.length)

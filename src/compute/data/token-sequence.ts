@@ -33,7 +33,7 @@ export type Omission =
 
 /** What tokenising found out. It is cached with the tokens, so that every start reports it. */
 export interface TokenNotes extends Partial<Record<Omission, { count: number; first: string; longest: number }>> {
-  /** Documents or examples from each file. */
+  /** The number of documents or examples from each file. */
   counts: number[]
   /** Columns, message keys and sheets that were not read. */
   unread?: string[]
@@ -41,9 +41,9 @@ export interface TokenNotes extends Partial<Record<Omission, { count: number; fi
   details?: DetailCount[] | undefined
   /** What the examples have in common. */
   prompt?: FoundPrompt | undefined
-  /** Of each example's content. */
+  /** The hash of each example's content. */
   hashes?: number[]
-  /** Of their text in UTF-8. */
+  /** The length of the documents' or examples' text in UTF-8. */
   bytes: number
   /** Tokens of examples that the loss counts: in all, and the most in one. */
   trained?: { total: number; most: number }
@@ -64,7 +64,7 @@ export function byteSequence(corpus: Corpus): TokenSequence {
   }
 }
 
-/** Some segments of a sequence, one after the other. */
+/** Presents some segments of a sequence as one sequence. */
 export function joinedTokens(tokens: TokenSequence, segments: readonly Segment[]): TokenSequence {
   const starts = startsOf(segments.map(({ length }) => length))
   return {

@@ -8,7 +8,7 @@ import type { Tokenizer } from './tokenizer.ts'
 export interface TokenSet {
   /** Number of tokens. */
   size: number
-  /** Of the bytes of each token, with their number in front. */
+  /** The hash of all tokens' bytes, with each token's length in front of it. */
   sha256: string
 }
 

@@ -6,9 +6,9 @@ import type { Redaction } from './personal/redaction.ts'
 import type { Omission, TokenNotes } from './token-sequence.ts'
 
 const REPORT_BYTES = 16 * 1024
-/** Records may have any number of keys. */
+/** The most unread keys that are noted, since records may have any number. */
 const MOST_UNREAD = 200
-/** Tokens. Without a base, no more context is advised: attention over it would not fit in memory. */
+/** Without a base, no longer context than this is advised: attention over it would not fit in memory. */
 const LONGEST_ADVISED = 100_000
 
 /** Progress of tokenisation. */
@@ -18,12 +18,12 @@ export interface Tokenising {
   total: number
   /** The id of another process that tokenises the same corpus; its progress is unknown. */
   process?: number
-  /** The bytes are those of images, which are decoded instead. */
+  /** Set if the bytes are those of images, which are decoded instead. */
   images?: true
 }
 
 export interface TokeniseInit {
-  /** Called after every chunk of text: thousands of times. */
+  /** Is called after every chunk of text, so thousands of times. */
   onProgress?(progress: Tokenising): void
   signal?: AbortSignal
 }
@@ -48,13 +48,13 @@ export interface TokenSource {
 }
 
 export interface TokenSink {
-  /** @param text that the tokens stand for */
+  /** Appends tokens to the current document. @param text the text that the tokens stand for */
   add(tokens: Int32Array, text?: string): Promise<void>
-  /** @param example the tokens that the loss counts, and the hash of its content */
+  /** Ends a document. @param example for an example, how many tokens the loss counts, and the hash of its content */
   endDocument(example?: { trained: number; hash: number }): void
   noteUnread(names: readonly string[]): void
   noteDetail(detail: CountedDetail, place: Place): void
-  /** @param length tokens of context that the record needs */
+  /** Notes a record that is not trained on as written. @param length the context that the record needs, in tokens */
   note(omission: Omission, place: Place, length?: number): Promise<void>
   /** Takes the bytes of the current file that have been read. */
   onRead(bytes: number): void
@@ -117,7 +117,7 @@ export async function tokenise(
   return unread.size > 0 ? { ...notes, unread: [...unread] } : notes
 }
 
-/** Without encoding it, which allocates for every record. */
+/** Measures a text in UTF-8 without encoding it, which would allocate for every record. */
 function utf8Length(text: string): number {
   let bytes = text.length
   for (let i = 0; i < text.length; i++) {
@@ -128,9 +128,9 @@ function utf8Length(text: string): number {
 }
 
 /**
- * A line for each kind of record that is not trained on in full.
- * @param context that examples had to fit
- * @param longestContext to which it can be raised
+ * Returns a line for each kind of record that is not trained on in full.
+ * @param context the context length that examples had to fit
+ * @param longestContext the length to which the context can be raised
  */
 export function noteWarnings(
   { empty, tooLong, shortened, rejected, reasoning, structure, hidden, joined, markers, otherEnd, unread }: TokenNotes,

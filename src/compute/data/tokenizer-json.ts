@@ -18,17 +18,17 @@ export interface TokenizerJson {
     dropout?: number | null
     continuing_subword_prefix?: string | null
     unk_token?: string | null
-    /** A character that is no token is spelled out in tokens such as <0x0A>. */
+    /** Whether a character that is no token is spelled out in tokens such as <0x0A>. */
     byte_fallback?: boolean
-    /** A word that is a token stays whole, whatever merges there are. */
+    /** Whether a word that is a token stays whole, whatever merges there are. */
     ignore_merges?: boolean
   }
   added_tokens?: readonly {
     id: number
     content: string
-    /** It is no text of its own, such as the end of one. */
+    /** Whether the token is a marker, such as the end of a text, rather than text. */
     special?: boolean
-    /** It is looked for in the normalized text. */
+    /** Whether the token is looked for in the normalized text. */
     normalized?: boolean
     lstrip?: boolean
     rstrip?: boolean
@@ -50,7 +50,7 @@ export interface ByteLevelJson {
   pieces: readonly Uint8Array[]
   /** Special tokens, numbered after the others and recognised anywhere in a text. */
   special: readonly string[]
-  /** Splits text into words by GPT-2's regular expression first. */
+  /** Whether text is first split into words by GPT-2's regular expression. */
   words: boolean
 }
 

@@ -5,10 +5,10 @@ import { withNumbers } from './written-numbers.ts'
 /** What a template renders by itself. */
 interface ToolSupport {
   definitions: boolean
-  /** Undefined if it drops calls, or spells them in a way that we cannot parse. */
+  /** How the template spells calls. Undefined if it drops them, or spells them in a way that we cannot parse. */
   calls: CallSyntax | undefined
   results: boolean
-  /** It shows definitions or calls, even if in a way that we cannot use. */
+  /** Whether the template shows definitions or calls, even if in a way that we cannot use. */
   hasSyntax: boolean
 }
 
@@ -61,7 +61,7 @@ export function supportOf(chat: ChatTemplate): ToolSupport {
   return probed.get(chat)!
 }
 
-/** Templates do not declare what they support, so this renders samples. */
+/** Finds out what a template supports by rendering samples, since templates do not declare it. */
 function probe(chat: ChatTemplate): ToolSupport {
   const parameters = { type: 'object', properties: { x: { type: 'integer', description: 'x' } }, required: ['x'] }
   const tools: Tool[] = [
@@ -91,7 +91,10 @@ function probe(chat: ChatTemplate): ToolSupport {
   return { definitions, calls, results: definitions && shows(3, 'probed-result'), hasSyntax }
 }
 
-/** Consecutive results share a user message, because some templates insist on alternating roles. */
+/**
+ * Turns tools' results into user messages. Consecutive ones share a message, because some templates insist on
+ * alternating roles.
+ */
 function withPlainResults(messages: readonly TemplateMessage[]): TemplateMessage[] {
   const plain: TemplateMessage[] = []
   for (const [i, message] of messages.entries()) {
@@ -103,7 +106,10 @@ function withPlainResults(messages: readonly TemplateMessage[]): TemplateMessage
   return plain
 }
 
-/** In the first user message: a system message would displace the template's default one, and some templates refuse any. */
+/**
+ * Puts the tools' definitions into the first user message. A system message would displace the template's default one,
+ * and some templates refuse any.
+ */
 function withPlainDefinitions(messages: readonly TemplateMessage[], tools: readonly Tool[]): TemplateMessage[] {
   const definitions = `${DEFINITIONS.open}${tools.map(spacedJson).join('\n')}\n${DEFINITIONS.close}`
   const at = Math.max(

@@ -7,11 +7,11 @@ export interface CallSyntax {
   close: string
   /** The start of `open` that never occurs in ordinary text. Without one, an answer has at most one call. */
   tag?: string
-  /** In front of a call that follows text or another call. */
+  /** The text in front of a call that follows text or another call. */
   separator: string
 }
 
-/** Hermes, Qwen and SmolLM3. */
+/** The syntax of calls in Hermes, Qwen and SmolLM3. */
 export const HERMES: CallSyntax = {
   tag: '<tool_call>',
   open: '<tool_call>\n{"name": "',
@@ -24,7 +24,7 @@ const LLAMA_3: CallSyntax = { open: '{"name": "', middle: '", "parameters": ', c
 
 export const CALL_SYNTAXES: readonly CallSyntax[] = [HERMES, LLAMA_3]
 
-/** All of a call in front of its arguments. */
+/** Returns the text of a call in front of its arguments. */
 export const callHead = ({ open, middle }: CallSyntax, name: string): string => open + name + middle
 
 export const callText = (syntax: CallSyntax, call: { name: string; arguments: object }): string =>

@@ -4,7 +4,7 @@ import type { OpenData, OpenDataInit } from './open-data.ts'
 import { textTokenizer } from './open-tokenizer.ts'
 import type { TextConfig } from './text-data.ts'
 
-/** Nothing to train on: each batch is empty. */
+/** The source for a peer with nothing to train on. Each batch is empty. */
 const noBatches: BatchSource = {
   next: () => ({}),
   save: () => random('').save(),

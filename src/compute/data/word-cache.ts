@@ -2,7 +2,7 @@ import type { EncodePart } from './encoding/added-tokens.ts'
 
 /** Size of the cache in words: some tens of megabytes. A full cache is cleared. */
 const MOST_WORDS = 1 << 17
-/** Characters. Longer words are rarely seen again. */
+/** The longest word that is cached, in characters. Longer words are rarely seen again. */
 const LONGEST_WORD = 64
 
 /** Encodes text word by word, with a cache: the tokens of a word do not depend on its context. */
@@ -25,5 +25,5 @@ export function cachingWords(
   }
 }
 
-/** A part of a text keeps the whole text in memory. */
+/** Copies a part of a text, because a slice would hold the whole text in memory. */
 const copyOf = (part: string): string => [...part].join('')

@@ -4,13 +4,16 @@
 const MARK = `number${crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36)}x`
 const MARKED = new RegExp(`(["']?)${MARK}([-+.\\deE]+)x\\1`, 'g')
 
-/** A reviver makes parsing several times slower, and most records need none. */
+/**
+ * Matches JSON with a number whose spelling may change. Other JSON is parsed without a reviver, which is several times
+ * slower.
+ */
 const MAY_CHANGE = /[:,[]\s*(-0|-?(\d{16}|\d+[.eE]))/
 
 export const writtenNumber = (text: string): number | string =>
   String(Number(text)) === text ? Number(text) : `${MARK}${text}x`
 
-/** `JSON.parse` that keeps the spelling of numbers. @throws SyntaxError */
+/** Parses JSON like `JSON.parse`, but preserves the spelling of numbers. @throws SyntaxError */
 export function parseAsWritten(json: string): unknown {
   if (!MAY_CHANGE.test(json)) return JSON.parse(json)
   return JSON.parse(json, (_, value: unknown, context?: { source: string }) =>

@@ -2,7 +2,7 @@ import type { TokenizerJson } from '../tokenizer-json.ts'
 import { afterSpaces, beforeSpaces, escaped, WORD_CHARACTERS } from './characters.ts'
 import { asUnicode16 } from './unicode-versions.ts'
 
-/** Appends the tokens of a part of a text. @param isFirst the text begins with this part */
+/** Appends the tokens of a part of a text. @param isFirst whether the text begins with this part */
 export type EncodePart = (part: string, tokens: number[], isFirst: boolean) => void
 
 const WORD_BEFORE = new RegExp(`[${WORD_CHARACTERS}]$`, 'u')

@@ -1,7 +1,7 @@
 /** Rust's `\w`, for use in a character class. */
 export const WORD_CHARACTERS = String.raw`\p{Alphabetic}\p{M}\p{Nd}\p{Pc}\p{Join_Control}`
 
-/** JavaScript's `\s` and `trim` include U+FEFF and lack U+0085. */
+/** Matches Unicode white space. JavaScript's `\s` and `trim` differ: they include U+FEFF and lack U+0085. */
 const SPACE = /\p{White_Space}/u
 
 /** The end of the white space that begins at an index. */

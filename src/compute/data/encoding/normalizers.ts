@@ -20,6 +20,7 @@ export type NormalizerJson =
   | { type: 'Precompiled'; precompiled_charsmap: string | null }
   | { type: 'NFC' | 'NFD' | 'NFKC' | 'NFKD' | 'Lowercase' | 'StripAccents' }
 
+/** Builds the function that normalizes text as a tokenizer.json's `normalizer` says. */
 export function normalizer(json: NormalizerJson | null): (text: string) => string {
   if (json === null) return text => text
   switch (json.type) {
@@ -57,7 +58,7 @@ export function normalizer(json: NormalizerJson | null): (text: string) => strin
   }
 }
 
-/** Character by character: JavaScript alone would write ς at the end of a word. */
+/** Lowercases each character by itself. JavaScript alone would write ς at the end of a word. */
 const lowercase = (text: string): string => text.replaceAll('Σ', 'σ').toLowerCase()
 
 const CONTROL = /(?![\t\n\r])[\p{Cc}\p{Cf}\p{Co}\ufffd]/gu

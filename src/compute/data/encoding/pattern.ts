@@ -5,10 +5,10 @@ interface Untyped {
   ReplaceNormalizer: new (config: object) => { pattern: RegExp | null }
 }
 
-/** As tokenizer.json has it: a text, or an Oniguruma expression. */
+/** A pattern as tokenizer.json has it: a literal text, or an Oniguruma expression. */
 export type Pattern = { String: string } | { Regex: string }
 
-/** The same as a global regular expression. @throws Error if it cannot be translated */
+/** Translates a pattern into a global regular expression. @throws Error if it cannot be translated */
 export function compilePattern(pattern: Pattern): RegExp {
   const { pattern: translated } = new (tokenizers as unknown as Untyped).ReplaceNormalizer({
     type: 'Replace',

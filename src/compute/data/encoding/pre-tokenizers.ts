@@ -22,7 +22,7 @@ export type PreTokenizerJson =
   | { type: 'FixedLength'; length: number }
   | { type: 'Whitespace' | 'WhitespaceSplit' | 'BertPreTokenizer' }
 
-/** @param isFirst the text begins with this part */
+/** Splits a part of a text into pieces. @param isFirst whether the text begins with this part */
 type Step = (part: string, isFirst: boolean) => string[]
 
 export interface PreTokenizer {
@@ -31,6 +31,7 @@ export interface PreTokenizer {
   spell(word: string): string
 }
 
+/** Builds the step that cuts text into words as a tokenizer.json's `pre_tokenizer` says. */
 export function preTokenizer(json: PreTokenizerJson | null): PreTokenizer {
   const steps = stepsOf(json)
   const endsInBytes = steps.at(-1) === toBytes

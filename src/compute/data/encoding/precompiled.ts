@@ -1,14 +1,15 @@
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** Bytes. Python's tokenizers looks up longer graphemes character by character. */
+/** The longest grapheme that is looked up whole, in bytes. Python's tokenizers looks up longer ones by character. */
 const LONGEST_GRAPHEME = 5
 /** No grapheme crosses the ends of these runs. They spare plain ASCII the segmenter, which is slow. */
 const RUNS = /[ -~]?(?:[^ -~]+[ -~]?)+|[ -~]/g
 
 /**
- * SentencePiece's table of replacements.
- * @param charsmap in base64: the length of a double-array trie (darts-clone), the trie, and the replacements, each ended by a zero
+ * Returns a function that applies SentencePiece's table of replacements.
+ * @param charsmap the table in base64: the length of a double-array trie (darts-clone), the trie, and the replacements,
+ * each ended by a zero
  */
 export function precompiled(charsmap: string): (text: string) => string {
   const table = Uint8Array.from(atob(charsmap), character => character.charCodeAt(0))

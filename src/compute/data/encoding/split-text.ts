@@ -14,11 +14,11 @@ export function gpt2Words(text: string): string[] {
 export type SplitBehavior = 'Isolated' | 'Removed' | 'MergedWithPrevious' | 'MergedWithNext' | 'Contiguous'
 
 export interface SplitRule {
-  /** Of the delimiters; global. */
+  /** A global expression that matches the delimiters. */
   pattern: RegExp
   /** @default 'Isolated' */
   behavior?: SplitBehavior | undefined
-  /** The delimiters are what the pattern does not match. */
+  /** Whether the delimiters are what the pattern does not match. */
   invert?: boolean | undefined
 }
 

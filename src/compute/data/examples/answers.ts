@@ -1,7 +1,10 @@
 import type { Tokenizer } from '../tokenizer.ts'
 import type { Example } from './encode-conversation.ts'
 
-/** Mean bytes from which answers are sentences, which can be right in many ways, rather than labels. */
+/**
+ * Answers whose mean length reaches this many bytes are taken for sentences, which can be right in many ways, rather
+ * than labels.
+ */
 const LONG = 32
 
 export interface Answer {
@@ -14,7 +17,7 @@ export interface AnswerTokens {
   ends: readonly number[]
 }
 
-/** Each run of trained tokens, with all tokens before it. */
+/** Returns each run of trained tokens as an answer, with all tokens before it as its prompt. */
 export function answersOf({ tokens, trained }: Example): Answer[] {
   return trained.flatMap((isTrained, start) => {
     if (!isTrained || trained[start - 1]) return []

@@ -12,7 +12,10 @@ export interface Example {
   trained: boolean[]
 }
 
-/** Characters. No token is that long on average, and a text of many megabytes takes gigabytes to tokenise. */
+/**
+ * A text with more characters than this is not tokenised. No token is that long on average, and a text of many
+ * megabytes takes gigabytes to tokenise.
+ */
 const HOPELESS = { perToken: 256, least: 1e6 }
 
 /** The tokens of a conversation so far, and how it was rendered. */
@@ -32,7 +35,7 @@ export class ConversationEncoder {
   readonly #chat: ChatTemplate
   readonly #format: TextFormat
   readonly #isEarlier: boolean
-  /** The renderings of a conversation must agree, also at midnight. */
+  /** One time serves all renderings of a conversation, because they must agree, also at midnight. */
   readonly #now = new Date()
 
   private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat, isEarlier: boolean) {
@@ -42,7 +45,7 @@ export class ConversationEncoder {
     this.#format = format
   }
 
-  /** @param isEarlier as `data.reader: 2` asks */
+  /** Creates an encoder for a model's chat format. @param isEarlier whether to follow the rules of `data.reader: 2` */
   static async open(tokenizer: Tokenizer, format: TextFormat, isEarlier = false): Promise<ConversationEncoder> {
     const isPlain = isEarlier || format.begins.length + format.ends.length === 0
     if (!format.template && isPlain) return new ConversationEncoder(tokenizer, plainChat, format, isEarlier)
@@ -52,9 +55,10 @@ export class ConversationEncoder {
   }
 
   /**
-   * The conversation up to its last answer that fits the context: half an answer would teach the model never to stop.
+   * Encodes a conversation up to its last answer that fits the context: half an answer would teach the model never to
+   * stop.
    * @param options `prompt` is the rendered prompt of the only answer, to which no template is applied
-   * @returns `needed`, the context that all of it needs, if that is more
+   * @returns the example, with `needed`, the context that the whole conversation needs, if that is more
    * @throws Error if the template refuses the conversation, or rewrites its earlier turns beyond recognition
    */
   encode(
@@ -104,7 +108,7 @@ export class ConversationEncoder {
     return { tokens: history.tokens, trained, lacksReasoning }
   }
 
-  /** As a rendered prompt ends its own last turn; empty if that takes no end token. */
+  /** Returns the end token with which a rendered prompt closes its own last turn, or an empty string if it has none. */
   #endOfTurn(prompt: string): string {
     const ends = this.#format.ends
       .map(token => this.#tokenizer.decode([token]))
@@ -116,7 +120,10 @@ export class ConversationEncoder {
     return [...this.#format.begins, ...this.#tokenizer.encode(text)]
   }
 
-  /** The prompt's own tokens, unless they lack an end token that was appended, or split an earlier answer differently. */
+  /**
+   * Returns the tokens of the next prompt: its own, unless they lack an end token that was appended, or split an
+   * earlier answer differently.
+   */
   #continued({ tokens, text, tail }: History, prompt: string, alone: number[]): number[] {
     if (startsWith(alone, tokens)) return alone
     if (prompt.startsWith(text)) return [...tokens, ...tail, ...this.#tokenizer.encode(prompt.slice(text.length))]
@@ -127,7 +134,10 @@ export class ConversationEncoder {
     throw new Error('the base\'s chat template rewrites earlier turns: give all answers but the last "weight": 0')
   }
 
-  /** A model cannot change its prompt's last token, so an answer that would merge with it is tokenised by itself. */
+  /**
+   * Tokenises the text after a prompt. A model cannot change its prompt's last token, so an answer that would merge
+   * with it is tokenised by itself.
+   */
   #after(prompt: Omit<History, 'tail'>, text: string, content: string): number[] {
     const whole = this.#tokens(text)
     if (startsWith(whole, prompt.tokens)) return whole.slice(prompt.tokens.length)

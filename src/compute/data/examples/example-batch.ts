@@ -1,7 +1,7 @@
 import type { Batch } from '../../engine/engine.ts'
 import type { Example } from './encode-conversation.ts'
 
-/** Examples of any lengths, one after the other without padding. */
+/** Puts examples of any lengths into a batch, one after the other without padding. */
 export function exampleBatch(examples: readonly Example[]): Batch {
   return {
     tokens: Int32Array.from(examples.flatMap(({ tokens }) => tokens)),

@@ -13,7 +13,7 @@ import { answerText, hasLongAnswers } from './answers.ts'
 import { exampleBatch, trainedTokens } from './example-batch.ts'
 import { ExampleSet } from './example-set.ts'
 
-/** Enough for a standard error of 1.6 points in exact match. */
+/** This many answers are enough for a standard error of 1.6 points in exact match. */
 const MOST_ANSWERS = 1000
 
 interface SplitSettings {
@@ -153,7 +153,7 @@ function viewOf(
   }
 }
 
-/** Every example once in each epoch, shuffled anew. The saved state is the epoch and the position in it. */
+/** Draws every example once in each epoch, shuffled anew. The saved state is the epoch and the position in it. */
 function epochs({ count, batch }: Examples, batchSize: number, random: Random): Omit<BatchSource, 'close'> {
   let [epoch, position] = [0, 0]
   let order: number[] | undefined

@@ -11,10 +11,10 @@ import { exampleSource } from './example-source.ts'
 
 /** Tokenised examples, read from the token cache by index. It stores twice each token, plus one if the loss counts it. */
 export class ExampleSet {
-  /** Tokens of each example. */
+  /** The number of tokens in each example. */
   readonly sizes: readonly number[]
   readonly notes: TokenNotes
-  /** About the examples that were skipped or shortened. */
+  /** Warnings about the examples that were skipped or shortened. */
   readonly warnings: readonly string[]
   readonly #file: TokenisedCorpus
   readonly #starts: Float64Array
@@ -27,7 +27,10 @@ export class ExampleSet {
     this.#starts = startsOf(file.tokens)
   }
 
-  /** @throws MurmurError `DATA_INVALID`; `CORPUS_TOO_SMALL` if no example is left; see `tokenisedCorpus` */
+  /**
+   * Tokenises the files' examples, or finds them in the cache.
+   * @throws MurmurError `DATA_INVALID`; `CORPUS_TOO_SMALL` if no example is left; see `tokenisedCorpus`
+   */
   static async open(files: readonly DataFile[], input: TextInput, context: number): Promise<ExampleSet> {
     const set = new ExampleSet(
       await tokenisedCorpus(await exampleSource(files, input, context), input.cache),
@@ -50,7 +53,11 @@ export class ExampleSet {
     return { tokens: Array.from(stored, value => value >> 1), trained: Array.from(stored, value => value % 2 === 1) }
   }
 
-  /** Equal for equal examples. @param byTokens as stored runs split their data, though a template may print the date */
+  /**
+   * Returns a hash for each example, which is equal for equal examples.
+   * @param byTokens whether to hash the tokens, as stored runs did to split their data, though a template may print the
+   * date
+   */
   hashes(seed: number, byTokens: boolean): Float64Array {
     return byTokens ? hashDocuments(this.#file, this.sizes, seed) : rehash(this.notes.hashes!, seed)
   }

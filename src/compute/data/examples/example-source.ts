@@ -14,10 +14,13 @@ import { ConversationEncoder, type Example } from './encode-conversation.ts'
 import { PromptTally } from './prompt-tally.ts'
 import { type Conversation, contentHash, readExamples } from './read-examples.ts'
 
-/** Setting a deadline takes longer than rendering an example, so a group of them shares one. */
+/** Limits on a group of examples that share one deadline, since setting one takes longer than rendering an example. */
 const GROUP = { examples: 256, characters: 100_000, ms: 5000 }
 
-/** Part of the key of cached tokens. Raise it when a template would render the same conversation differently, or the notes change. */
+/**
+ * The version of rendering, which is part of the key of cached tokens. Raise it when a template would render the same
+ * conversation differently, or the notes change.
+ */
 const RENDERING = 3
 
 interface Encoded extends Example {
@@ -27,7 +30,10 @@ interface Encoded extends Example {
 
 type Encode = (example: Conversation) => Encoded
 
-/** Each record as one example for `ExampleSet`. @throws MurmurError `USAGE` for a chat format that cannot be served */
+/**
+ * Returns the source that turns each record into one example for `ExampleSet`. @throws MurmurError `USAGE` for a chat
+ * format that cannot be served
+ */
 export async function exampleSource(
   files: readonly DataFile[],
   input: TextInput,
@@ -122,14 +128,17 @@ export async function encoderOf(
   }
 }
 
-/** The template adds an answer's end token. A </s> that closes an HTML tag is none. */
+/** Removes an end token from an answer's text, since the template adds it. A </s> that closes an HTML tag stays. */
 function withoutEnd(turn: Turn, ends: readonly string[]): Turn {
   const content = turn.content.trimEnd()
   const end = ends.find(each => content.endsWith(each) && !(each === '</s>' && content.includes('<s>')))
   return end && turn.role === 'assistant' ? { ...turn, content: content.slice(0, -end.length) } : turn
 }
 
-/** Undefined if it has one. Earlier answers keep the template's token, as served prompts do, but the loss leaves it out. */
+/**
+ * Replaces an end token that the model cannot learn. Returns undefined if the example needs no change. Earlier answers
+ * keep the template's token, as served prompts do, but the loss leaves it out.
+ */
 function withLearnableEnd({ tokens, trained }: Example, { ends, unlearned }: TextFormat): Example | undefined {
   if (!unlearned?.includes(tokens.at(-1)!)) return undefined
   const changed = tokens.with(-1, ends.find(token => !unlearned.includes(token))!)

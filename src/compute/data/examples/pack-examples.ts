@@ -11,15 +11,15 @@ export interface PackShape {
 
 export interface Pack {
   shape: PackShape
-  /** In the order of their targets. */
+  /** The pack's examples, in the order of their targets. */
   examples: readonly Example[]
   /** The inputs of `packedModel`. */
   batch: Batch
-  /** Tokens that the loss counts. */
+  /** The number of tokens that the loss counts. */
   trained: number
 }
 
-/** Each pass reads all weights, so short examples share a row of up to 256 tokens. */
+/** The lengths of short rows. Each pass reads all weights, so short examples share a row of up to 256 tokens. */
 const SHORT_ROWS = [32, 64, 96, 128, 192, 256]
 
 /** Room for answers beyond their mean share of the tokens, which a shared prefix raises. */
@@ -27,7 +27,10 @@ const TARGET_SLACK = 3
 
 const roundUp = (value: number, unit: number): number => unit * Math.ceil(value / unit)
 
-/** Ascending. Each compiled shape keeps its activations, so long rows halve: together they need twice the memory of the longest. */
+/**
+ * Returns the shapes for packs, the smallest first. Each compiled shape keeps its activations, so long rows halve:
+ * together they need twice the memory of the longest.
+ */
 export function packShapes({ longest, mostTrained, trainedShare }: ExampleLengths): PackShape[] {
   const halved = (tokens: number): number[] => (tokens < 48 ? [] : [...halved(tokens / 2), roundUp(tokens, 16)])
   const rows = longest <= SHORT_ROWS.at(-1)! ? SHORT_ROWS : halved(longest)
@@ -37,7 +40,7 @@ export function packShapes({ longest, mostTrained, trainedShare }: ExampleLength
   })
 }
 
-/** First fit, longest first. @param most examples in a pack */
+/** Packs examples into rows by first fit, the longest first. @param most the most examples in a pack */
 export function packExamples(examples: readonly Example[], shapes: readonly PackShape[], most = Infinity): Pack[] {
   const groups: Example[][] = []
   const shapeOf = (group: readonly Example[]): PackShape | undefined => {

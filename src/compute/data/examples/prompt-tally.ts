@@ -6,7 +6,7 @@ import type { FoundPrompt } from './site-prompt.ts'
 /** Share of the examples that must agree. */
 const NEARLY_ALL = 0.9
 
-/** Distinct values that are counted, of the system message and of each variable; and distinct variables. */
+/** The most distinct values that are counted for the system message and for each variable, and the most variables. */
 const MOST_VALUES = 64
 
 type Counts<Value> = Map<Value, number>
@@ -58,5 +58,8 @@ function count<Value>(counts: Counts<Value>, value: Value): void {
   if (counts.has(value) || counts.size < MOST_VALUES) counts.set(value, (counts.get(value) ?? 0) + 1)
 }
 
-/** A number that keeps its spelling reaches the template as text, under a mark that only this process knows. */
+/**
+ * Restores numbers in JSON. One that keeps its spelling reaches the template as text, under a mark that only this
+ * process knows.
+ */
 const spelled = (_: string, value: unknown): unknown => (typeof value === 'string' ? withNumbers(value) : value)

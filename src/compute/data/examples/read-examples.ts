@@ -19,17 +19,20 @@ export interface Conversation extends Pick<ChatOptions, 'variables'>, Pick<DataR
   turns: Turn[]
   tools: Tool[]
   place: Place
-  /** Its record is marked as a bad answer. */
+  /** Whether the example's record is marked as a bad answer. */
   isRejected: boolean
-  /** A list or object in it became JSON text. */
+  /** Whether a list or object in the record became JSON text. */
   hasStructure: boolean
-  /** Columns and message keys that have no part in it. */
+  /** The record's columns and message keys that the example does not use. */
   unread: string[]
-  /** As they were written; absent if nothing is scanned. */
+  /** The personal details as they were written; absent if nothing is scanned. */
   details?: Detail[]
 }
 
-/** @throws MurmurError `DATA_INVALID` */
+/**
+ * Yields a file's records as conversations.
+ * @throws MurmurError `DATA_INVALID`
+ */
 export async function* readExamples(
   file: DataFile,
   settings: ReadSettings,
@@ -124,13 +127,15 @@ function ratingOf(
   )
 }
 
-/** 52 bits that depend on neither the file's format nor the template, which may print today's date. */
+/**
+ * Hashes a conversation to 52 bits that depend on neither the file's format nor the template, which may print the date.
+ */
 export function contentHash({ turns, tools }: Conversation): number {
   const messages = turns.map(turn => [turn.role, turn.content, turn.tool_calls?.map(call => call.function)])
   return Number.parseInt(sha256Of(withNumbers(JSON.stringify([messages, tools]))).slice(0, 13), 16)
 }
 
-/** A table can hold a list of messages only as text. */
+/** Parses the cells that hold lists of messages, which a table can store only as text. */
 function withParsedLists(
   { values, schema: { columns }, place }: DataRecord,
   { reader }: ReadSettings,
@@ -159,7 +164,7 @@ function variablesOf({ values, schema: { columns }, place }: DataRecord): Conver
   throw invalidData(place, `expected a JSON object in "${columns.variables}"`)
 }
 
-/** An empty message, or one that answers nothing, is not worth learning. */
+/** Leaves empty messages, and those that answer nothing, out of the loss: they are not worth learning. */
 function answersOnly(turns: readonly Turn[]): Turn[] {
   const first = turns.findIndex(({ role, content }) => role !== 'system' && content.trim() !== '')
   return turns.map((turn, i) => ({

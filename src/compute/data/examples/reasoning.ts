@@ -3,7 +3,7 @@ import type { TemplateMessage } from '../chat-template.ts'
 const [OPEN, CLOSE] = ['<think>', '</think>']
 
 export interface RenderedAnswer {
-  /** The prompt. */
+  /** The rendered prompt, which comes before the answer. */
   before: string
   /** The conversation up to the end of the answer. */
   text: string
@@ -11,8 +11,8 @@ export interface RenderedAnswer {
 }
 
 /**
- * The conversation as a thinking model would generate it. DeepSeek-R1's templates drop the reasoning of every finished answer, and some
- * open the thought in the prompt, so that the answer must close it.
+ * Returns the conversation as a thinking model would generate it. DeepSeek-R1's templates drop the reasoning of every
+ * finished answer, and some open the thought in the prompt, so that the answer must close it.
  * @param given the message's own reasoning, apart from its content
  */
 export function withReasoning(
@@ -32,7 +32,9 @@ export function withReasoning(
   return `${before}${isOpen ? '' : `${OPEN}\n`}${reasoning}\n${CLOSE}\n\n${at < 0 ? answer : text.slice(at)}`
 }
 
-/** Tags around nothing count too: whoever wrote them into an answer wants them generated. */
+/**
+ * Whether a message has reasoning. Empty think tags count too: whoever wrote them into an answer wants them generated.
+ */
 export const hasReasoning = ({ content, reasoning_content: reasoning }: TemplateMessage): boolean =>
   Boolean(reasoning?.trim()) || content.includes(CLOSE) || content.includes(OPEN)
 

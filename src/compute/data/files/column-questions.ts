@@ -9,19 +9,22 @@ interface Row {
   values: Readonly<Record<string, unknown>>
   schema: RecordSchema
   place: Place
-  /** Its columns that are neither read nor harmless. */
+  /** The row's columns that are neither read nor harmless. */
   unread: readonly string[]
 }
 
-/** Two rows may share a prompt by chance. */
+/** Fewer rows than this may share a prompt by chance. */
 const FEWEST_ROWS = 3
 
-/** Stops where the format that a file's names suggest would train the wrong thing. Whoever sets `data.fields` has answered. */
+/**
+ * Refuses a file if the format that its column names suggest would train the wrong thing. Setting `data.fields` answers
+ * these questions. Call `check` for each row, and then `end`.
+ */
 export class ColumnQuestions {
   readonly #wantsAnswers: boolean
-  /** Only a table's cells are parsed as lists of messages. */
+  /** Whether the file is JSON. Only a table's cells are parsed as lists of messages. */
   readonly #isJson: boolean
-  /** While all rows have one prompt: the first, and the unread columns that tell the others from it. */
+  /** Set while all rows have one prompt: the first row, and the unread columns in which the others differ from it. */
   #same: { first: Row; prompt: string; rows: number; differing: Set<string> } | undefined
   #hasPrompts = false
 
@@ -30,7 +33,10 @@ export class ColumnQuestions {
     this.#isJson = format === 'json'
   }
 
-  /** @throws MurmurError `DATA_INVALID` */
+  /**
+   * Checks one row.
+   * @throws MurmurError `DATA_INVALID`
+   */
   check(row: Row): void {
     const { name, columns } = row.schema
     if (name === 'data.fields') return
@@ -46,7 +52,7 @@ export class ColumnQuestions {
     }
   }
 
-  /** After the last row. @throws MurmurError `DATA_INVALID` */
+  /** Checks what only all rows together show. Call it after the last row. @throws MurmurError `DATA_INVALID` */
   end(): void {
     if (!this.#same || this.#same.rows < FEWEST_ROWS || this.#same.differing.size === 0) return
     const { first, rows, differing } = this.#same
@@ -75,10 +81,10 @@ export class ColumnQuestions {
   }
 }
 
-/** Ratings and splits have their own questions. */
+/** Whether a column holds ratings or splits, which have their own checks. */
 const isMark = (name: string): boolean => /^(label|rating|kto_tag)$/.test(normalised(name)) || mayBeSplitColumn(name)
 
-/** As JSON or Python writes them. */
+/** Whether a cell is a list of messages in text, as JSON or Python writes it. */
 const isMessagesText = (cell: unknown): boolean =>
   typeof cell === 'string' &&
   /^\s*\[\s*\{\s*["'](role|from|content|value)["']/.test(cell) &&
@@ -109,7 +115,10 @@ function quotedMessages({ schema: { columns }, place }: Row): MurmurError {
 const promptColumns = ({ values, unread }: Row): string[] =>
   unread.filter(name => mayHoldPrompt(name, Object.keys(values)))
 
-/** Data sets often have the columns of an example, and all of them rendered as `text`. */
+/**
+ * Refuses a document that is really an example: data sets often have an example's columns, and all of them rendered as
+ * `text`.
+ */
 function requireNoExample(row: Row, column: string): void {
   const { values, unread, place } = row
   const [prompt, completion] = [promptColumns(row), unread.find(mayHoldAnswer)]
@@ -123,7 +132,7 @@ function requireNoExample(row: Row, column: string): void {
   )
 }
 
-/** The same with a `label`, which makes `text` the prompt. */
+/** Does the check of `requireNoExample` for a record with a `label`, which makes `text` the prompt. */
 function requireHiddenLabel({ values, schema: { columns }, place }: Row): void {
   const [text, label] = [columns.prompt!, columns.completion!]
   const names = Object.keys(values)

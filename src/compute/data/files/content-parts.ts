@@ -11,7 +11,7 @@ const isThought = ({ type }: Values): boolean => typeof type === 'string' && /^(
 
 const isText = ({ type }: Values): boolean => !type || (typeof type === 'string' && /^((in|out)put_)?text$/.test(type))
 
-/** LLaMA-Factory has a part's text under `value`. */
+/** Gives a content part its `text`, which LLaMA-Factory stores under `value`. */
 function withText(part: Values): Values {
   const { value, ...rest } = part
   return part.type && typeof value === 'string' && typeof part.text !== 'string' ? { ...rest, text: value } : part

@@ -10,7 +10,7 @@ import {
   type Recognises,
 } from './raw-record.ts'
 
-/** Spreadsheets may have a title and notes above the header. */
+/** The last line in which a header is looked for. Spreadsheets may have a title and notes above it. */
 export const MAX_HEADER_LINE = 30
 
 export interface CsvInit {
@@ -29,11 +29,11 @@ interface Parsed {
 interface Header {
   names: string[]
   delimiter: string
-  /** Its names have spaces around them, so those around cells are layout too. Elsewhere they are data. */
+  /** Whether the header's names have spaces around them, so that those around cells are layout too, and not data. */
   isPadded: boolean
-  /** Lines above it. */
+  /** The number of lines above the header. */
   above: number
-  /** The names come from `data.columns`, and take no line. */
+  /** Whether the names come from `data.columns`, and take no line. */
   isNamed?: boolean
 }
 
@@ -65,6 +65,7 @@ export async function* csvRecords(text: AsyncIterable<string>, init: CsvInit): A
     },
   })
   try {
+    // `pipeline` demands a callback, which can be empty because errors also reach this loop.
     for await (const row of pipeline(withoutLines(text, first - 1), parser, () => {})) {
       const record = recordOf(row.cells, header, { path, line: row.line })
       if (record) yield record
@@ -77,7 +78,9 @@ export async function* csvRecords(text: AsyncIterable<string>, init: CsvInit): A
   }
 }
 
-/** Undefined for an empty row, and for the header again, as in concatenated files. */
+/**
+ * Turns a row into a record. Returns undefined for an empty row, and for a repeated header, as in concatenated files.
+ */
 function recordOf(
   given: readonly string[],
   { names, delimiter, isNamed }: Header,
@@ -125,7 +128,8 @@ function holdsRows(cell: string, delimiter: string, columns: number): boolean {
 const delimitersOf = (path: string): string => (/\.tsv(\.|$)/i.test(path) ? '\t,;|' : ',;\t|')
 
 /**
- * Undefined if the table has a header. Its delimiter is the one that gives most rows a cell for each name.
+ * Builds a header from `data.columns`, or returns undefined if the table has its own. The delimiter is the one that
+ * gives most rows a cell for each name.
  * @throws MurmurError `DATA_INVALID`
  */
 function namedHeader({ path, head, named }: CsvInit): Header | undefined {
@@ -180,7 +184,7 @@ function findHeader({ path, head, recognises }: CsvInit): Header {
   return header
 }
 
-/** @throws MurmurError `DATA_INVALID` */
+/** @throws MurmurError `DATA_INVALID` if two columns have the same name */
 export function requireDistinct(columns: readonly string[], place: Place): void {
   const names = columns.map(name => name.trim().toLowerCase())
   const twice = names.find((name, i) => name !== '' && names.indexOf(name) !== i)

@@ -27,11 +27,13 @@ export interface ReadSettings {
   columns?: string[] | undefined
   /** `text` takes JSON and CSV files for plain text, as in a corpus of source code. */
   format?: 'text' | undefined
-  /** A record with `text` is an example if it also has an answer, such as `label`. */
+  /** Whether a record with `text` is an example if it also has an answer, such as `label`. */
   trainLabels?: boolean | undefined
-  /** For stored runs: the rules of an earlier release (docs/reference/data.md#stored-runs). */
+  /**
+   * The version of an earlier release's rules, by which a stored run reads files (docs/reference/data.md#stored-runs).
+   */
   reader?: number | undefined
-  /** Applied by `readExamples` and `readDocuments`. @default nothing is scanned */
+  /** How `readExamples` and `readDocuments` treat personal details. @default nothing is scanned */
   redaction?: Redaction | undefined
 }
 
@@ -39,11 +41,11 @@ export interface DataFile extends CorpusDocument, RowMarks {
   format: 'text' | 'json' | 'csv' | 'parquet' | 'xlsx' | 'binary'
   compression?: 'gzip' | 'zstd' | undefined
   encoding?: Encoding | undefined
-  /** Plain text whose start needs no decoding, so that its bytes can be read in place. */
+  /** Whether the file is plain text whose start needs no decoding, so that its bytes can be read in place. */
   isVerbatim?: boolean
-  /** Taken for UTF-8 whatever it holds, with its line ends as they are. */
+  /** Whether the file is taken for UTF-8 whatever it holds, with its line ends as they are. */
   isRaw?: boolean
-  /** Only the rows of this split are read. @default all */
+  /** The split whose rows are read. @default all rows */
   split?: Part
 }
 
@@ -51,11 +53,11 @@ export interface DataRecord extends Pick<RawRecord, 'doubt'> {
   values: Readonly<Record<string, unknown>>
   schema: RecordSchema
   place: Place
-  /** Its fields that the schema does not use, and that its user may miss. */
+  /** The record's fields that the schema does not use, and that the user may miss. */
   unread: readonly string[]
 }
 
-/** Stored runs go on taking any column of good and bad for ratings. */
+/** Whether any column of good and bad is taken for ratings, as stored runs go on doing. */
 export const guessesRatings = (settings: ReadSettings): boolean => readsBefore(5, settings) && !settings.fields?.rating
 
 type OnRead = (bytes: number) => void
@@ -81,7 +83,7 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
   return { ...document, format, compression, encoding, isVerbatim }
 }
 
-/** For the names of a header, which has none of the nested ones yet. */
+/** Finds the schema for a header's names, after adding the nested names that its columns may hold. */
 const schemaFor = (names: readonly string[], settings: ReadSettings, isVertex = false): RecordSchema | undefined =>
   schemaOf(withNestedNames(names, settings), { ...settings, isVertex })
 
@@ -143,14 +145,21 @@ async function* readBytes(file: Omit<DataFile, 'format'>, onRead?: OnRead): Asyn
   }
 }
 
-/** @param onRead called with the bytes of the file that have been read. @throws MurmurError `DATA_INVALID` */
+/**
+ * Yields a file's decoded text in pieces.
+ * @param onRead is called with the bytes of the file that have been read
+ * @throws MurmurError `DATA_INVALID`
+ */
 export async function* readText(file: DataFile, onRead?: OnRead): AsyncGenerator<string> {
   if (!file.isRaw) return yield* decodeText(readBytes(file, onRead), file.encoding ?? 'utf-8', file.path)
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
   for await (const piece of readBytes(file, onRead)) yield decoder.decode(piece, { stream: true })
 }
 
-/** Records whatever their fields, with the nested ones that `data.fields` names beside the others. @throws MurmurError `DATA_INVALID` */
+/**
+ * Yields a file's records whatever their fields, and adds the nested fields that `data.fields` names. @throws
+ * MurmurError `DATA_INVALID`
+ */
 export async function* readRawRecords(
   file: DataFile,
   settings: ReadSettings,
@@ -202,7 +211,11 @@ async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: O
   }
 }
 
-/** @throws MurmurError `DATA_INVALID` for unknown fields, and for documents and examples in one file; see `ColumnQuestions` */
+/**
+ * Yields a file's records, each with the schema by which it is read.
+ * @throws MurmurError `DATA_INVALID` for unknown fields, and for documents and examples in one file; see
+ * `ColumnQuestions`
+ */
 export async function* readRecords(
   file: DataFile,
   settings: ReadSettings,
@@ -234,7 +247,7 @@ export async function* readRecords(
 
 export const fieldNames = ({ value }: RawRecord): string[] => (isMapping(value) ? Object.keys(value) : [])
 
-/** For a table whose first row may have been mistaken for its header. */
+/** Returns advice for a table whose first row may have been mistaken for its header. */
 export const headerAdvice = ({ format }: DataFile, settings: ReadSettings): string =>
   (format === 'csv' || format === 'xlsx') && !namedColumns(settings)
     ? ". If the table has no header, name its columns in order, as in --set 'data.columns=[prompt, completion]'"

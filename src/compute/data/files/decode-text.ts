@@ -4,7 +4,7 @@ export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
 /** Binary formats whose first bytes may pass for text. */
 const SIGNATURES = ['%PDF-', '\x89PNG', '\xff\xd8\xff', 'GIF87a', 'GIF89a', 'PK\x03\x04', '\xd0\xcf\x11\xe0']
-/** Compressed or random bytes have a tenth; text has next to none. */
+/** Control characters are a tenth of compressed or random bytes, and next to none of a text. */
 const MAX_CONTROL_SHARE = 0.02
 
 export const startsWith = (bytes: Uint8Array, signature: string): boolean =>
@@ -24,7 +24,7 @@ export function encodingOf(head: Uint8Array): Encoding | undefined {
   return controls > MAX_CONTROL_SHARE * text.length ? undefined : encoding
 }
 
-/** By its byte order mark, or else by the zero high bytes of Latin text. */
+/** Recognises UTF-16 by its byte order mark, or else by the zero high bytes of Latin text. */
 function utf16Of(head: Uint8Array): Encoding | undefined {
   if (startsWith(head, '\xff\xfe')) return 'utf-16le'
   if (startsWith(head, '\xfe\xff')) return 'utf-16be'
@@ -74,7 +74,7 @@ export async function* decodeText(
   decode(new Uint8Array(0), false)
 }
 
-/** Relative to `piece`; negative if the broken character starts in the piece before it. */
+/** Returns the first invalid byte's offset in `piece`, which is negative if the broken character starts before it. */
 function firstInvalid(previous: Uint8Array, piece: Uint8Array): number {
   const carried = previous.subarray(
     Math.max(
@@ -90,7 +90,7 @@ function firstInvalid(previous: Uint8Array, piece: Uint8Array): number {
 }
 
 /**
- * `decodeText` for a small file, such as one of settings.
+ * Decodes a small file, such as one of settings, as `decodeText` does.
  * @throws Error for a binary file or another encoding; the caller's error names the file
  */
 export function decodeWhole(bytes: Uint8Array): string {

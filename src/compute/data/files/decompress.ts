@@ -5,7 +5,10 @@ import type { Corpus } from '../corpus.ts'
 import { type ByteRange, filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { invalidData } from './invalid-data.ts'
 
-/** Text shrinks 3 to 10 times, and records that repeat a long system prompt some 100 times. Small outputs are harmless. */
+/**
+ * The limit on how far a file may expand. Text shrinks 3 to 10 times, and records that repeat a long system prompt some
+ * 100 times. Small outputs are harmless.
+ */
 const EXPANSION = { most: 500, afterBytes: 32e6 }
 
 export interface DecompressInit {
@@ -14,7 +17,10 @@ export interface DecompressInit {
   onRead?: ((bytes: number) => void) | undefined
 }
 
-/** @throws MurmurError `DATA_INVALID` for a damaged or truncated file, and for one that expands beyond the limit */
+/**
+ * Yields the unpacked bytes of a gzip or zstd file.
+ * @throws MurmurError `DATA_INVALID` for a damaged or truncated file, and for one that expands beyond the limit
+ */
 export async function* decompress(
   source: Pick<Corpus, 'bytes' | 'read'>,
   { path, compression, onRead }: DecompressInit,
@@ -23,6 +29,7 @@ export async function* decompress(
   try {
     for (const range of compression === 'gzip' ? [{ start: 0, end: source.bytes }] : zstdFrames(source)) {
       const stream = (compression === 'gzip' ? createGunzip : createZstdDecompress)({ chunkSize: PIECE_BYTES })
+      // `pipeline` demands a callback, which can be empty because errors also reach this loop.
       for await (const piece of pipeline(filePieces(source, range), stream, () => {})) {
         const read = range.start + stream.bytesWritten
         written += piece.length

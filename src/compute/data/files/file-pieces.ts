@@ -7,7 +7,7 @@ export interface ByteRange {
   end: number
 }
 
-/** @param onRead called with the position after each piece */
+/** Yields a range of a file in pieces. @param onRead is called with the position after each piece */
 export async function* filePieces(
   source: Pick<Corpus, 'read'>,
   { start, end }: ByteRange,

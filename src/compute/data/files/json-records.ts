@@ -23,7 +23,9 @@ interface JsonInit {
   divides?: ((names: readonly string[]) => boolean) | undefined
   /** Whether a file's only object may be a table by columns, as pandas writes it. */
   hasColumns: boolean
-  /** Also reads NaN, records by id and bare lists of messages, as `data.reader: 5` does not. @default false */
+  /**
+   * Whether to also read NaN, records by id and bare lists of messages, as `data.reader: 5` does not. @default false
+   */
   isCurrent?: boolean
 }
 
@@ -54,7 +56,9 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
   }
 }
 
-/** Also with unknown fields, so that the error names those and not the ids. */
+/**
+ * Whether an object holds records by id. Their fields may be unknown, so that the error names those and not the ids.
+ */
 function isById(record: RawRecord, { recognises, isCurrent }: JsonInit): boolean {
   const [ids, records] = [Object.keys(record.value as object), Object.values(record.value as object)]
   if (!isCurrent || records.length === 0 || !records.every(isMapping) || recognises(ids)) return false
@@ -136,7 +140,7 @@ class ObjectSplitter {
   #held = ''
   /** Whether the current top-level array has had an item. */
   #hasItem = false
-  /** That array, if it is a conversation and not a list of records. */
+  /** The current top-level array, if it is a conversation and not a list of records. */
   #chat: { messages: unknown[]; characters: number; place: Place } | undefined
 
   constructor(init: JsonInit) {
@@ -175,12 +179,12 @@ class ObjectSplitter {
       : tooLongJson(this.#held, this.#place, this.#init.recognises)
   }
 
-  /** An array may hold conversations as lists. */
+  /** Whether a character opens an object, or a list in an array, which may hold conversations as lists. */
   #opensItem(character: string): boolean {
     return character === '{' || (character === '[' && this.#isInArray && Boolean(this.#init.isCurrent))
   }
 
-  /** @returns the conversation that this character ends */
+  /** Reads a character between objects. @returns the conversation that this character ends, if any */
   #skip(character: string): RawRecord | undefined {
     if (character === (this.#isInArray ? ']' : '[')) {
       const chat = this.#chat
@@ -199,7 +203,7 @@ class ObjectSplitter {
     return undefined
   }
 
-  /** @returns the record that was scanned; undefined for a message, whose conversation goes on */
+  /** Parses the object that was scanned. @returns its record; undefined for a message, whose conversation goes on */
   #take(): RawRecord | undefined {
     const { isCurrent, recognises } = this.#init
     const characters = this.#held.length
@@ -220,7 +224,7 @@ class ObjectSplitter {
     return undefined
   }
 
-  /** @returns the position after the current object, or the end of the text */
+  /** Scans on in the current object. @returns the position after that object, or the end of the text */
   #scan(text: string, from: number): number {
     for (let at = from; at < text.length; at++) {
       const character = text[at]!

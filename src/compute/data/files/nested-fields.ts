@@ -32,7 +32,7 @@ export const withNestedNames = (names: readonly string[], settings: NestedSettin
   ...dottedNames(settings).filter(name => headOf(names, name)),
 ]
 
-/** Those one level down, as `data.fields` takes them. */
+/** Returns the names of a record's fields one level down, as `data.fields` takes them. */
 export const nestedNames = (record: unknown): string[] =>
   Object.entries(isMapping(record) ? record : {}).flatMap(([name, cell]) =>
     isMapping(cell) ? Object.keys(cell).map(key => `${name}.${key}`) : [],
@@ -41,14 +41,17 @@ export const nestedNames = (record: unknown): string[] =>
 /** Gives the records of one file a field for each nested name in `data.fields`. A column with the dot in its own name has priority. */
 export class NestedFields {
   readonly #wanted: readonly string[]
-  /** A name that no record had yet may be misspelt. After that, it is an empty cell. */
+  /** The names that some record has had. Until then a missing name may be misspelt; afterwards it is an empty cell. */
   readonly #seen = new Set<string>()
 
   constructor(settings: NestedSettings) {
     this.#wanted = dottedNames(settings)
   }
 
-  /** @throws MurmurError `DATA_INVALID` */
+  /**
+   * Returns the record with its nested fields.
+   * @throws MurmurError `DATA_INVALID`
+   */
   addTo(record: RawRecord): RawRecord {
     const { value, place } = record
     if (this.#wanted.length === 0 || !isMapping(value)) return record
@@ -63,7 +66,7 @@ export class NestedFields {
   }
 }
 
-/** Null below an empty cell, and undefined if there is no such key. */
+/** Returns a nested value: null below an empty cell, and undefined if there is no such key. */
 function fieldOf(given: unknown, key: string, name: string, place: Place): unknown {
   if (given === null || given === '') return null
   const outer = typeof given === 'string' ? parsedText(given, name, place) : given
@@ -73,7 +76,7 @@ function fieldOf(given: unknown, key: string, name: string, place: Place): unkno
   return found === undefined ? undefined : outer[found]
 }
 
-/** A table holds an object as JSON text. */
+/** Parses a cell, because a table holds an object as JSON text. */
 function parsedText(text: string, name: string, place: Place): unknown {
   if (!/^\s*[{[]/.test(text)) return undefined
   const parsed = parsedCell(withoutNaN(text))

@@ -6,7 +6,7 @@ import { invalidData } from './invalid-data.ts'
 import { asWritten, classNames, exactParsers, withUnscaledDecimals } from './parquet-values.ts'
 import type { RawRecord } from './raw-record.ts'
 
-/** A row group is decoded whole. The Hub writes about 100 MB a group. */
+/** The largest row group, which is decoded whole. The Hub writes about 100 MB a group. */
 const MAX_GROUP_BYTES = 1e9
 
 const bounded = (length: number): { maxOutputLength: number } => ({
@@ -23,9 +23,9 @@ export interface ParquetInit {
   path: string
   /** Which of the file's columns to decode; the others, which may hold images or embeddings, are undefined. */
   select(names: readonly string[]): readonly string[]
-  /** Gives values as hyparquet decodes them, for stored runs. */
+  /** Whether to give values as hyparquet decodes them, which stored runs need. */
   isEarlier: boolean
-  /** Called with the share of the file that has been read, as bytes. */
+  /** Is called with the share of the file that has been read, in bytes. */
   onRead?: ((bytes: number) => void) | undefined
 }
 

@@ -5,7 +5,7 @@ import { parseAsWritten, writtenNumber } from '../written-numbers.ts'
 const NANOS = { MILLIS: 1_000_000n, MICROS: 1000n, NANOS: 1n }
 const SECOND = 1_000_000_000n
 
-/** Keeps what a `Date` or a double would lose. */
+/** These parsers preserve what a `Date` or a double would lose. */
 export const exactParsers: Partial<ParquetParsers> = {
   timestampFromMilliseconds: count => dateText(count * NANOS.MILLIS),
   timestampFromMicroseconds: count => dateText(count * NANOS.MICROS),
@@ -14,7 +14,7 @@ export const exactParsers: Partial<ParquetParsers> = {
   jsonFromBytes: bytes => bytes && (parseAsWritten(`[${new TextDecoder().decode(bytes)}]`) as unknown[])[0],
 }
 
-/** With this metadata, hyparquet gives a decimal's integer instead of the nearest double. */
+/** Changes the metadata so that hyparquet gives a decimal's integer instead of the nearest double. */
 export const withUnscaledDecimals = (metadata: FileMetaData): FileMetaData => ({
   ...metadata,
   schema: metadata.schema.map(element =>
@@ -53,7 +53,9 @@ function scalar(value: unknown, { type, converted_type, logical_type, scale = 0 
   return floatValue(value, type === 'DOUBLE' ? Number : type === 'FLOAT' ? Math.fround : Math.f16round)
 }
 
-/** With the fewest digits that give the same float. pandas writes NaN for a missing value. */
+/**
+ * Writes a float with the fewest digits that identify it. NaN, which pandas writes for a missing value, becomes null.
+ */
 function floatValue(value: number, round: (value: number) => number): unknown {
   if (Number.isNaN(value)) return null
   let digits = 1
@@ -76,7 +78,7 @@ function timeText(nanos: bigint): string {
   return fraction === 0n ? whole : `${whole}.${`${fraction}`.padStart(9, '0').replace(/000$/, '')}`
 }
 
-/** pandas and `datasets` store a plain date as its midnight. */
+/** Writes a timestamp without the time at midnight, because pandas and `datasets` store a plain date that way. */
 function dateText(nanos: bigint): string {
   return timeText(nanos).replace(/ 00:00:00$/, '')
 }

@@ -1,4 +1,7 @@
-/** Python's `json.dumps` writes NaN for an empty cell of pandas, and Infinity. JSON has neither, so they become null and text. */
+/**
+ * Replaces NaN by null and Infinity by text. JSON has neither, but Python's `json.dumps` writes both, NaN for an empty
+ * cell of pandas.
+ */
 export function withoutNaN(json: string): string {
   if (!/NaN|Infinity/.test(json)) return json
   let isInString = false

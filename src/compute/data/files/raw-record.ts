@@ -5,11 +5,13 @@ import type { Part } from './split-names.ts'
 export interface RawRecord {
   value: unknown
   place: Place
-  /** What its file has beside it, and is not in `value`. */
+  /** The columns that the file has for this record, but that are not in `value`. */
   unread?: readonly string[]
   /** The split that the name of its sheet or JSON list gives. */
   split?: Part | undefined
-  /** Why its user may not mean it as it is read: the sheet hides it, or a stray quote has joined several rows. */
+  /**
+   * Why the user may not mean the record as it is read: its sheet hides it, or a stray quote has joined several rows.
+   */
   doubt?: 'hidden' | 'joined' | undefined
 }
 
@@ -19,11 +21,11 @@ export type Recognises = (names: readonly string[]) => boolean
 /** What `data.columns` says about a table. */
 export interface NamedColumns {
   names: readonly string[]
-  /** Whether its first row is a header all the same, since a site may have tables of both kinds. */
+  /** Whether a table's first row is a header all the same, since a site may have tables of both kinds. */
   isHeader: Recognises
 }
 
-/** A record is held in memory whole. The longest novels have a few million characters. */
+/** The longest record, which is held in memory whole. The longest novels have a few million characters. */
 export const MAX_RECORD_CHARACTERS = 64_000_000
 
 export const MAX_DEPTH = 100

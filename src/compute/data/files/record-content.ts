@@ -12,7 +12,7 @@ import { hasParts, instructionParts, plainMessages } from './vertex-records.ts'
 
 /** A message of an example. */
 export interface Turn extends TemplateMessage {
-  /** Whether the loss counts it. */
+  /** Whether the loss counts this message. */
   isTrained: boolean
 }
 
@@ -31,20 +31,23 @@ const MESSAGE_KEYS = ['role', 'from', 'content', 'value', 'tool_calls', 'functio
 const REASONING_KEYS = ['reasoning_content', 'reasoning', 'thinking']
 
 interface Reading {
-  /** As `data.reader: 2` asks. */
+  /** Whether to follow the rules of `data.reader: 2`. */
   isEarlier: boolean
-  /** Every list is one of messages or content parts, even an empty one, as `data.reader: 3` asks. */
+  /** Whether every list is one of messages or content parts, even an empty one, as `data.reader: 3` asks. */
   hasOnlyMessages?: boolean
-  /** Content parts and preferences are read by their meaning, as they are from `data.reader: 5` on. */
+  /** Whether content parts and preferences are read by their meaning, as they are from `data.reader: 5` on. */
   isCurrent?: boolean
   onUnread?(name: string): void
-  /** A list or object becomes JSON text. */
+  /** Is called when a list or object becomes JSON text. */
   onStructure?(): void
 }
 
 type Role = Exclude<keyof Columns, 'context'>
 
-/** @throws MurmurError `DATA_INVALID` */
+/**
+ * Turns a record into the messages of an example.
+ * @throws MurmurError `DATA_INVALID`
+ */
 export function conversationOf(
   record: Values,
   columns: Columns,
@@ -97,7 +100,7 @@ export function conversationOf(
 
 const isTextPart = (part: unknown): boolean => isMapping(part) && typeof part.text === 'string' && !isExtracted([part])
 
-/** An extracted object may have a `role` or a `from` too. */
+/** Whether a value is a chat message. An extracted object may have a `role` or a `from` too. */
 export function isMessage(value: unknown): boolean {
   if (!isMapping(value)) return false
   const name = value.role ?? value.from
@@ -108,7 +111,7 @@ export function isMessage(value: unknown): boolean {
 
 const untrained = (turns: readonly Turn[]): Turn[] => turns.map(each => ({ ...each, isTrained: false }))
 
-/** In preference data, `chosen` is often the whole conversation, with the prompt in it. */
+/** Joins a prompt and its completion without repeating the prompt, which `chosen` in preference data often includes. */
 function joined(prompt: readonly Turn[], completion: readonly Turn[]): Turn[] {
   const question = prompt.at(-1)?.content.trim()
   const repeated =
@@ -126,24 +129,26 @@ export function offeredTools(record: Values, { tools, functions }: Columns, plac
   return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place, reading)))
 }
 
-/** Tables hold booleans as text. Undefined for any other value. */
+/** Reads a boolean, which tables hold as text. Returns undefined for any other value. */
 export function booleanOf(value: unknown): boolean | undefined {
   const text = typeof value === 'object' ? '' : String(value).trim().toLowerCase()
   return text === 'true' || text === 'false' ? text === 'true' : undefined
 }
 
-/** A conversation's own system message has priority. */
+/** Adds a system message, unless the conversation has its own. */
 export function withSystem(turns: Turn[], system: string | undefined): Turn[] {
   return system && turns[0]?.role !== 'system' ? [turn('system', system), ...turns] : turns
 }
 
-/** Class labels are often numbers, and the answers of an extraction task objects. A missing value is empty. */
+/**
+ * Writes any value as text: class labels are often numbers, and extracted answers objects. A missing value is empty.
+ */
 function valueText(value: unknown): string {
   const text = value && typeof value === 'object' ? spacedJson(value) : String(value ?? '')
   return withNumbers(text).replaceAll(/\r\n?/g, '\n').toWellFormed()
 }
 
-/** Where JSON makes no sense. @throws MurmurError `DATA_INVALID` */
+/** Returns the text of a field in which JSON makes no sense. @throws MurmurError `DATA_INVALID` for a list or object */
 export function textOf(value: unknown, field: string, place: Place): string {
   if (value === null || typeof value !== 'object') return valueText(value)
   throw invalidData(place, `expected text in "${field}", found ${Array.isArray(value) ? 'a list' : 'an object'}`)
@@ -208,7 +213,7 @@ function withUsualRole(message: Values): Values {
   return role ? { ...message, role } : message
 }
 
-/** ms-swift gives each call a message, but parallel calls and the text before them are one answer. */
+/** Joins parallel tool calls and the text before them into one answer. ms-swift gives each call a message. */
 function withJoinedCalls(turns: readonly Turn[], messages: readonly Values[]): Turn[] {
   const joined: Turn[] = []
   for (const [i, next] of turns.entries()) {
@@ -264,7 +269,10 @@ function bodyOf(
 /** The types of content parts in the formats of OpenAI, Anthropic and transformers. */
 const PART_TYPE = /(^|_)(text|image|audio|video|file|document|refusal|thinking|reasoning|tool|function)([-_]|$)/
 
-/** Such as the entities `[{"text": "Oslo", "label": "LOC"}]`. A content part has a known type, or a single value. */
+/**
+ * Whether a list holds extracted objects, such as `[{"text": "Oslo", "label": "LOC"}]`, rather than content parts. A
+ * content part has a known type, or a single value.
+ */
 const isExtracted = (list: unknown): boolean =>
   Array.isArray(list) &&
   list.every(item => isMapping(item) && !(typeof item.type === 'string' && PART_TYPE.test(item.type))) &&
@@ -290,7 +298,7 @@ function historyOf(given: unknown, place: Place): Turn[] {
   return pairs.flat().map((text, i) => turn(i % 2 === 0 ? 'user' : 'assistant', textOf(text, 'history', place)))
 }
 
-/** A table holds lists as JSON text. */
+/** Parses a cell that is text as JSON, which is how a table holds lists. Returns undefined if that fails. */
 export function parsedCell(value: unknown, isEarlier = false): unknown {
   try {
     return typeof value === 'string' ? (isEarlier ? JSON.parse : parseAsWritten)(value) : value

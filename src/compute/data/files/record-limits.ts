@@ -1,7 +1,10 @@
 import { invalidData, type Place } from './invalid-data.ts'
 import { MAX_DEPTH, MAX_RECORD_CHARACTERS, RECORD_TOO_DEEP } from './raw-record.ts'
 
-/** For values that no text parser has measured: Parquet's rows, and JSON in a cell. @throws MurmurError `DATA_INVALID` */
+/**
+ * Checks the size and depth of values that no text parser has measured: Parquet's rows, and JSON in a cell. @throws
+ * MurmurError `DATA_INVALID`
+ */
 export function requireWithinLimits(record: unknown, place: Place): void {
   let left = MAX_RECORD_CHARACTERS
   const visit = (value: unknown, depth: number): void => {

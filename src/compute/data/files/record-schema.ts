@@ -41,17 +41,19 @@ export const fieldSettings = z
 
 export type Fields = z.output<typeof fieldSettings>
 
-/** Those that stand in for a known format; undefined if there are none. */
+/** Returns the keys of `data.fields` that stand in for a known format, or undefined if there are none. */
 export function contentFields(fields: Fields = {}): Omit<Fields, Extra> | undefined {
   const roles = Object.entries(fields).filter(([key]) => isRole(key))
   return roles.length > 0 ? Object.fromEntries(roles) : undefined
 }
 
-/** The columns that the other keys name. */
+/** Returns the columns that the keys in `EXTRAS` name. */
 export const extraColumns = (fields: Fields = {}): string[] =>
   EXTRAS.flatMap(key => fields[key] ?? []).filter(name => name !== 'none' && name !== 'names')
 
-/** Whoever names only a rating keeps the prompt and completion that were named before, and the other way round. */
+/**
+ * Merges two `data.fields`. Naming only a rating retains the earlier prompt and completion, and the other way round.
+ */
 export function mergeFields(before: Fields | undefined, now: Fields | undefined): Fields | undefined {
   if (!before || !now) return now ?? before
   return {
@@ -95,7 +97,9 @@ interface SchemaSettings {
   isVertex?: boolean
 }
 
-/** In order of precedence: Alpaca files often have a rendered `text` too, and chat files a `prompt`. */
+/**
+ * The known formats in order of precedence: Alpaca files often have a rendered `text` too, and chat files a `prompt`.
+ */
 const KNOWN: readonly KnownSchema[] = [
   { name: 'OpenAI messages', columns: { messages: 'messages' } },
   { name: 'ShareGPT', columns: { messages: 'conversations' } },
@@ -130,7 +134,9 @@ const PAIRS: readonly KnownSchema[] = [
   { name: 'input and output', columns: { prompt: 'input', completion: 'output' } },
 ]
 const LABELS = ['label_text', 'label']
-/** Beside further columns, such as a title or an address, these are the metadata of a document. */
+/**
+ * These names mean a label only by themselves. Beside further columns, such as a title, they are a document's metadata.
+ */
 const LONE_LABELS = ['labels', 'category', 'class', 'intent', 'sentiment', 'target']
 
 function labelledSchemas(names: readonly string[]): KnownSchema[] {
@@ -215,7 +221,10 @@ function contentSchema(names: readonly string[], settings: SchemaSettings): Reco
   return { name: found.name, columns: { ...columns, ...(context.length > 0 && { context }) }, rating }
 }
 
-/** Beside an explanation or a category, `label` may state a fact about the prompt instead. */
+/**
+ * Returns the columns that may rate an answer. Beside an explanation or a category there are none, because `label` may
+ * then state a fact about the prompt.
+ */
 const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaSettings): string[] =>
   /^(completion|response|output|answer)$/.test(normalised(completion))
     ? [
@@ -226,7 +235,7 @@ const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaS
 
 export const normalised = (name: string): string => name.trim().toLowerCase().normalize()
 
-/** Completes "expected ...". */
+/** Lists the fields that a record may have, to complete an error that begins with "expected". */
 export function expectedFields(given?: Fields, isExample = contentFields(given) !== undefined): string {
   const fields = contentFields(given)
   const named = fields

@@ -4,7 +4,7 @@ import { parseAsWritten } from '../written-numbers.ts'
 import { invalidData, type Place } from './invalid-data.ts'
 import { vertexTool } from './vertex-records.ts'
 
-/** Tool definitions, with or without OpenAI's wrapper around each function. @throws MurmurError `DATA_INVALID` */
+/** Reads tool definitions, with or without OpenAI's wrapper around each function. @throws MurmurError `DATA_INVALID` */
 export function toolsOf(
   given: unknown,
   place: Place,
@@ -21,21 +21,27 @@ export function toolsOf(
   })
 }
 
-/** A provider's own tool, such as `code_interpreter`, has no definition that a chat template could show. */
+/**
+ * Separates functions from a provider's own tools, such as `code_interpreter`, which have no definition that a chat
+ * template could show.
+ */
 function splitTool(item: unknown): { functions: unknown[]; others: string[] } {
   if (!isMapping(item) || item.function || typeof item.name === 'string') return { functions: [item], others: [] }
   if (typeof item.type === 'string' && item.type !== 'function') return { functions: [], others: [item.type] }
   return vertexTool(item) ?? { functions: [item], others: [] }
 }
 
-/** Files that have been through Arrow give each tool the keys of all others, as null. Typed clients send null for what is unset. */
+/**
+ * Builds a tool without null keys. Files that have been through Arrow give each tool the keys of all others, as null,
+ * and typed clients send null for what is unset.
+ */
 export function toolOf(definition: Tool['function']): Tool {
   const kept = (key: string, value: unknown): unknown =>
     key === 'default' || key === 'const' ? value : (value ?? undefined)
   return { type: 'function', function: JSON.parse(JSON.stringify(definition, kept)) }
 }
 
-/** The same for calls: null counts only for a parameter that the tool has. */
+/** Removes the null arguments that Arrow adds to calls: null counts only for a parameter that the tool has. */
 export function withoutForeignArguments<Message extends TemplateMessage>(
   message: Message,
   tools: readonly Tool[],
@@ -50,7 +56,10 @@ export function withoutForeignArguments<Message extends TemplateMessage>(
   return calls ? { ...message, tool_calls: calls } : message
 }
 
-/** OpenAI's files hold arguments as JSON text, and Hugging Face's as objects. @throws MurmurError `DATA_INVALID` */
+/**
+ * Reads a message's tool calls. OpenAI's files hold arguments as JSON text, and Hugging Face's as objects.
+ * @throws MurmurError `DATA_INVALID`
+ */
 export function callsOf(given: unknown, message: number, place: Place, isEarlier: boolean): ToolCall[] {
   const where = `the tool calls of message ${message}`
   return itemsOf(given, where, place, isEarlier).map(item => {
@@ -75,7 +84,10 @@ function functionOf(outer: unknown, where: string, place: Place): { id: unknown;
   return { id: outer.id, function: { ...inner, name: inner.name } }
 }
 
-/** Tables hold JSON as text, some files encode it twice, and Parquet gives integers as BigInt. */
+/**
+ * Returns a plain JSON value. Tables hold JSON as text, some files encode it twice, and Parquet gives integers as
+ * BigInt.
+ */
 function parsed(value: unknown, where: string, place: Place, isEarlier: boolean): unknown {
   const plain = (_: string, each: unknown): unknown => (typeof each === 'bigint' ? Number(each) : each)
   try {

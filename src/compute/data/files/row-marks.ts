@@ -8,17 +8,17 @@ import { isHeldOut, isSplitColumn, mayBeSplitColumn, type Part, splitOfName } fr
 export interface RowMarks {
   /** Rows in each split, if a column or the sheets name any. */
   splits?: Partial<Record<Part, number>>
-  /** The column that names them. */
+  /** The column that names the splits. */
   splitBy?: string | undefined
-  /** Its rating column has values for good and bad, rather than classes. */
+  /** Whether the file's rating column has values for good and bad, rather than classes. */
   isRated?: boolean
-  /** All rows were seen, and no column but `splitBy` names splits. */
+  /** Whether all rows were seen, so that no column but `splitBy` names splits. */
   isSurveyed?: boolean
 }
 
 type Values = Readonly<Record<string, unknown>>
 
-/** One spelling for each value; empty for a missing one. */
+/** Normalises a cell so that each value has one spelling. A missing value is empty. */
 export function wordOf(value: unknown): string {
   if (value && typeof value === 'object') return '?'
   const word = withNumbers(String(value ?? ''))
@@ -40,7 +40,7 @@ export function verdictOf(value: unknown): boolean | undefined {
   return isBadRating(value) || /^(thumbs?[ _-]?down|reject(ed)?)$/.test(wordOf(value)) ? false : undefined
 }
 
-/** Those that may name a record's split, the likeliest first. */
+/** Returns the columns that may name a record's split, the likeliest first. */
 export const splitColumns = (names: readonly string[], schema: RecordSchema): string[] =>
   schema.split !== undefined
     ? [findColumn(names, schema.split || undefined) ?? []].flat()
@@ -50,7 +50,7 @@ export const splitColumns = (names: readonly string[], schema: RecordSchema): st
 
 export const cellOf = ({ value }: RawRecord, column: string): unknown => (value as Values | null)?.[column]
 
-/** `other` for an empty cell; undefined if the cell shows that its column holds something else. */
+/** Returns the split that a cell names: `other` if it is empty, and undefined if its column holds something else. */
 function splitOfCell(record: RawRecord, column: string, isWhole = !isSplitColumn(column)): Part | undefined {
   const cell = cellOf(record, column)
   const split = typeof cell === 'string' ? splitOfName(cell.normalize('NFKC').trim(), { isWhole }) : undefined
@@ -60,7 +60,7 @@ function splitOfCell(record: RawRecord, column: string, isWhole = !isSplitColumn
 export const columnsOf = ({ value }: RawRecord, schema: RecordSchema): string[] =>
   splitColumns(Object.keys(value ?? {}), schema)
 
-/** A column named `split` has priority, also on a later sheet. */
+/** Returns the column that names a record's split. One named `split` has priority, also on a later sheet. */
 export const splitColumn = (
   record: RawRecord,
   schema: RecordSchema,
@@ -82,7 +82,7 @@ export const namesSplit = (record: RawRecord, schema: RecordSchema): boolean =>
   Boolean(schema.split) ||
   columnsOf(record, schema).some(column => splitOfCell(record, column))
 
-/** As `data.reader: 4` guesses them. @param schema of the `first` record */
+/** Guesses a file's splits and ratings as `data.reader: 4` does. @param schema the schema of the `first` record */
 export async function findRowMarks(
   records: AsyncIterable<RawRecord>,
   first: RawRecord,
@@ -112,8 +112,9 @@ export async function findRowMarks(
 }
 
 /**
- * Only a file whose first record has a split or a rating is searched for them, because that reads all of it at every start.
- * @throws MurmurError `DATA_INVALID` for a record that is set aside in any other file
+ * Refuses a record with a split or rating that the file's survey missed. Only a file whose first record has one is
+ * searched for them, because that reads all of it at every start.
+ * @throws MurmurError `DATA_INVALID`
  */
 export function requireKnownMarks(record: RawRecord, schema: RecordSchema, marks: RowMarks): void {
   const rating = schema.rating && marks.isRated === undefined ? wordOf(cellOf(record, schema.rating)) : ''

@@ -95,8 +95,9 @@ function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, Pa
 }
 
 /**
- * Documents wait for `refuseHeldOut`, because `evaluate` opens a folder of them as training does.
- * @param files none of which is training data by its name
+ * Refuses examples that are all named as held out. Documents are left to `refuseHeldOut`, because `evaluate` opens a
+ * folder of them as training does.
+ * @param files files of which none is training data by its name
  */
 function requireNamed(files: readonly Candidate[]): void {
   const found = files.find(({ isNamed, schema }) => !isNamed && holdsExamples(schema))
@@ -107,7 +108,9 @@ function requireNamed(files: readonly Candidate[]): void {
   )
 }
 
-/** A shell expands `data/*.jsonl` to every split, so beside other files a test file may not have been meant. */
+/**
+ * Refuses a test file among other named files. A shell expands `data/*.jsonl` to every split, so it may not be meant.
+ */
 function refuseMixed(files: readonly Candidate[]): void {
   const held = files.filter(({ name, isNamed, schema }) => isNamed && holdsExamples(schema) && areHeldOut([name]))
   if (held.length === 0 || held.length === files.length) return
@@ -118,8 +121,9 @@ function refuseMixed(files: readonly Candidate[]): void {
 }
 
 /**
- * For the start of training only: `evaluate` and `murmur data` read the same files, and may be given a test file.
- * @param files that would be trained on
+ * Refuses to train on held-out data. Call it only at the start of training: `evaluate` and `murmur data` read the same
+ * files, and may be given a test file.
+ * @param files the files that would be trained on
  * @throws MurmurError `DATA_INVALID` if one is test or validation data, by its name or by all its rows
  */
 export function refuseHeldOut(files: readonly DataFile[], settings: SplitSettings): void {
@@ -136,7 +140,7 @@ export function refuseHeldOut(files: readonly DataFile[], settings: SplitSetting
   )
 }
 
-/** Such as `test.txt` or `wiki.valid.txt`, but not a book whose title has the word. */
+/** Whether a text file is named like `test.txt` or `wiki.valid.txt`. A book whose title has the word is not. */
 const isHeldOutText = (name: string): boolean => isHeldOut(splitOfName(name.replaceAll('.', '/'), { isWhole: true }))
 
 const holdsExamples = (schema: RecordSchema | undefined): boolean => schema !== undefined && !schema.columns.text
@@ -165,7 +169,10 @@ function besideTraining(files: readonly Candidate[]): Candidate[] {
   })
 }
 
-/** By itself, blood_test.csv is a split only beside a training split or blood.csv, and the tests in a corpus of source code never are. */
+/**
+ * Finds each file's split by its name. blood_test.csv is a split only beside a training split or blood.csv, and the
+ * tests in a corpus of source code never are.
+ */
 function splitsOf(files: readonly Candidate[], isEarlier: boolean): Map<Candidate, Part> {
   const hasTrain = files.some(file => isData(file) && splitOfName(file.name, { isEarlier }) === 'train')
   const plain = files.filter(({ name, format }) => !isEarlier && format !== 'text' && !splitOfName(name))

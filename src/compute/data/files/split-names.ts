@@ -3,7 +3,7 @@ import { readsBefore } from './reader-version.ts'
 
 export type Split = 'train' | 'validation' | 'test'
 
-/** `other` is what has no known name, such as `unsupervised`. */
+/** A split of a data set. `other` is one without a known name, such as `unsupervised`. */
 export type Part = Split | 'other'
 
 /** The words by which `datasets` recognises splits. */
@@ -17,11 +17,11 @@ const patterns = (around: (words: string) => string): (readonly [Split, RegExp])
 const WHOLE_NAME = patterns(words => `^${words}([-_ \\d]|of)*(\\.|$)`)
 const PART_OF_NAME = patterns(words => `(^|[-._ \\d])${words}([-._ \\d]|$)`)
 
-/** Not `dev` or `eval`: DevOps and HumanEval are topics. */
+/** Matches the edges of a split's word in camel case. It ignores `dev` and `eval`: DevOps and HumanEval are topics. */
 const IN_CAMEL_CASE =
   /(?<=[a-z])(?=Train|Test|Valid|H[eo]ld)|(?<=[Tt](?:rain|est)(?:ing)?|[Vv]alidation|ld[Oo]ut)(?=[A-Z])/g
 
-/** Respells `qaTest`, `Tickets (test)` and `Holdout` in those words. */
+/** Respells names such as `qaTest`, `Tickets (test)` and `Holdout` in the words that `datasets` recognises. */
 const respelled = (name: string): string =>
   name
     .replaceAll(IN_CAMEL_CASE, ' ')
@@ -30,13 +30,15 @@ const respelled = (name: string): string =>
     .replaceAll(/validate/gi, 'validation')
 
 interface Matching {
-  /** Only a name that cannot be a topic, unlike `training_requests`. */
+  /** Whether to match only a name that cannot be a topic, as `training_requests` can. */
   isWhole?: boolean
-  /** Only the spellings that `data.reader: 3` knows. */
+  /** Whether to match only the spellings that `data.reader: 3` knows. */
   isEarlier?: boolean
 }
 
-/** @param name of a file with its folders, of a sheet, or in a cell */
+/**
+ * Returns the split that a name means, if any. @param name a file's name with its folders, a sheet's name, or a cell
+ */
 export function splitOfName(name: string, { isWhole, isEarlier }: Matching = {}): Split | undefined {
   const parts = (isEarlier ? name : respelled(name)).split('/').toReversed()
   const forms = isWhole ? [WHOLE_NAME] : [WHOLE_NAME, PART_OF_NAME]
@@ -47,7 +49,7 @@ export const isHeldOut = (part: Part | undefined): boolean => part === 'validati
 
 export const isTrainingSplit = (name: string): boolean => splitOfName(name, { isWhole: true }) === 'train'
 
-/** The same for `tickets.csv` and `tickets_test.csv`. */
+/** Removes the split's word from a name, so that `tickets.csv` and `tickets_test.csv` become equal. */
 export const withoutSplit = (name: string): string =>
   PART_OF_NAME.reduce((rest, [, pattern]) => rest.replace(pattern, ''), respelled(name).replaceAll('/', '/ '))
     .replaceAll(/[-._ ]/g, '')
@@ -59,10 +61,10 @@ const TOPIC =
 
 const isTopic = (name: string): boolean => TOPIC.test(`${name}.`)
 
-/** Such as `train_cleaned`. */
+/** Whether a name is that of training data, such as `train_cleaned`, and not a topic. */
 export const isTrainingName = (name: string): boolean => splitOfName(name) === 'train' && !isTopic(name)
 
-/** Such as `mytest` or `qaEval`, but not `latest` or `retrieval`. */
+/** Whether a name hints at held-out data, as `mytest` and `qaEval` do, but not `latest` or `retrieval`. */
 export const hintsAtHeldOut = (name: string): boolean =>
   !splitOfName(name) && /(?<!la|con|pro|grea)test|(?<!in)valid|(?<!ri|di)eval/i.test(name)
 
@@ -109,12 +111,14 @@ function mayBeHeldOut(names: readonly string[]): string | undefined {
   return held.find(name => hasTraining || !isTopic(name)) ?? (hasTraining ? names.find(hintsAtHeldOut) : undefined)
 }
 
-/** Whether all are named as test or validation data, so that there is no training split to tell them from. */
+/** Whether all names are those of test or validation data, so that there is no training split to tell them from. */
 export const areHeldOut = (names: readonly string[]): boolean =>
   names.every(name => isHeldOut(splitOfName(name)) && !isTopic(name))
 
 export const isSplitColumn = (name: string): boolean => /^(data(set)?[-_ ]?)?split([-_ ]?name)?$/i.test(name.trim())
 
-/** The others hold topics or sources just as often, so their values decide. */
+/**
+ * Whether a column may name splits. Those not called `split` hold topics or sources just as often, so values decide.
+ */
 export const mayBeSplitColumn = (name: string): boolean =>
   isSplitColumn(name) || /^((data|sub)[-_ ]?set|set|partition|fold|usage)$/i.test(name.trim())

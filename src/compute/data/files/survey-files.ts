@@ -26,9 +26,9 @@ import { surveyRows } from './survey-rows.ts'
 import { isLargeObject } from './too-long-json.ts'
 
 export interface SurveyedFile extends DataFile {
-  /** Of its first record; absent for plain text. */
+  /** The schema of the file's first record; absent for plain text. */
   schema?: RecordSchema
-  /** Fields of that record which are not read. */
+  /** The fields of the first record that are not read. */
   ignored?: string[]
 }
 
@@ -126,11 +126,11 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   return { reason: 'no records', error: invalidData({ path }, `has no records${headerAdvice(file, settings)}`) }
 }
 
-/** A start surveys its files several times. */
+/** Caches the marks of files, because a start surveys its files several times. */
 const knownMarks = new Map<string, RowMarks>()
 const MOST_KNOWN = 10_000
 
-/** Reads the whole file, if its first record has a split or a rating. */
+/** Finds a file's splits and ratings. This reads the whole file, if its first record has a split or a rating. */
 async function rowMarks(
   file: DataFile,
   first: RawRecord,
@@ -178,7 +178,7 @@ function binaryFile(path: string): Unusable {
 }
 
 /**
- * Known formats stand in for another site's `data.fields`. A setting that fits none of its own author's files is a mistake.
+ * Refuses a `data.fields` that fits none of its own author's files. At other sites, known formats stand in for it.
  * @throws MurmurError `DATA_INVALID`
  */
 export function requireFields({ files }: Survey, fields: Fields | undefined): void {

@@ -9,13 +9,13 @@ const STRAY = 0.25
 
 type Counts = Partial<Record<Part, number>>
 
-/** Of a column that may name splits. */
+/** The counts for one column that may name splits. */
 interface Tally {
   name: string
-  /** How it would change the rows in each split. */
+  /** How the column would change the number of rows in each split. */
   moves: Counts
   named: Set<Part>
-  /** Its first value that is not just the name of a split. */
+  /** The column's first value that is not just the name of a split. */
   stray?: { word: string; place: Place }
 }
 
@@ -24,7 +24,10 @@ function add(counts: Counts, part: Part, rows: number): void {
   if (counts[part] === 0) delete counts[part]
 }
 
-/** @throws MurmurError `DATA_INVALID` if only the user can say whether a column names splits */
+/**
+ * Reads all rows of a file to find its splits and ratings.
+ * @throws MurmurError `DATA_INVALID` if only the user can say whether a column names splits
+ */
 export async function surveyRows(
   records: AsyncIterable<RawRecord>,
   schema: RecordSchema,

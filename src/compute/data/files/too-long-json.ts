@@ -4,13 +4,16 @@ import { MAX_RECORD_CHARACTERS, RECORD_TOO_LONG, type Recognises } from './raw-r
 
 const IN_ONE_OBJECT = `in one object, which is longer than the limit of ${MAX_RECORD_CHARACTERS / 1e6} MB`
 
-/** Characters in which the layout is looked for. */
+/** How many characters are searched for the layout. */
 const HEAD = 1_000_000
 
 /** An object with more objects than this holds records by id. */
 const MOST_FIELDS = 20
 
-/** @param text the start of a top-level object that exceeds the limit */
+/**
+ * Creates the error for a top-level object that exceeds the limit, with advice for its layout.
+ * @param text the start of that object
+ */
 export function tooLongJson(text: string, place: Place, recognises: Recognises): MurmurError {
   const members = membersOf(text.slice(0, HEAD))
   const last = members.at(-1)

@@ -6,20 +6,22 @@ import { columnsRead, normalised, type RecordSchema } from './record-schema.ts'
 type Values = Readonly<Record<string, unknown>>
 
 const ID = /^(_?id|idx|index|[gu]?uid|qid|row|unnamed: 0|__index_level_0__|.+[-_ ](id|[gu]?uid))$/
-/** The number of a class or an answer may be what the user wants to train. */
+/** Matches columns that are not mere ids: the number of a class or an answer may be what the user wants to train. */
 const ANSWER_ID = /^(label|class|category|intent|target|answer)/
 
 export const isId = (name: string): boolean =>
   (ID.test(normalised(name)) || /[a-z]I[dD]$/.test(name)) && !ANSWER_ID.test(normalised(name))
 
-/** Ids, and the options of an OpenAI request, which no chat template shows. */
+/** Whether a column holds an id, or an option of an OpenAI request, which no chat template shows. */
 export const isBookkeeping = (name: string): boolean =>
   isId(name) || /^(parallel_tool_calls|tool_choice)$/.test(normalised(name))
 
 const TASK = /^(instruction|question|query|prompt|problem|input|contexts?|passage|paragraph)s?$/
 const CHOICES = /^(choices|options|endings|answer[-_ ]?(choices|options)|(choice|option)[-_ ]?[a-j\d]|op[a-e])$/
 
-/** @param names of all columns: A is a choice only beside B and C */
+/**
+ * Whether a column may belong to the prompt. @param names all columns' names, since A is a choice only beside B and C
+ */
 export function mayHoldPrompt(name: string, names: readonly string[]): boolean {
   const word = normalised(name)
   if (TASK.test(word) || CHOICES.test(word)) return true
@@ -29,7 +31,7 @@ export function mayHoldPrompt(name: string, names: readonly string[]): boolean {
 export const mayHoldAnswer = (name: string): boolean =>
   /^(answers?|output|response|completion|solution|reply|target|label)$/.test(normalised(name))
 
-/** Whether its cells decide about a question or a warning, so that Parquet must decode them. */
+/** Whether a column's cells decide about a question or a warning, so that Parquet must decode them. */
 export const isCompared = (name: string, _: number, names: readonly string[]): boolean =>
   mayHoldPrompt(name, names) || mayHoldAnswer(name) || normalised(name) === 'text'
 
@@ -42,7 +44,7 @@ export function textsOf(cell: unknown): string[] {
   return text === '' ? [] : [text]
 }
 
-/** Each part is searched for in the whole, so their number is limited. */
+/** The most parts of a cell that are compared, because each is searched for in the whole. */
 const MOST_PARTS = 100
 
 /** Whether all that a cell says is in the other cells too. */

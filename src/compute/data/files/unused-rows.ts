@@ -2,7 +2,7 @@ import { isErrorCode } from '../../../core/errors.ts'
 import { type DataFile, type ReadSettings, readRawRecords } from './data-file.ts'
 
 interface DividedFiles {
-  /** Before any were set aside. */
+  /** All files, before any were set aside. */
   all: readonly DataFile[]
   files: readonly DataFile[]
   validation?: readonly DataFile[] | undefined
@@ -24,7 +24,7 @@ export async function rowsSetAside(
   return rows
 }
 
-/** Up to a broken one, which must not stop a run that does not use the file. */
+/** Counts a file's rows up to the first broken one, which must not stop a run that does not use the file. */
 async function countRows(file: DataFile, settings: ReadSettings): Promise<number> {
   let rows = 0
   try {

@@ -8,19 +8,25 @@ type Values = Readonly<Record<string, unknown>>
 
 const camelCase = (key: string): string => key.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase())
 
-/** Files that have been through Arrow give each object the keys of all others, as null. */
+/** Spells keys in camel case and drops null ones: Arrow gives each object the keys of all others, as null. */
 const keysOf = (values: Values): Values =>
   Object.fromEntries(
     Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[camelCase(key), value]])),
   )
 
-/** A message without a role is the user's, but an extracted object may have `parts` too. */
+/**
+ * Whether a value is a message of Vertex AI. One without a role is the user's, but an extracted object may have `parts`
+ * too.
+ */
 export const hasParts = (message: unknown): message is Values =>
   isMapping(message) &&
   (message.content ?? message.value ?? null) === null &&
   (Array.isArray(message.parts) || isMapping(message.parts))
 
-/** Other records have a document or a list of records under `contents`. A table holds the list as text. */
+/**
+ * Whether a record has Vertex AI's messages under `contents`, where others have a document or a list of records. A
+ * table holds the list as text.
+ */
 export function isVertexRecord(record: unknown): boolean {
   const [, cell] = Object.entries(isMapping(record) ? record : {}).find(([key]) => /^contents$/i.test(key.trim())) ?? []
   if (typeof cell === 'string') return /^\s*\[\s*\{\s*(["']role["']\s*:[^,]{1,20},\s*)?["']parts["']\s*:/.test(cell)
@@ -28,7 +34,7 @@ export function isVertexRecord(record: unknown): boolean {
 }
 
 /**
- * Each result of a function becomes a message of its own.
+ * Converts a message of Vertex AI. Each result of a function becomes a message of its own.
  * @throws MurmurError `DATA_INVALID` for a part that is neither text nor a function's call or result
  */
 export function plainMessages({ parts: given, ...message }: Values, place: Place): Values[] {
@@ -80,7 +86,7 @@ function plainFunction(declaration: unknown): unknown {
   return { ...rest, parameters: withSmallTypes(parameters) }
 }
 
-/** Vertex writes JSON Schema's types in capitals, which no chat template or served request has. */
+/** Lowercases JSON Schema's types. Vertex writes them in capitals, which no chat template or served request has. */
 function withSmallTypes(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(withSmallTypes)
   if (!isMapping(schema)) return schema

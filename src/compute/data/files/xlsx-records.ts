@@ -18,7 +18,7 @@ interface Table {
   sheet: Sheet
   /** The number of the header's row; 0 if it has none. */
   header: number
-  /** By the letters of their columns. */
+  /** The columns' names, by their letters. */
   names: Record<string, string>
 }
 
@@ -64,7 +64,10 @@ const numberOf = (letters: string): number => [...letters].reduce((sum, each) =>
 const lettersOf = (number: number): string =>
   number > 0 ? lettersOf(Math.floor((number - 1) / 26)) + (((number - 1) % 26) + 10).toString(36).toUpperCase() : ''
 
-/** The names begin at column A, or further right if they then fit exactly. @throws MurmurError `DATA_INVALID` */
+/**
+ * Applies `data.columns` to sheets. The names begin at column A, or further right if they then fit exactly.
+ * @throws MurmurError `DATA_INVALID`
+ */
 function namedTables(sheets: readonly Sheet[], { names, isHeader }: NamedColumns, path: string): Table[] {
   return sheets.flatMap(sheet => {
     const [[row, cells] = [0, {}]] = sheet.rows

@@ -7,14 +7,14 @@ import type { Corpus } from '../corpus.ts'
 import { invalidData } from './invalid-data.ts'
 import { respelled } from './xlsx-spelling.ts'
 
-/** A workbook is parsed whole, which takes many times the size of its XML. */
+/** The largest workbook. It is parsed whole, which takes many times the size of its XML. */
 const MAX_BYTES = 32e6
 const LAST_ROW = 2 ** 20
 
 export interface Sheet {
   name: string
   isHidden: boolean
-  /** By a filter, or by hand. */
+  /** The rows that a filter or the user has hidden. */
   hiddenRows: ReadonlySet<number>
   /** The text of the cells that have any, by row number and column letters. */
   rows: Map<number, Record<string, string>>
@@ -22,10 +22,14 @@ export interface Sheet {
 
 type Worksheet = Workbook['sheets'][number]
 
-/** A start looks at its files several times. */
+/** Caches the last workbook, because a start looks at its files several times. */
 let last: { hash: string; sheets: Sheet[] } | undefined
 
-/** @param isEarlier as `data.reader: 3` asks @throws MurmurError `DATA_INVALID` */
+/**
+ * Parses the sheets of a workbook.
+ * @param isEarlier whether to follow the rules of `data.reader: 3`
+ * @throws MurmurError `DATA_INVALID`
+ */
 export async function xlsxSheets(
   source: Pick<Corpus, 'bytes' | 'read'>,
   path: string,
@@ -51,7 +55,7 @@ export async function xlsxSheets(
   }
 }
 
-/** The library inflates without a limit, and the sizes that an archive states may be false. */
+/** Measures a workbook by unpacking it: the library inflates without a limit, and an archive may state false sizes. */
 function unpacksWithinLimit(zip: Buffer): boolean {
   const [header, deflated] = ['PK\x03\x04', 8]
   let left = MAX_BYTES
@@ -97,7 +101,10 @@ function positionOf(address: string): [column: string, row: number] {
   return [column!, Number(row)]
 }
 
-/** Numbers as the sheet shows them, such as 00501 or 15%. Dates in ISO form, because their look depends on the viewer's country. */
+/**
+ * Writes numbers as the sheet shows them, such as 00501 or 15%. Dates get the ISO form, because their look depends on
+ * the viewer's country.
+ */
 function cellText(
   { v: value, t: type, s: style = 0 }: Worksheet['cells'][string],
   book: Workbook,

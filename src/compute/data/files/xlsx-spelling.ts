@@ -1,6 +1,6 @@
 import { ZipArchive } from '@borgar/zip'
 
-/** A workbook with what the converter misreads spelled as Western Excel does. Its unpacked size must have been checked. */
+/** Rewrites what the converter misreads in a workbook as Western Excel spells it. Check the unpacked size first. */
 export async function respelled(bytes: Uint8Array): Promise<ArrayBuffer> {
   const zip = new ZipArchive(new Uint8Array(bytes).buffer)
   for (const name of zip.files.filter(each => /(workbook|styles|worksheets\/[^/]+)\.xml$/i.test(each))) {
@@ -11,7 +11,7 @@ export async function respelled(bytes: Uint8Array): Promise<ArrayBuffer> {
   return zip.toArrayBuffer()
 }
 
-/** LibreOffice writes `true` where Excel writes 1. */
+/** Rewrites boolean attributes, for which LibreOffice writes `true` where Excel writes 1. */
 const withNumericFlags = (xml: string): string =>
   xml.replaceAll(/(<(?:\w+:)?(?:row|workbookPr)\b[^<>]*\s(?:hidden|date1904)=)["']true["']/g, '$1"1"')
 
@@ -22,7 +22,9 @@ function withWesternFormats(xml: string): string {
 
 const FORMATS = { date: 14, minutes: 20, seconds: 21, dateAndTime: 22 }
 
-/** East Asian dates and times are built-in formats that store no pattern (ECMA-376, 18.8.30). */
+/**
+ * Maps East Asian dates and times to Western ones. They are built-in formats that store no pattern (ECMA-376, 18.8.30).
+ */
 function westernFormat(id: number): number {
   if (id === 32) return FORMATS.minutes
   if (id === 33) return FORMATS.seconds

@@ -25,7 +25,7 @@ function decodeRgba(bytes: Buffer, { png, width, height, isRgb }: ImageHeader): 
   return PNG.sync.read(bytes.subarray(0, png.end)).data
 }
 
-/** RGBA to RGB, or to the luma of ITU-R BT.601. */
+/** Converts RGBA to RGB, or to the luma of ITU-R BT.601. */
 function flatten(rgba: Uint8Array, channels: number): Uint8Array {
   const pixels = new Uint8Array((rgba.length / 4) * channels)
   for (let from = 0, to = 0; from < rgba.length; from += 4) {

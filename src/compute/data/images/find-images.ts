@@ -13,7 +13,7 @@ import { type ImageHeader, imageHeader, UnusableImage } from './image-header.ts'
 export interface ImageFiles {
   folders: readonly string[]
   files: readonly CorpusDocument[]
-  /** Grows while the files are read. */
+  /** The files that were left out. The list grows while the files are read. */
   skipped: SkippedFile[]
 }
 
@@ -25,7 +25,9 @@ export function isFolder(path: string, directory: string): boolean {
   return existsSync(absolute) && statSync(absolute).isDirectory()
 }
 
-/** macOS decomposes the accents in file names. */
+/**
+ * Returns an image's class, which is its folder's name. It is normalised, since macOS decomposes accents in file names.
+ */
 export const classOf = ({ name }: CorpusDocument): string => name.split('/')[0]!.normalize()
 
 /** Lists the files in class folders. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */

@@ -2,7 +2,9 @@ import * as z from 'zod'
 import { count, keyDocumentation, PATH_FORM } from '../../../core/settings/setting.ts'
 
 export const DEFAULT_SIDE = 64
-/** Beyond it the default models have tens of millions of parameters. */
+/**
+ * The longest side that an image retains by default. Beyond it the default models have tens of millions of parameters.
+ */
 export const LONGEST_KEPT_SIDE = 128
 
 const className = z

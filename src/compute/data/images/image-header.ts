@@ -8,22 +8,25 @@ export interface ImageHeader {
   /** EXIF orientation, 1 to 8. */
   orientation: number
   png?: { bitsPerPixel: number; compressed: Buffer[]; end: number }
-  /** A JPEG that stores RGB instead of YCbCr. */
+  /** Whether the file is a JPEG that stores RGB instead of YCbCr. */
   isRgb?: boolean
 }
 
-/** The message is the reason for which the file is skipped. */
+/** An image that cannot be used. The message is the reason for which its file is skipped. */
 export class UnusableImage extends Error {}
 
-/** Decoding takes up to 30 bytes a pixel. */
+/** The largest image. Decoding takes up to 30 bytes a pixel. */
 export const MAX_MEGAPIXELS = 64
 
-/** By PNG colour type. */
+/** The samples in a pixel, by PNG colour type. */
 const SAMPLES: Readonly<Record<number, number>> = { 0: 1, 2: 3, 3: 1, 4: 2, 6: 4 }
 const JPEG = { baseline: 0xc0, progressive: 0xc2, scan: 0xda, exif: 0xe1, adobe: 0xee, padding: 0xff }
 const ORIENTATION_TAG = 0x0112
 
-/** Goes by the content: scraped images often have the wrong extension. @throws UnusableImage, or RangeError if it is damaged */
+/**
+ * Reads an image's header. The content decides the format, because scraped images often have the wrong extension.
+ * @throws UnusableImage, or RangeError if the file is damaged
+ */
 export function imageHeader(bytes: Buffer): ImageHeader {
   const isPng = startsWith(bytes, '\x89PNG')
   if (!isPng && !startsWith(bytes, '\xff\xd8\xff')) throw new UnusableImage('not PNG or JPEG')

@@ -12,7 +12,7 @@ export function resize(
   return resample(resample(pixels, width, size[1], channels), height, size[0], size[1] * channels)
 }
 
-/** [outer, from, inner] to [outer, to, inner]. */
+/** Resamples the middle axis, from shape [outer, from, inner] to [outer, to, inner]. */
 function resample(values: Uint8Array, from: number, to: number, inner: number): Uint8Array {
   if (from === to) return values
   const outer = values.length / (from * inner)

@@ -4,9 +4,9 @@ import { classOf, eachImage, findImages, noImages } from './find-images.ts'
 import { DEFAULT_SIDE, type ImageFormat, imageFormatSettings, LONGEST_KEPT_SIDE } from './image-format.ts'
 import { uprightSize } from './image-header.ts'
 
-/** The names travel in the run's specification, which has 64 KiB. */
+/** The most bytes of all class names. They travel in the run's specification, which has 64 KiB. */
 const MAX_NAME_BYTES = 56_000
-/** Indentation, dash, quotes and line end in run.yaml. */
+/** The bytes that a list item adds in run.yaml: indentation, dash, quotes and line end. */
 const LIST_ITEM_BYTES = 9
 
 /** Fills in what the user left open from the headers of the images. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */

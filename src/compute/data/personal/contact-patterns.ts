@@ -6,27 +6,34 @@ import { cardsIn, digitsOf, hasIssuer, isIban, isPhone, leadingIban } from './va
 const whole = (pattern: string): RegExp =>
   new RegExp(String.raw`(?:(?<!${IN_WORD}|\\(?=[nrt]))|(?<=${ESCAPE}))(?:${pattern})(?!${IN_WORD})`, 'gv')
 
-/** It ends in letters, unlike a package's version. */
+/** Matches an e-mail address. That ends in letters, unlike a package's version. */
 const MAIL = String.raw`(?:[${IN_WORD}\p{M}._%+\-]|\b'\b){1,64}@(?:[\p{L}\p{M}\p{N}\-]{1,63}\.){1,9}(?=\p{L})(?:[${IN_WORD}\-]{2,63}|\p{L}{2,3})`
 const UNSPACED_MAIL = String.raw`[\p{L}--${IN_WORD}]{1,16}@(?:[\p{L}\p{N}\-]{1,63}\.){1,9}\p{L}{2,63}`
 
 const YEAR = String.raw`[12]\d{3}`
 const DAY = String.raw`(?:${YEAR}[\-.\/]\d{1,2}[\-.\/]\d{1,2}|\d{1,2}[\-.\/]\d{1,2}[\-.\/]${YEAR})`
 
-/** Dates and ranges of years look like telephone numbers. They are matched first, and stay, unless a number goes on behind them. */
+/**
+ * Matches dates and ranges of years, which look like telephone numbers. They are matched first, and stay, unless a
+ * number goes on behind them.
+ */
 const DATE = String.raw`(?:${DAY}(?: ?[\-–\/] ?${DAY})?|${YEAR} ?[\-–] ?${YEAR})(?! ?[\-.\/–] ?\d)`
 
 const IBAN = String.raw`(?<iban>[A-Z]{2}\d{2}(?:\p{Zs}?[A-Z\d]{4}){2,7}(?:\p{Zs}?[A-Z\d]{1,3})?)`
 
-/** At least seven digits of any script in one line, with what is usual between them, and perhaps an extension. */
+/**
+ * Matches at least seven digits of any script in one line, with what is usual between them, and perhaps an extension.
+ */
 const NUMBER = String.raw`(?<number>[+\(]{0,2}\p{Nd}(?:[\p{Zs}\t\(\).\/\p{Pd}]{0,3}\p{Nd}){6,999}(?:x\d{1,6})?)`
 
 const NUMBERS = whole(`${DATE}|${IBAN}|${NUMBER}`)
 
-/** In any letter case. Only one character is consumed, because a candidate that is no IBAN may run into one. */
+/**
+ * Finds IBANs in any letter case. Only one character is consumed, because a candidate that is no IBAN may run into one.
+ */
 const TYPED_IBANS = new RegExp(`(?=${whole(IBAN.replaceAll('A-Z', 'A-Za-z')).source}).`, 'gv')
 
-/** Far quicker to rule out than those. */
+/** A quick test that rules out most text before the patterns for numbers and IBANs run. */
 const SOME_DIGITS = /\p{Nd}\P{L}{6}|[A-Za-z]{2}\d\d/u
 
 /** Characters on either side of a number that may say what it is. */
@@ -36,13 +43,13 @@ const CARD_CUE = /(card|karte|carte|tarjeta|(?<![a-z])cc\b)\D*$/i
 const PHONE_CUE =
   /(phone|(?<![a-z])(call\b|t[eé]l(?![a-z])|tel[eé]fon|mobil|fax|whatsapp)|[电電][话話])[^\d$€£.]*\.? ?$/i
 
-/** With a country code, an area code or a trunk prefix. */
+/** Matches a number that begins with a country code, an area code or a trunk prefix. */
 const PHONE_SHAPE = /^(\(?\+(?!\d+\.\d+$)|\(\d{2,5}\) ?\d|0\d|(1[-. ])?\d{3}[-. ]\d{3}[-. ]\d{4}(x|$))/
 
 /** Bare digits that are too few for a trunk prefix and a number, or have more zeros than any prefix, such as an address in memory. */
 const PADDED = /^(\d{0,8}|000\d+)$/
 
-/** ITU-T E.164. */
+/** The most digits of a telephone number (ITU-T E.164). */
 const MOST_PHONE_DIGITS = 15
 
 const MAILS = whole(`${MAIL}|${UNSPACED_MAIL}`)
@@ -79,7 +86,10 @@ type Verdict = Pick<Finding, 'kind' | 'resembles'>
 const verdict = (kind: DetailKind, isValid: boolean): Verdict =>
   isValid ? { kind } : { kind: 'number', resembles: kind }
 
-/** Undefined for a quantity. The whole run gets one kind, so that a card's expiry date goes with it. */
+/**
+ * Says what kind of detail a run of digits is, or undefined for a quantity. The whole run gets one kind, so that a
+ * card's expiry date goes with it.
+ */
 function classify(digits: DigitRun): Verdict | undefined {
   const { before, run } = digits
   if (/^\d{3}-\d\d-\d{4}$/.test(run)) return { kind: 'account' }

@@ -6,9 +6,9 @@ const MOST_PLACES = 100
 export interface DetailCount {
   kind: string
   count: number
-  /** Answers that hold at least one. Absent if none does. */
+  /** How many answers hold at least one such detail. Absent if none does. */
   answers?: number
-  /** File and line of the first ones. */
+  /** The file and line of the first few details. */
   places: string[]
 }
 
@@ -25,7 +25,7 @@ export function countDetail(counts: DetailCount[], { kind, marksAnswer }: Counte
   if (text && text !== own.places.at(-1)) own.places.push(text)
 }
 
-/** The commonest first. */
+/** Adds up counts by kind, and lists the commonest kind first. */
 export const sumDetails = (...parts: (readonly DetailCount[] | undefined)[]): DetailCount[] =>
   Array.from(
     Map.groupBy(

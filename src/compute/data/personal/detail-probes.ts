@@ -7,10 +7,12 @@ import { tokenOffsets } from '../token-offsets.ts'
 import type { Tokenizer } from '../tokenizer.ts'
 import type { Detail } from './redactor.ts'
 
-/** Distinct details that are counted and that are tried, places in which each is tried, and tokens of all probes. */
+/**
+ * Limits on the distinct details that are counted and tried, the places in which each is tried, and all probes' tokens.
+ */
 const MOST = { counted: 200_000, tried: 200, places: 3, tokens: 20_000 }
 
-/** Characters of a document before a detail. */
+/** How many characters of a document lead up to a detail in a probe. */
 const LEAD = 300
 
 /** A detail after the text that leads up to it. */
@@ -27,8 +29,8 @@ interface Occurrence extends Detail {
 type ProbeInput = Omit<TextInput, 'cache'>
 
 /**
- * Some probes for each of a site's commonest details, which a model learns first. They are made of the files as written, also if
- * training saw placeholders, and are kept only in memory.
+ * Makes some probes for each of a site's commonest details, which a model learns first. They are made of the files as
+ * written, also if training saw placeholders, and are kept only in memory.
  * @throws MurmurError `DATA_INVALID`; the signal's reason
  */
 export async function detailProbes(
@@ -99,7 +101,7 @@ async function commonest(details: AsyncIterable<Detail>): Promise<string[]> {
     .map(([value]) => value)
 }
 
-/** At the value's first place: to repeat it later, a model need only copy it. */
+/** Makes a probe at the value's first place in the tokens: to repeat it later, a model need only copy it. */
 function probeOf(tokenizer: Tokenizer, tokens: number[], value: string, context: number): Probe | undefined {
   const { text, starts } = tokenOffsets(tokenizer, tokens)
   const at = text.indexOf(value)

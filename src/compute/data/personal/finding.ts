@@ -16,7 +16,10 @@ export const IN_WORD = String.raw`[[\p{L}\p{N}]--[\p{scx=Han}\p{scx=Hira}\p{scx=
 /** A line break in JSON text, which must not be taken for the first letter of a word. */
 export const ESCAPE = String.raw`\\[nrt]`
 
-/** `matchAll` copies its pattern at each call, which takes longer than searching a row. @param pattern with the flag `g` */
+/**
+ * Returns all non-empty matches. `matchAll` copies its pattern at each call, which takes longer than searching a row.
+ * @param pattern an expression with the flag `g`
+ */
 export function matchesOf(pattern: RegExp, text: string, from = 0): RegExpExecArray[] {
   const matches: RegExpExecArray[] = []
   pattern.lastIndex = Math.max(0, from)

@@ -5,11 +5,11 @@ const WORDS = new RegExp(String.raw`${ESCAPE}|[${IN_WORD}\p{M}]+|\S\p{M}*`, 'gv'
 const folded = (word: string): string => word.normalize('NFKD').toLowerCase().replace('’', "'")
 
 /**
- * Looks words up, so that a list of all customers costs no more than a short one.
+ * Returns a finder for listed names. It looks words up, so a list of all customers costs no more than a short one.
  * @param names such as "Ann" or "Ann Lee"; capitals, spacing and Unicode's normal forms make no difference
  */
 export function listedNames(names: readonly string[]): Finder {
-  /** Each name's first words, and whether they are a whole one. */
+  /** Maps each name's first words to whether they are a whole name. */
   const beginnings = new Map<string, boolean>()
   for (const name of names) {
     let key = ''
@@ -38,10 +38,16 @@ interface Person {
   terms: { offset: { start: number; length: number } }[]
 }
 
-/** compromise splits words at spaces, which compact JSON lacks. The replacement is as long, so that offsets stay. */
+/**
+ * Matches the joints of compact JSON, which lacks the spaces at which compromise splits words. Their replacement is as
+ * long, so that offsets stay.
+ */
 const JSON_JOINT = /[:,[]"(?=\p{L})/gu
 
-/** People in English text, by compromise's word lists and grammar. It takes milliseconds a sentence. */
+/**
+ * Returns a finder for people's names in English text, by compromise's word lists and grammar. It takes milliseconds a
+ * sentence.
+ */
 export async function unlistedNames(): Promise<Finder> {
   const { default: parse } = await import('compromise')
   return text =>

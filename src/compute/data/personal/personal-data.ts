@@ -10,7 +10,7 @@ export interface PersonalDataInit {
   keepKinds?: readonly string[]
 }
 
-/** Dots and dashes tell addresses apart, but not numbers. */
+/** Normalises a value for comparison. Dots and dashes tell addresses apart, but not numbers. */
 const plain = (value: string): string =>
   value.toLowerCase().replaceAll(value.includes('@') ? /\s/g : /[^\p{L}\p{N}]/gu, '')
 
@@ -26,7 +26,7 @@ export class PersonalData {
     this.#keepKinds = keepKinds
   }
 
-  /** In the order of the text. Findings that overlap become one, of the first one's kind. */
+  /** Returns the details in a text, in its order. Findings that overlap become one, of the first one's kind. */
   in(text: string): Finding[] {
     const all: Finding[] = []
     for (const find of this.#finders)

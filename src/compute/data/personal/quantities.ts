@@ -7,7 +7,7 @@ export interface DigitRun {
   after: string
 }
 
-/** Without a leading zero, which only identifiers have. */
+/** Matches a number without a leading zero, which only identifiers have. */
 const OPERAND = String.raw`(?:(?:0|[1-9]\d{0,11})(?:\.\d+)?|\.\d+)`
 const TERMS = new RegExp(String.raw`^[+(]*${OPERAND}(?:(?:[ )]*[-–/][ (]*|\)? ?\(|\. )${OPERAND})*$`)
 
@@ -17,13 +17,14 @@ const LEFT_SIDE = new RegExp(String.raw`^(${MATH})=[ $€£(<-]*\.?\d`)
 const RIGHT_SIDE = new RegExp(String.raw`\d[ )%]*[-–+*/x×÷^][ ($€£]*[\d.,]+[ )%]*=${MATH}(?:>>)?$`)
 const OPERATOR = /[\d)] *[-–+*/x×÷^(][ ($€£]*\.?\d/
 
-/** Prices and fractions. With more decimals it may be a coordinate, or a phone number with a dot. */
+/** Matches prices and fractions. A number with more decimals may be a coordinate, or a phone number with a dot. */
 const DECIMAL = /^[+(]*([1-9]\d{0,5}\.\d\d?|0\.\d+)$/
 const CURRENCY = /(?<!\d ?)[$€£]\(?$/
 const THOUSANDS = /^[1-9]\d{0,2}(\.\d{3})+$/
 const HOURS = /^\(?([01]?\d|2[0-4])\.[0-5][05] ?[-–] ?([01]?\d|2[0-4])\.[0-5][05]$/
 const DAY_AND_HOUR = /^\(?[0-3]?\d([-./])[0-3]?\d\1\d\d [0-2]?\d$/
 
+/** Whether a run of digits is a price, a time or a part of a calculation, rather than a personal detail. */
 export function isQuantity(digits: DigitRun): boolean {
   const { before, run, after } = digits
   if (DECIMAL.test(run) || HOURS.test(run) || (DAY_AND_HOUR.test(run) && /^:[0-5]\d/.test(after))) return true
@@ -36,7 +37,7 @@ export function isQuantity(digits: DigitRun): boolean {
   return CURRENCY.test(rest) || isInEquation({ before: rest, run: terms, after })
 }
 
-/** An equation has an operator, unlike `id=1234567`. */
+/** Whether a run of digits is part of an equation. That needs an operator, which `id=1234567` lacks. */
 function isInEquation({ before, run, after }: DigitRun): boolean {
   const left = LEFT_SIDE.exec(after)
   return (left !== null && OPERATOR.test(before.slice(-4) + run + left[1])) || RIGHT_SIDE.test(before)

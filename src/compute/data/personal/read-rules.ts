@@ -22,7 +22,7 @@ type Rules = z.output<typeof rulesSchema>
 
 const LINE_END = /\r\n?|\n/
 
-/** What editors put in unasked. YAML would take it as a part of the value, or blame something else. */
+/** Characters that editors put in unasked. YAML would take them as a part of the value, or blame something else. */
 const SLIPS = [
   [/^[^#'"]*[-:[,]\s*[‘’‚“”„]/, "curly quotes: use straight ones, '...'"],
   [/^ *\t\s*[^\s#]/, 'a tab: indent with spaces'],
@@ -37,7 +37,10 @@ function isPattern(source: string): boolean {
   }
 }
 
-/** @throws MurmurError `USAGE`; `STORAGE_FAILED`, also for a missing file */
+/**
+ * Reads a site's own rules and its list of names.
+ * @throws MurmurError `USAGE`; `STORAGE_FAILED`, also for a missing file
+ */
 export async function readRules({ names, rules }: Redaction): Promise<Rules & { names: string[] }> {
   return {
     ...(rules ? parseRules(await read('the redaction rules', rules), rules) : rulesSchema.parse({})),
@@ -54,7 +57,10 @@ const read = (what: string, path: string): Promise<string> =>
 const invalidIn = (path: string, problem: string): MurmurError =>
   new MurmurError({ code: 'USAGE', message: withoutEscapes(`${path}: ${problem}`), details: { path } })
 
-/** A spreadsheet may save a column with quotes and empty cells beside it. Several columns would match nothing, in silence. */
+/**
+ * Parses a list of names. A spreadsheet may save a column with quotes and empty cells beside it. Several columns would
+ * match nothing, in silence.
+ */
 function parseNames(text: string, path: string): string[] {
   const names = text.split(LINE_END).map(line => line.replaceAll(/^[\s",;]+|[\s",;]+$/g, ''))
   const at = names.findIndex(name => /[;\t]|,\S/.test(name))

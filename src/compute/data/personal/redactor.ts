@@ -9,7 +9,10 @@ import { PersonalData } from './personal-data.ts'
 import { readRules } from './read-rules.ts'
 import type { Redaction } from './redaction.ts'
 
-/** Part of the key of cached tokens. Raise it when the same text would give other findings. */
+/**
+ * The version of the detector, which is part of the key of cached tokens. Raise it when the same text would give other
+ * findings.
+ */
 const VERSION = 3
 
 /** Characters of a file that are searched at a time, and how many of them again with the next: more than a private key has. */
@@ -18,9 +21,9 @@ const [BLOCK, OVERLAP] = [128 * 1024, 12 * 1024]
 /** A finding in its text. */
 export interface Detail extends Finding {
   text: string
-  /** In a text file. */
+  /** The detail's line, if it is in a text file. */
   line?: number
-  /** Whether it is the first of its kind in an answer that is trained on. */
+  /** Whether the detail is the first of its kind in an answer that is trained on. */
   marksAnswer?: boolean
 }
 
@@ -34,7 +37,7 @@ export class Redactor {
   /** Redactors with the same id make the same of a text. */
   readonly id: string
   readonly checksNames: boolean
-  /** About the site's own files of names and rules. */
+  /** Warnings about the site's own files of names and rules. */
   readonly warnings: string[] = []
   readonly #replaces: boolean
 
@@ -45,7 +48,10 @@ export class Redactor {
     this.#replaces = replaces
   }
 
-  /** @throws MurmurError see `readRules` */
+  /**
+   * Creates a redactor with the site's own rules and names.
+   * @throws MurmurError see `readRules`
+   */
   static async open(redaction: Redaction): Promise<Redactor> {
     const rules = await readRules(redaction)
     const finders = Object.entries(rules.patterns).map(([kind, source]) =>
@@ -58,7 +64,10 @@ export class Redactor {
     return redactor
   }
 
-  /** @param label the name of its field, which may say what it is, as "password" does */
+  /**
+   * Reports a text's details, and returns the text, with placeholders if the site has chosen them.
+   * @param label the name of the text's field, which may say what it is, as "password" does
+   */
   text(text: string, onDetail?: OnDetail, label = ''): string {
     const findings = label ? this.#labelled(`${label}: `, text) : this.detector.in(text)
     for (const finding of findings) onDetail?.({ ...finding, text })
@@ -72,7 +81,7 @@ export class Redactor {
       : replaced
   }
 
-  /** Every layout of examples becomes a conversation, and a template sees nothing else. */
+  /** Redacts a conversation. Every layout of examples becomes one, and a template sees nothing else. */
   conversation({ turns, tools, variables }: ChatInput): ChatInput & { details: Detail[] } {
     const details: Detail[] = []
     const note = (detail: Detail): void => void details.push(detail)
@@ -84,7 +93,7 @@ export class Redactor {
     }
   }
 
-  /** A file's text in other pieces, which cut no detail in two. */
+  /** Redacts a file's text, and yields it in new pieces that cut no detail in two. */
   async *pieces(pieces: AsyncIterable<string>, onDetail?: OnDetail): AsyncGenerator<string> {
     let [rest, line] = ['', 1]
     const take = (border: number): string => {
@@ -107,7 +116,7 @@ export class Redactor {
     yield take(rest.length)
   }
 
-  /** Roles and the ids of calls stay, since templates rely on them. */
+  /** Redacts a message. Its role and the ids of calls stay, since templates rely on them. */
   #turn(turn: Turn, note: OnDetail): Turn {
     const kinds = new Set<string>()
     const onDetail: OnDetail = detail => {
@@ -121,7 +130,7 @@ export class Redactor {
     return read
   }
 
-  /** Covers keys, strings and numbers. A number that is replaced becomes a string. */
+  /** Redacts the keys, strings and numbers of a JSON value. A number that is replaced becomes a string. */
   #json<T>(value: T, onDetail: OnDetail, label?: string): T {
     if (Array.isArray(value)) return value.map(item => this.#json(item, onDetail, label)) as T
     if (isMapping(value))
@@ -144,13 +153,16 @@ export class Redactor {
   }
 }
 
-/** Between lines if possible, so that a key stays with its label. */
+/** Chooses where to cut a block: between lines if possible, so that a key stays with its label. */
 function borderOf(text: string): number {
   const last = BLOCK - OVERLAP
   return ['\n', ', ', ' '].map(gap => text.lastIndexOf(gap, last)).find(at => at > last / 2) ?? last
 }
 
-/** "Call [name] on [phone]." Invented values in their place would teach a model to make up plausible ones. */
+/**
+ * Replaces findings by their kinds, as in "Call [name] on [phone]." Invented values in their place would teach a model
+ * to make up plausible ones.
+ */
 export function withPlaceholders(text: string, findings: readonly Finding[]): string {
   const parts = findings.map(({ kind, start }, i) => `${text.slice(findings[i - 1]?.end ?? 0, start)}[${kind}]`)
   return parts.join('') + text.slice(findings.at(-1)?.end ?? 0)

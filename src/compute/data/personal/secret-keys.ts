@@ -30,11 +30,14 @@ function findVendorKeys(content: string): Finding[] {
   })
 }
 
-/** Has a digit before a letter, which few words and identifiers do. */
+/** Matches a random-looking string. It has a digit before a letter, which few words and identifiers do. */
 const RANDOM = String.raw`(?=[\w+/-]{0,64}\d[a-z])[\w+/-]{12,}={0,2}`
 const LABEL = String.raw`(?:key|token|secret|password|bearer)\\?["']?(?: is)?[ :=]{1,3}\\?["']?`
 
-/** secretlint knows only vendors' exact formats. These go by a usual prefix, a label, or the shape of a JSON Web Token. */
+/**
+ * Finds keys by a usual prefix, a label, or the shape of a JSON Web Token. secretlint knows only vendors' exact
+ * formats.
+ */
 const findOtherKeys = patternFinder(
   'key',
   new RegExp(
@@ -43,12 +46,15 @@ const findOtherKeys = patternFinder(
   ),
 )
 
-/** Far quicker to rule out than those. */
+/** A quick test that rules out most text before `findOtherKeys` runs. */
 const OTHER_HINT = /k[-_]|\d[a-z]|eyJ/i
 
 const IN_KEY = Uint8Array.from({ length: 128 }, (_, code) => Number(/[\w+/-]/.test(String.fromCharCode(code))))
 
-/** Prose has few words as long as a key. Looking back from where one would end skips most characters, as no regular expression does. */
+/**
+ * Whether a text has a word as long as a key, which prose seldom does. Looking back from where one would end skips most
+ * characters, as no regular expression does.
+ */
 function hasWordOf(length: number, text: string): boolean {
   for (let start = 0; start + length <= text.length; ) {
     let at = start + length - 1
@@ -59,10 +65,11 @@ function hasWordOf(length: number, text: string): boolean {
   return false
 }
 
-/** Class labels are long words too, but in snake case. */
+/** A quick test for long words that may be a vendor's key. Class labels are long words too, but in snake case. */
 const mayHoldVendorKey = (text: string): boolean =>
   (hasWordOf(20, text) && /[\dA-Z]/.test(text)) || (text.includes('@') && text.includes('://'))
 
+/** Finds API keys, tokens and other secrets in a text. */
 export function findKeys(text: string): Finding[] {
   const others = hasWordOf(12, text) && OTHER_HINT.test(text) ? findOtherKeys(text) : []
   return mayHoldVendorKey(text) ? [...findVendorKeys(text), ...others] : others

@@ -2,7 +2,10 @@ import { isPossiblePhoneNumber, isSupportedCountry, isValidPhoneNumber } from 'l
 
 // Check digits and numbering plans, which tell a personal number from an order number of the same length.
 
-/** A national number does not name its country. These plans accept most other countries' numbers too, and trying all would be slow. */
+/**
+ * The numbering plans that are tried, since a national number does not name its country. They accept most other
+ * countries' numbers too, and trying all would be slow.
+ */
 const PLANS = ['US', 'DE', 'GB', 'FR', 'IN', 'BR', 'ID', 'JP', 'IT'] as const
 
 /** Prefixes and usual lengths of Visa, Mastercard, Mir, Discover, UnionPay, JCB, American Express and Diners Club. */
@@ -19,7 +22,7 @@ export function isPhone(number: string): boolean {
   return plain.length >= 9 && plain.length <= 12 && PLANS.some(country => isValidPhoneNumber(plain, country))
 }
 
-/** By its length and Luhn's check digit (ISO/IEC 7812), which one in ten other numbers passes too. */
+/** Whether digits have a card's length and pass Luhn's check (ISO/IEC 7812), as one in ten other numbers does too. */
 function mayBeCard(digits: string): boolean {
   if (!/^[2-6]\d{12,18}$/.test(digits)) return false
   const weighted = [...digits].reverse().map((digit, i) => Number(digit) * (1 + (i % 2)))
@@ -35,7 +38,7 @@ export function cardsIn(run: string): string[] {
   return [...whole, ...Array.from(run.matchAll(CARD_WITHIN), match => match[1]!)].map(digitsOf).filter(mayBeCard)
 }
 
-/** By its check digits (ISO 13616). The last group may be the next word, such as "BIC". */
+/** Whether a text has an IBAN's check digits (ISO 13616). Its last group may be the next word, such as "BIC". */
 export const isIban = (text: string): boolean => [text, text.replace(/\s\S+$/, '')].some(hasIbanCheck)
 
 function hasIbanCheck(text: string): boolean {

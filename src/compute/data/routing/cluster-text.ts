@@ -3,12 +3,12 @@ import type { Tokenizer } from '../tokenizer.ts'
 import { assignEvenly, balance } from './even-clusters.ts'
 import { BYTES_PER_EXPERT, forEachPair, PAIRS, PREFIX } from './router.ts'
 
-/** Rounds of clustering; the assignments hardly change after the first few. */
+/** Iterations of k-means; the assignments hardly change after the first few. */
 const ROUNDS = 20
 /** A router's costs are in sixteenths of a nat. */
 const STEPS_PER_NAT = 16
 const HIGHEST_COST = 255
-/** Added to every count, so that a pair that never occurred is unusual and not impossible. */
+/** This is added to every count, so that a pair that never occurred is unusual and not impossible. */
 const SMOOTHING = 0.05
 
 /**
@@ -44,8 +44,8 @@ export function clusterText(
 }
 
 /**
- * The router that knows a text as the cluster of one expert. The other clusters stay as they are.
- * @param content of a router
+ * Returns a router that knows a text as the cluster of one expert. The other clusters stay as they are.
+ * @param content the bytes of the router to start from
  * @param sequences a sample of the text
  */
 export function learnCluster(
@@ -66,8 +66,8 @@ function placeTable(table: Uint8Array, expert: number, content: Uint8Array): voi
 }
 
 /**
- * -log p(pair) in some texts, in nats. Not of the second byte after the first: that is the same in text and in numbers wherever
- * only one of them has the first.
+ * Returns -log p(pair) for each pair of bytes in some texts, in nats. The probability of the second byte given the
+ * first would not do: that is the same in text and in numbers wherever only one of them has the first.
  */
 function costTable(texts: readonly Uint16Array[]): Float64Array {
   const counts = new Float64Array(PAIRS).fill(SMOOTHING)

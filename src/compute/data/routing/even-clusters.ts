@@ -2,13 +2,13 @@
 type Costs = readonly Float64Array[]
 
 /**
- * Clusters of equal size: each sequence goes where it costs least and there is room. Those that another cluster would cost most
- * choose first.
+ * Assigns sequences to clusters of equal size: each goes where it costs least and there is room. The sequences that
+ * another cluster would cost most choose first.
  */
 export function assignEvenly(costs: Costs): number[] {
   const clusters = costs[0]?.length ?? 1
   const room = new Array<number>(clusters).fill(Math.ceil(costs.length / clusters))
-  /** Infinite for a cluster that is full. */
+  /** An extra cost for each cluster, which is infinite once it is full. */
   const closed = new Float64Array(clusters)
   const margins = Float64Array.from(costs, own => {
     const [best = 0, second = 0] = own.toSorted()
@@ -23,7 +23,7 @@ export function assignEvenly(costs: Costs): number[] {
   return assigned
 }
 
-/** Corrections of the handicaps, each smaller than the one before. */
+/** How many times the handicaps are corrected, each time by less than before. */
 const CORRECTIONS = 50
 /** The first correction for a cluster that has everything, in nats. */
 const STRENGTH = 20

@@ -5,7 +5,7 @@ import { emptyBatch, type TextBatchShape, type TextPart, Windows } from '../text
 import { toBatch } from './routed-batch.ts'
 import type { Router } from './router.ts'
 
-/** Sequences that are looked at for one of an expert, for each expert of the model. */
+/** The most sequences that are drawn to find one for an expert, multiplied by the model's number of experts. */
 const MOST_LOOKS = 32
 
 /**

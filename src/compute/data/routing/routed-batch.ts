@@ -10,11 +10,11 @@ export interface RoutedBatch {
   weight: number
 }
 
-/** Names that no input of a model has. */
+/** Keys for the expert and the weight in a batch. No input of a model has such names. */
 const EXPERT = '#expert'
 const WEIGHT = '#weight'
 
-/** As one record of arrays, like every batch, so that it passes through whatever handles batches. */
+/** Packs a routed batch into one record of arrays, so that it passes through whatever handles batches. */
 export const toBatch = ({ inputs, expert, weight }: RoutedBatch): Batch => ({
   ...inputs,
   [EXPERT]: Int32Array.of(expert),

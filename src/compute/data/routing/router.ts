@@ -27,7 +27,7 @@ export class Router {
   readonly experts: number
   readonly #tokenizer: Pick<Tokenizer, 'bytesOf'>
   readonly #handicaps: Int32Array
-  /** The costs of a pair for all experts lie side by side. */
+  /** The cost of each pair for each expert. A pair's costs for all experts lie side by side. */
   readonly #costs: Uint8Array
   readonly #sums: Int32Array
 
@@ -84,5 +84,5 @@ export function forEachPair(
   }
 }
 
-/** Identifies a router in a run's specification. Hexadecimal. */
+/** Returns the hexadecimal hash that identifies a router in a run's specification. */
 export const routerHash = (content: Uint8Array): string => sha256Of(content)
