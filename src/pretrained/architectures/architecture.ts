@@ -13,13 +13,13 @@ export interface Architecture<Settings extends TransformerConfig = TransformerCo
   readonly kind: Settings['kind']
   /** `model_type` in config.json. */
   readonly modelType: string
-  /** Its class in transformers. */
+  /** The model's class in transformers. */
   readonly className: string
   /** What transformers adds to the stored weight of a norm. Parameters here and in GGUF files hold the sum. @default 0 */
   readonly gainOffset?: number | undefined
   /** What PEFT puts in front of a tensor's name, and whether the base's matrices are [inputs, outputs]. */
   readonly peft: { readonly prefix: string; readonly isInputsFirst: boolean }
-  /** `name` is the value of `general.architecture`. */
+  /** How GGUF files store the family. `name` is the value of `general.architecture`. */
   readonly gguf: { readonly name: string; read: ReadStoredModel; write(settings: Settings): StoredSettings }
   /** The token embedding, [vocabulary, width]. */
   readonly embedding: string
@@ -29,23 +29,23 @@ export interface Architecture<Settings extends TransformerConfig = TransformerCo
   readonly fixed: Config
   /** The settings that `config.json` has. @throws MurmurError `CHECKPOINT_INVALID` naming one that is not computed */
   read(config: Fields): Partial<Settings>
-  /** All settings of a model with such tensors, some of which are guesses; undefined where none fit. */
+  /** Derives all settings from the tensors' shapes, guessing some of them. Returns undefined if none fit. */
   settingsOf(shapes: Shapes, known: Partial<Settings>): Settings | undefined
   /** The keys of `config.json` that not all architectures have. */
   write(settings: Settings): Config
 }
 
-/** @param path such as `rope_parameters.rope_theta` */
+/** Reads a nested value of a config. @param path a dotted path, such as `rope_parameters.rope_theta` */
 export const valueIn = (config: Config, path: string): unknown =>
   path.split('.').reduce<unknown>((here, key) => (here as Config | null | undefined)?.[key], config)
 
-/** Undefined for what is no number. */
+/** Reads a nested number of a config. Returns undefined for any other value. */
 export function numberIn(config: Config, path: string): number | undefined {
   const value = valueIn(config, path)
   return typeof value === 'number' ? value : undefined
 }
 
-/** Blocks, of which each has such a tensor. */
+/** Counts the tensors that match a name, which gives the number of blocks if each has one. */
 export const countMatching = (shapes: Shapes, name: RegExp): number =>
   [...shapes.keys()].filter(each => name.test(each)).length
 

@@ -5,7 +5,7 @@ import type { Architecture, Config, Shapes } from './architecture.ts'
 import { differingSettings } from './compare-settings.ts'
 import * as registry from './registry.ts'
 
-/** GPT-2 and Llama come first, so that they win where several fit. */
+/** All known architectures. GPT-2 and Llama come first, so that they win where several fit. */
 export const architectures: readonly Architecture[] = [
   ...new Set<Architecture>([registry.gpt2, registry.llama, ...Object.values(registry)]),
 ]
@@ -27,7 +27,10 @@ export function architectureOf(settings: TransformerConfig): Architecture | unde
   return architectures.find(architecture => architecture.kind === settings.kind && keeps(architecture, settings))
 }
 
-/** @throws MurmurError `USAGE` if no architecture has these settings */
+/**
+ * Returns the architecture for some settings.
+ * @throws MurmurError `USAGE` if no architecture has these settings
+ */
 export function requireArchitecture(settings: TransformerConfig): Architecture {
   const architecture = architectureOf(settings)
   if (architecture) return architecture

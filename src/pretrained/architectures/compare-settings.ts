@@ -1,7 +1,7 @@
 import type { Config } from './architecture.ts'
 import { type LlamaConfig, simplified } from './llama-family/settings.ts'
 
-/** Files hold numbers as float32, or name them with 7 digits. */
+/** The tolerance between equal settings: files hold numbers as float32, or name them with 7 digits. */
 const TOLERANCE = 1e-6
 
 /** The settings in which two models differ, however they are spelled. */

@@ -88,7 +88,7 @@ export const gemma3 = llamaFamily({
 
 const periodOf = ({ layers, globalLayers = [] }: LlamaConfig): number => Math.min(layers, ...globalLayers) + 1
 
-/** transformers 5 nests the RoPE of each type of block. */
+/** Flattens the RoPE settings, which transformers 5 nests by the type of block. */
 function withOneRope(config: Config): Config {
   const local = 'rope_parameters.sliding_attention'
   return {

@@ -12,7 +12,7 @@ const HEAD_WIDTH = 64
 
 const fixed = { activation_function: 'gelu_new', layer_norm_epsilon: 1e-5 }
 
-/** Of the norms, in every GPT-2; the file has it as a float32. */
+/** The epsilon of the norms in every GPT-2. The file has it as a float32. */
 const EPSILON = Math.fround(1e-5)
 
 const sizesSchema = z.object({

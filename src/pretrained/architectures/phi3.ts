@@ -27,7 +27,7 @@ export const phi3 = llamaFamily({
   gguf: { name: 'phi3', ropeTensors: ['longrope'], read: storedUniformWindow },
 })
 
-/** The first releases had other names for it. */
+/** Respells the type of LongRoPE, for which the first releases had other names. */
 function withLongrope(config: Config): Config {
   const type = valueIn(config, 'rope_scaling.rope_type') ?? valueIn(config, 'rope_scaling.type')
   if (type !== 'su' && type !== 'yarn') return config

@@ -9,7 +9,10 @@ import { formatHubName, type HubName } from './hub-name.ts'
 
 const WEIGHTS = 'model.safetensors'
 
-/** All that is read of a transformers model besides its weights. Repositories often hold gigabytes in other formats too. */
+/**
+ * The files that are read of a transformers model besides its weights. Repositories often hold gigabytes in other
+ * formats too.
+ */
 const SMALL_FILES = [
   'config.json',
   'generation_config.json',
@@ -26,12 +29,12 @@ const SMALL_FILES = [
 export const smallFiles = (paths: readonly string[]): string[] =>
   paths.filter(path => SMALL_FILES.includes(path) || (dirname(path) === NAMED_TEMPLATES && path.endsWith('.jinja')))
 
-/** File names in a message. */
+/** The most file names in a message. */
 const MOST_SHOWN = 12
 
 /**
  * The GGUF file that a name means, or the first of its parts; undefined if it means a transformers model.
- * @param paths of the repository's files
+ * @param paths the paths of the repository's files
  * @throws MurmurError `MODEL_MISSING` or `USAGE` that lists the choices; `CHECKPOINT_INVALID` if a part is missing
  */
 export function chooseGguf(name: HubName, paths: readonly string[]): string | undefined {
@@ -70,8 +73,8 @@ export function requireFolderFiles(model: string, paths: readonly string[]): voi
 }
 
 /**
- * The files with a transformers model's weights.
- * @param folder holds its small files
+ * Returns the files with a transformers model's weights.
+ * @param folder the folder that holds the model's small files
  * @throws MurmurError `CHECKPOINT_INVALID` if one is not among `paths`
  */
 export async function chooseWeights(model: string, folder: string, paths: readonly string[]): Promise<string[]> {
@@ -83,7 +86,7 @@ export async function chooseWeights(model: string, folder: string, paths: readon
   return shards
 }
 
-/** Vision projectors and importance matrices are GGUF files too. */
+/** Whether a path is a GGUF model. Vision projectors and importance matrices are GGUF files too. */
 const isGgufModel = (path: string): boolean =>
   path.endsWith('.gguf') && !/(^|[-._])mmproj[-._]|^imatrix[-._]/i.test(basename(path))
 

@@ -104,7 +104,7 @@ function chooseFiles(
 
 const missing = (message: string): MurmurError => new MurmurError({ code: 'CORPUS_MISSING', message })
 
-/** The client's refusals speak of models. */
+/** Rewords an error for a data set, because the client's refusals speak of models. */
 function dataError(error: unknown, cache: string): unknown {
   if (error instanceof MurmurError && error.code.startsWith('MODEL_'))
     return missing(error.message.replace('model datasets/', 'data set '))

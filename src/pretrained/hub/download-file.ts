@@ -49,7 +49,10 @@ export async function downloadFile(download: Download, file: HubFile): Promise<v
   await madeOnce(clock, { path: lock, find, make, onWaiting }, signal)
 }
 
-/** A second attempt starts from nothing: what an earlier process left may have been the damaged part. */
+/**
+ * Downloads a file and checks its hash. A second attempt starts from nothing: what an earlier process left may have
+ * been the damaged part.
+ */
 async function fetchVerified(download: Download, file: HubFile, partial: string): Promise<void> {
   for (let attempt = 0; attempt < 2; attempt++) {
     await fetchRest(download, file, partial)

@@ -21,7 +21,7 @@ import { requireSupportedGguf } from './remote-gguf.ts'
 export interface DownloadedModel {
   /** A folder or a GGUF file in Hugging Face's cache. */
   path: string
-  /** With its commit and file, so that it means the same content for good. */
+  /** The model's name with its commit and file, so that it means the same content for good. */
   pinned: HubName
 }
 
@@ -62,7 +62,10 @@ export async function downloadModel(
   })
 }
 
-/** Without the Hub's listing, a file that the model lacks looks the same as one that was not downloaded. */
+/**
+ * Returns a cached model without asking the Hub, and warns of damage or gaps. Without the Hub's listing, a file that
+ * the model lacks looks the same as one that was not downloaded.
+ */
 async function unchecked(cache: HubCache, cached: DownloadedModel, init: FetchInit): Promise<DownloadedModel> {
   const { revision, file } = cached.pinned
   const isUsed = (path: string): boolean =>
@@ -80,7 +83,10 @@ async function unchecked(cache: HubCache, cached: DownloadedModel, init: FetchIn
   return cached
 }
 
-/** Undefined unless the model is complete: other programs often download only a part, such as the tokenizer. */
+/**
+ * Finds a model in the cache, but only a complete one: other programs often download just a part, such as the
+ * tokenizer.
+ */
 async function cachedModel(cache: HubCache, name: HubName): Promise<DownloadedModel | undefined> {
   const commit = await cache.commitOf(name.revision)
   if (commit === undefined) return undefined

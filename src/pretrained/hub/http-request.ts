@@ -10,8 +10,8 @@ import type { HubSettings } from './hub-settings.ts'
 const LARGEST_JSON = 16 << 20
 
 /**
- * One GET, or a POST if there is a body, by the same proxy and certificates as peers use.
- * Not `fetch`, which knows no proxy and no idle timeout unless they are set for the whole process.
+ * Sends one GET, or a POST if there is a body, by the same proxy and certificates as peers use. It avoids `fetch`,
+ * which knows no proxy and no idle timeout unless they are set for the whole process.
  */
 export async function send(
   { timeout, proxyEnv: env }: HubSettings,

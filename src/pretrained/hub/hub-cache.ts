@@ -26,6 +26,7 @@ export class HubCache {
   /** The commit that a revision pointed to when it was last downloaded. */
   async commitOf(revision: string): Promise<string | undefined> {
     if (isCommit(revision)) return revision
+    // A revision that was never downloaded has no file.
     const commit = (await readFile(join(this.#root, 'refs', revision), 'utf8').catch(() => '')).trim()
     return isCommit(commit) ? commit : undefined
   }
@@ -48,7 +49,10 @@ export class HubCache {
     return (await sizeOf(file)) === bytes && (hash === undefined || (await isIntact(file, hash, signal)))
   }
 
-  /** Without the Hub, a blob's name is the only checksum. A file that differs is still used, as it may have been edited on purpose. */
+  /**
+   * Warns of files that differ from their blob's name, the only checksum without the Hub. Such a file is still used, as
+   * it may have been edited on purpose.
+   */
   async warnOfDamage(
     commit: string,
     isUsed: (path: string) => boolean,
@@ -86,7 +90,9 @@ export class HubCache {
     )
   }
 
-  /** Several processes may write the same path at once, and list its folder meanwhile. */
+  /**
+   * Writes a file atomically, since several processes may write the same path at once, and list its folder meanwhile.
+   */
   async #replace(path: string, write: (temporary: string) => Promise<void>): Promise<void> {
     const temporary = join(this.#root, `${randomUUID()}.tmp`)
     await makeDirectory(dirname(path))
@@ -100,7 +106,7 @@ export function snapshotName(folder: string): string | undefined {
   return /models--(?:[^\\/]+--)?([^\\/]+)[\\/]snapshots[\\/][0-9a-f]{40}$/.exec(folder)?.[1]
 }
 
-/** Undefined for what is no file, such as a link whose blob was deleted. */
+/** Returns a file's size, or undefined for what is no file, such as a link whose blob was deleted. */
 export async function sizeOf(path: string): Promise<number | undefined> {
   const stats = await stat(path).catch(() => undefined)
   return stats?.isFile() ? stats.size : undefined

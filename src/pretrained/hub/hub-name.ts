@@ -40,7 +40,7 @@ export const withKind = (repository: string): string =>
 
 export const isCommit = (revision: string): boolean => /^[0-9a-f]{40}$/.test(revision)
 
-/** Revisions and file names become paths in the cache, which they must not lead out of. */
+/** Whether a revision or file name is safe as a path in the cache, which it must not lead out of. */
 export function staysInside(path: string): boolean {
   return !/[\\:\p{Cc}]/u.test(path) && path.split('/').every(part => !['', '.', '..'].includes(part))
 }

@@ -11,12 +11,12 @@ const MOST_REDIRECTS = 10
 /** The Hub counts requests in windows of five minutes. */
 const RATE_LIMIT = { mostWaits: 5, longestSeconds: 600 }
 
-/** A login is renewed at most once for a download, and only if the Hub is asked at all. */
+/** Caches each download's token, so that a login is renewed at most once, and only if the Hub is asked at all. */
 const tokens = new WeakMap<HubSettings, Promise<string | undefined>>()
 
 /**
- * A GET that follows redirects. Weights come from other hosts, which must not see the token.
- * @param path relative to the endpoint
+ * Sends a GET, and follows redirects. Weights come from other hosts, which must not see the token.
+ * @param path a path relative to the endpoint
  */
 export async function hubRequest(
   settings: HubSettings,

@@ -20,7 +20,7 @@ export interface HubSettings {
   /** Holds the proxy variables and SSL_CERT_FILE. */
   proxyEnv: NodeJS.ProcessEnv
   clock?: Clock
-  /** Told of a rate limit, and of a login that could not be renewed. */
+  /** Is told of a rate limit, and of a login that could not be renewed. */
   onWarning?: ((message: string) => void) | undefined
 }
 
@@ -55,6 +55,7 @@ async function readToken(
   const path = expand(env.HF_TOKEN_PATH || join(home, 'token'))
   const profile = env.HF_PROFILE
   if (profile) return { token: profileTokens(await readLogins(path)).get(profile), tokenFile: path, profile }
+  // A user who is not logged in has no such file, and needs none for public models.
   const token = given || (await readEditedFile(path).catch(() => '')).trim()
   if (/^[!-~]*$/.test(token)) return { token: token || undefined, tokenFile: given ? undefined : path }
   const message = `Expected one access token in ${given ? 'HF_TOKEN' : path}, found spaces or characters outside ASCII`

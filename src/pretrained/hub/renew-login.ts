@@ -13,7 +13,10 @@ import { field, fieldLine, loginsPath, profileTokens, readLogins } from './store
 /** The public OAuth client of `hf auth login`, to which its refresh tokens are bound. */
 const CLIENT_ID = '26be6b09-91c5-47da-9861-d2d2bb7a7e36'
 
-/** Enough for a download. Python renews a day ahead, so the two seldom do it at once. */
+/**
+ * A token is renewed this long before it expires, which is enough for a download. Python renews a day ahead, so the two
+ * seldom do it at once.
+ */
 const MARGIN_SECONDS = 3600
 
 const secret = z.string().regex(/^[!-~]+$/)

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises'
 import { hashFile } from '../../core/hash-file.ts'
 import { rememberedHash, rememberHash } from '../../core/remembered-hash.ts'
 
-/** @param hash as the Hub gives it: SHA-256 for a large file, and Git's blob id for a small one */
+/** Whether a file has a hash. @param hash the Hub's: SHA-256 for a large file, and Git's blob id for a small one */
 export async function matchesHash(path: string, hash: string, signal: AbortSignal): Promise<boolean> {
   if (hash.length === 64) return (await hashFile(path, signal)) === hash
   const gitBlob = createHash('sha1').update(`blob ${(await stat(path)).size}\0`)
@@ -12,7 +12,7 @@ export async function matchesHash(path: string, hash: string, signal: AbortSigna
   return gitBlob.digest('hex') === hash
 }
 
-/** The same for a cached file. A large one is read only if it has changed. */
+/** Whether a cached file has its hash. A large one is read only if it has changed. */
 export async function isIntact(path: string, hash: string, signal: AbortSignal): Promise<boolean> {
   return hash.length === 64 ? (await rememberedHash(path, signal)) === hash : await matchesHash(path, hash, signal)
 }

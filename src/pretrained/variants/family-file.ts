@@ -23,30 +23,33 @@ const variant = z.object({
   /** A GGUF file beside `family.json`: a path could lead out of the folder. */
   file: z.string().regex(/^[^/\\:\p{Cc}]{1,250}\.gguf$/u),
   sha256,
-  /** Share of heads and feed-forward units that it lacks: 0 for the whole model. */
+  /** The share of heads and feed-forward units that the variant lacks: 0 for the whole model. */
   removed: z.number().min(0).max(1),
-  /** For which it learned from the whole model afterwards. */
+  /** The steps for which the variant learned from the whole model afterwards. */
   steps: z.int().min(0),
   parameters: z.int().min(1),
-  /** In bytes: to open the model part by part and write with it (see `neededMemory`), and the keys and values of one token. */
+  /**
+   * The bytes to open the model part by part and generate with it (see `neededMemory`), and those of one token's KV
+   * cache.
+   */
   memory: z.object({ model: bytes, token: bytes }),
-  /** In nats per token of the family's text. */
+  /** The loss in nats per token of the family's text. */
   loss: z.number(),
-  /** On the machine that made it; only ratios say something about another one. */
+  /** The speed on the machine that made the variant. Only ratios say something about another machine. */
   tokensPerSecond: z.number().positive(),
-  /** How sure it may be of what it writes, by the whole model. */
+  /** How sure the variant may be of what it writes, as measured against the whole model. */
   confidence: z.object({ margins: numbers, agreement: numbers, least: numbers }).optional(),
 })
 
 const family = z.object({
-  /** Of the model that it was made from: the hash is of its settings, tokenizer and parameters. */
+  /** The model that the family was made from. The hash covers its settings, tokenizer and parameters. */
   source: z.object({ name: text, sha256 }),
   weights: z.enum(weightFormats),
   /** Longest sequence, in tokens. */
   context: z.int().min(1),
   /** What the loss was measured on. */
   text: z.object({ source: z.string().max(4096), tokens: z.int() }),
-  /** The largest one first; none until `murmur shrink` has measured that. */
+  /** The variants, the largest first. There are none until `murmur shrink` has measured that one. */
   variants: z.array(variant).max(64),
 })
 
@@ -57,12 +60,16 @@ export type Variant = z.output<typeof variant>
 /** The folder of a family, which its `family.json` stands for; undefined for any other path. @throws MurmurError `FORMAT_TOO_NEW` */
 export async function familyFolder(path: string): Promise<string | undefined> {
   const folder = basename(path) === FILE ? dirname(path) : path
+  // Most paths are no family, and have no such file.
   const found = await stat(join(folder, FILE)).catch(() => undefined)
   if (found) await refuseNewer('family', join(folder, FILE)) // `shrink --force` never reads it
   return found && folder
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+/**
+ * Reads a folder's `family.json`.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
 export async function readFamily(folder: string): Promise<Family> {
   const path = join(folder, FILE)
   const content = await readEditedFile(path).catch((error: unknown) => {
@@ -75,7 +82,10 @@ export async function readFamily(folder: string): Promise<Family> {
   throw invalidFamily(path, `${place} is not what \`murmur shrink\` writes: ${issue?.message}`)
 }
 
-/** @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Writes a folder's `family.json`.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function writeFamily(folder: string, content: Family): Promise<void> {
   const path = join(folder, FILE)
   const json = `${JSON.stringify({ version: FORMAT_VERSIONS.family, ...family.parse(content) }, null, 2)}\n`

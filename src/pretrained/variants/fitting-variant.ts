@@ -2,7 +2,7 @@ import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
 import type { Family, Variant } from './family-file.ts'
 
-/** Of the free memory: the rest is for other programs, and for what grows. */
+/** The share of the free memory that a variant may take. The rest is for other programs, and for what grows. */
 const SHARE = 0.8
 
 /** What a device has for a model. */

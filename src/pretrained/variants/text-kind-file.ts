@@ -13,13 +13,13 @@ import { invalidFamily } from './family-file.ts'
 const schema = z.object({
   mean: z.number(),
   spread: z.number(),
-  /** In base64. */
+  /** The words' costs, in base64. */
   costs: z.string().length(4 * Math.ceil(HASHES / 3)),
 })
 
 /**
  * Notes beside a smaller model's file what kind of text it learned from.
- * @param text paths; undefined if it learned from none
+ * @param text the text's paths; undefined if the model learned from none
  * @throws MurmurError `CORPUS_MISSING`, `STORAGE_FAILED`
  */
 export async function noteTextKind(
@@ -39,7 +39,10 @@ export async function noteTextKind(
   })
 }
 
-/** Undefined for a model of which nothing is noted. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+/**
+ * Reads what `noteTextKind` noted, or returns undefined if it noted nothing. @throws MurmurError `CHECKPOINT_INVALID`,
+ * `STORAGE_FAILED`
+ */
 export async function readTextKind(model: string): Promise<TextKind | undefined> {
   const path = pathFor(model)
   const content = await readFile(path, 'utf8').catch((error: unknown) => {

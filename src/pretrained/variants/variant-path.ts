@@ -5,7 +5,7 @@ import { rememberedHash } from '../../core/remembered-hash.ts'
 import { ggufMetadata } from '../gguf/open-gguf.ts'
 import { type Family, invalidFamily, type Variant } from './family-file.ts'
 
-/** In a variant's file: the identity of the model that it was made from. */
+/** The key in a variant's file for the identity of the model that it was made from. */
 export const SOURCE = 'murmur.source'
 
 /**

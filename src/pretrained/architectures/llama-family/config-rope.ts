@@ -8,7 +8,7 @@ import type { LlamaConfig } from './settings.ts'
 const positive = z.number().positive()
 const parameters = z.record(z.string(), z.unknown()).nullish()
 
-/** transformers 4 has `rope_scaling` beside the other keys; version 5 has all in `rope_parameters`. */
+/** The keys for RoPE. transformers 4 has `rope_scaling` beside the others; version 5 has all in `rope_parameters`. */
 const outerSchema = z.object({
   rope_scaling: parameters,
   rope_parameters: parameters,
@@ -39,7 +39,10 @@ const schemas = {
 
 type RopeType = keyof typeof schemas
 
-/** @throws MurmurError `CHECKPOINT_INVALID` naming a scaling, or a key of one, that is not computed */
+/**
+ * Reads the RoPE settings of a config.json.
+ * @throws MurmurError `CHECKPOINT_INVALID` naming a scaling, or a key of one, that is not computed
+ */
 export function readRope(
   config: Fields,
   headSize: number,

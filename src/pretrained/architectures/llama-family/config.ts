@@ -7,7 +7,7 @@ import { readRope, writeScaling } from './config-rope.ts'
 import type { Family } from './family.ts'
 import { type LlamaConfig, simplified } from './settings.ts'
 
-/** Of transformers' LlamaConfig. */
+/** The defaults of transformers' LlamaConfig. */
 export const LLAMA_DEFAULTS = {
   num_hidden_layers: 32,
   hidden_size: 4096,
@@ -43,7 +43,7 @@ export function fixedKeys({ modelType, config }: Family): Config {
   }
 }
 
-/** All settings; `tied` only if the file says it. */
+/** Reads all settings from a config.json. `tied` is set only if the file says it. */
 export function readConfig(
   { config = {}, traits, hasPartialRotary = false }: Family,
   given: Fields,
@@ -73,7 +73,7 @@ export function readConfig(
   }
 }
 
-/** In the spelling of transformers 4, which version 5 and other programs read too. */
+/** Writes a config.json in the spelling of transformers 4, which version 5 and other programs read too. */
 export function writeConfig(family: Family, settings: LlamaConfig): Config {
   const { config, className } = family
   const { model_type, hidden_act, is_causal: _, ...fixed } = fixedKeys(family)

@@ -6,28 +6,28 @@ import type { LlamaConfig } from './settings.ts'
 
 /** How a family of models departs from Llama, in what it computes and in its files. */
 export interface Family extends Pick<Architecture, 'modelType' | 'className' | 'gainOffset'> {
-  /** Settings that all its models have, and no file names. */
+  /** The settings that all of the family's models have, and no file names. */
   traits?: Partial<LlamaConfig>
-  /** RoPE may leave a part of each head alone. */
+  /** Whether RoPE may leave a part of each head alone. */
   hasPartialRotary?: boolean
   config?: {
-    /** Of its configuration class in transformers, where they are not Llama's. */
+    /** The defaults of the family's configuration class in transformers, where they are not Llama's. */
     defaults?: Config
-    /** Beside Llama's, or in their place; see `Architecture.fixed`. */
+    /** Fixed keys beside Llama's, or in their place; see `Architecture.fixed`. */
     fixed?: Config
-    /** Respells its config.json before the keys of all families are read. */
+    /** Respells the family's config.json before the keys of all families are read. */
     prepare?(config: Config): Config
     read?: Reader
     write?(settings: LlamaConfig): Config
   }
   gguf: {
     name: string
-    /** llama.cpp's converter makes neighbours of the two rows of queries and keys that RoPE turns together. */
+    /** Whether llama.cpp's converter makes neighbours of the two rows of queries and keys that RoPE turns together. */
     interleaved?: boolean
     /** The scalings whose factors llama.cpp takes from tensors. */
     ropeTensors?: readonly ('llama3' | 'longrope')[]
     read?: Reader
-    /** Only what llama.cpp heeds: an export keeps the rest for murmur, and warns of it. */
+    /** Writes only the keys that llama.cpp heeds. An export stores the rest for murmur, and warns of it. */
     write?(settings: LlamaConfig): StoredValues
   }
 }
@@ -35,7 +35,7 @@ export interface Family extends Pick<Architecture, 'modelType' | 'className' | '
 /** Reads a family's own keys of a file. */
 export interface Reader {
   keys: readonly string[]
-  /** @param common what the keys of all families say */
+  /** Returns the family's own settings. @param common what the keys of all families say */
   settings(fields: Fields, common: LlamaConfig): Partial<LlamaConfig>
 }
 

@@ -20,7 +20,10 @@ export const scalingSchema = z.object({
   'rope.scaling.yarn_beta_slow': z.literal(YARN_TURNS.slow).optional(),
 })
 
-/** @throws MurmurError `CHECKPOINT_INVALID` for scalings that are combined or incomplete */
+/**
+ * Reads the RoPE scaling of a GGUF file.
+ * @throws MurmurError `CHECKPOINT_INVALID` for scalings that are combined or incomplete
+ */
 export function readScaling(
   fields: Fields,
   vectors: Vectors,
@@ -46,7 +49,10 @@ export function readScaling(
   return type === 'yarn' ? { type, factor, originalContext } : { type: 'linear', factor }
 }
 
-/** A file holds only the result of Llama 3's formula, while config.json needs its arguments. */
+/**
+ * Recovers the arguments of Llama 3's scaling, which config.json needs, from its results, which are all that GGUF
+ * holds.
+ */
 function asLlama3(factors: readonly number[], base: number): RotaryScaling | undefined {
   const usual = { type: 'llama3', factor: factors.at(-1) ?? 1, low: 1, high: 4 } as const
   return Array.from({ length: 20 }, (_, power) => ({ ...usual, originalContext: 2 ** power })).find(scaling =>

@@ -13,7 +13,10 @@ export function layersWhere({ layers }: Pick<LlamaConfig, 'layers'>, test: (laye
 export const everyNth = (model: Pick<LlamaConfig, 'layers'>, period: number): number[] =>
   layersWhere(model, layer => (layer + 1) % period === 0)
 
-/** One spelling for each function: without settings that change nothing, and with the context that murmur computes. */
+/**
+ * Normalises settings so that equal models have one spelling: it drops those that change nothing, and limits the
+ * context to what murmur computes.
+ */
 export function simplified(settings: LlamaConfig): LlamaConfig {
   const { width, heads, layers, rotaryScaling, window, windowRotaryBase } = settings
   const size = headSizeOf(settings)

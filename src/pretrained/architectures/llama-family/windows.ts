@@ -9,7 +9,9 @@ export const windowKeys = {
   layer_types: z.array(z.enum(['sliding_attention', 'full_attention'])).nullish(),
 }
 
-/** @param globalLayers where the file has no `layer_types` */
+/**
+ * Reads the sliding window. @param globalLayers the blocks that attend to all tokens, if the file has no `layer_types`
+ */
 export function readWindow(
   { sliding_window: window, layer_types: types }: z.output<z.ZodObject<typeof windowKeys>>,
   model: LlamaConfig,
@@ -33,7 +35,7 @@ export const uniformWindow = {
   write: ({ window }: LlamaConfig): Config => ({ sliding_window: window ?? null }),
 }
 
-/** The same in a GGUF file. llama.cpp ignores it, although the model was trained with it. */
+/** Reads one window for all blocks from a GGUF file. llama.cpp ignores it, although the model was trained with it. */
 export const storedUniformWindow: Reader = reader({ 'attention.sliding_window': z.int().optional() }, read => ({
   window: read['attention.sliding_window'],
 }))
