@@ -1,6 +1,6 @@
 /**
- * The always-on node: introduces peers to each other and relays for those behind NAT. It prints its addresses
- * on stdout and connections on stderr.
+ * The bootstrap node is always on. It introduces peers to each other and relays for those behind NAT, and prints its
+ * addresses on stdout and connections on stderr.
  */
 import { once } from 'node:events'
 import { parseArgs } from 'node:util'
@@ -19,7 +19,7 @@ const USAGE = `Usage: node bootstrap/main.ts [options]
 
 In the environment several addresses are separated by commas.`
 
-/** Milliseconds to stop before the process exits anyway. */
+/** How long stopping may take, in milliseconds, before the process exits anyway. */
 const STOP_MS = 1500
 
 function settings(args: readonly string[], env: NodeJS.ProcessEnv) {

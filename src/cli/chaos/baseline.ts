@@ -10,17 +10,17 @@ const achievementSchema = z.strictObject({
   /** The run's id. */
   run: z.string(),
   peers: z.int().min(1),
-  /** Useful ones of all peers. */
+  /** The tokens of useful work that all peers trained on. */
   tokens: z.number().gt(0),
   processorMs: z.number().gt(0),
-  /** Of the averaged model, in the order of the tokens. */
+  /** The validation loss of the averaged model, by ascending tokens. */
   curve: z.array(z.strictObject({ tokens: z.number(), loss: z.number() })).min(1),
 })
 
 /** What a swarm has achieved, and at what cost. */
 export type Achievement = z.output<typeof achievementSchema>
 
-/** Keeps what an undisturbed swarm has achieved, to compare others with it. */
+/** Saves what an undisturbed swarm has achieved, to compare others with it. */
 export async function writeBaseline(path: string, achievement: Achievement): Promise<void> {
   await refuseNewer('baseline', path)
   await writeFile(path, `${JSON.stringify(achievement)}\n`).catch((error: unknown) => {
@@ -28,7 +28,10 @@ export async function writeBaseline(path: string, achievement: Achievement): Pro
   })
 }
 
-/** @throws MurmurError `STORAGE_FAILED`, `RECORD_INVALID`, `RUN_MISMATCH` if it is of another run or number of peers */
+/**
+ * Reads what `writeBaseline` saved.
+ * @throws MurmurError `STORAGE_FAILED`, `RECORD_INVALID`; `RUN_MISMATCH` for another run or number of peers
+ */
 export async function readBaseline(
   path: string,
   { run, peers }: Pick<Achievement, 'run' | 'peers'>,

@@ -1,11 +1,11 @@
 import type { Clock } from '../../core/clock.ts'
 
-/** Milliseconds in which a process says that a connection is its own. */
+/** How long to wait, in milliseconds, for a process to say that a connection is its own. */
 const NOTICE_MS = 2000
 
 /**
- * Which process of the swarm dialled a connection. Every process says from which local port it dials, because an encrypted connection
- * does not tell.
+ * Finds out which process of the swarm dialled a connection. Every process says from which local port it dials, because
+ * an encrypted connection does not tell.
  */
 export class Callers {
   readonly #clock: Clock
@@ -19,7 +19,7 @@ export class Callers {
     this.#of(port).resolve(name)
   }
 
-  /** Undefined for a connection from elsewhere. */
+  /** Returns the name of the process that dialled from a port, or undefined if none announces it in time. */
   async take(port: number): Promise<string | undefined> {
     const over = new AbortController()
     const late = this.#clock.sleep(NOTICE_MS, over.signal).then(

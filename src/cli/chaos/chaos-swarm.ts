@@ -17,7 +17,7 @@ interface Components {
   links: ShapedLinks
   sites: Sites
   callers: Callers
-  /** Called when a process has ended that nobody meant to end. */
+  /** Is called when a process has ended unexpectedly. */
   onLoss(peer: ChaosPeer, end: ChildEnd): void
 }
 
@@ -36,32 +36,32 @@ export interface ChaosPeer {
   directory: string
   proxy: LinkProxy
   process: PeerProcess
-  /** The command that starts it, again and again. */
+  /** The command that starts each of the peer's processes. */
   command: readonly string[]
 }
 
 const BOOTSTRAP = 'bootstrap'
 
-/** Milliseconds for a process to be reachable, for all peers to begin, and for peers to write their last checkpoints. */
+/** Deadlines in milliseconds: for a process to be reachable, for all peers to begin, and for their last checkpoints. */
 const START_MS = 120_000
 const BEGIN_MS = 300_000
 const LEAVE_MS = 60_000
 
-/** For a run to end by itself after the last fault. */
+/** The deadline, in milliseconds, for a run to end by itself after the last fault. */
 const FINISH_MS = 300_000
 
 const POLL_MS = 100
 
 /** A bootstrap node and peers in processes of their own, each behind a proxy, that can be killed, replaced and started again. */
 export class ChaosSwarm {
-  /** By their places. */
+  /** The current peers, indexed by their places in the swarm. */
   readonly peers: ChaosPeer[] = []
-  /** Every process there has been. */
+  /** All processes that were started, including those that have ended. */
   readonly processes: PeerProcess[] = []
   readonly #components: Components
   readonly #init: ChaosSwarmInit
   readonly #proxies: LinkProxy[] = []
-  /** Those that were replaced too, and those that are to take a place. */
+  /** All peers, including those that were replaced and those that are about to take a place. */
   readonly #everybody: ChaosPeer[] = []
   #bootstrap: Omit<ChaosPeer, 'place'> | undefined
   #names = 0
@@ -71,7 +71,7 @@ export class ChaosSwarm {
     this.#init = init
   }
 
-  /** Useful work of all peers. */
+  /** The tokens of useful work that all peers have trained on. */
   get tokens(): number {
     return this.processes.reduce((sum, { tokens }) => sum + tokens, 0)
   }
@@ -106,20 +106,20 @@ export class ChaosSwarm {
     this.#bootstrap?.process.kill()
   }
 
-  /** Starts the process of a peer again, which has ended. */
+  /** Starts a new process for a peer. Call it only after the last one has ended. */
   async restart(peer: ChaosPeer): Promise<void> {
     peer.process = await this.#spawn(peer, peer.command)
   }
 
-  /** A new peer for a place, invited by one of the others. */
+  /** Creates a new peer for a place, with an invitation from one of the others. */
   async recruit(place: number, inviter: number, signal: AbortSignal): Promise<ChaosPeer> {
     return await this.#create(place, ['join', await this.#invitation(inviter, signal)])
   }
 
   /**
-   * Has all peers write their last checkpoints.
-   * @returns the directories of those that did in time
-   * @throws MurmurError `TIMED_OUT` if nobody did
+   * Lets all peers write their last checkpoints.
+   * @returns the directories of the peers that did so in time
+   * @throws MurmurError `TIMED_OUT` if none did
    */
   async finish(signal: AbortSignal): Promise<string[]> {
     const { finish } = this.#init
@@ -139,7 +139,7 @@ export class ChaosSwarm {
     throw new MurmurError({ code: 'TIMED_OUT', message })
   }
 
-  /** Ends whatever runs, at once. */
+  /** Ends all running processes at once. */
   async close(): Promise<void> {
     for (const process of this.processes) process.kill()
     for (const proxy of this.#proxies) proxy.close()
@@ -166,11 +166,12 @@ export class ChaosSwarm {
     return peer
   }
 
-  /** The bootstrap node, and a peer for when that is gone. */
+  /** Returns the addresses of the bootstrap node, and of a peer for when that node is gone. */
   async #introducers(): Promise<string[]> {
     const living = this.peers.filter(({ process }) => !process.doomed)
     const other = living[this.#components.random.integer(Math.max(1, living.length))]
     const known = [this.#bootstrap!.process, ...(other ? [other.process] : [])]
+    // A process that ended before it was reachable has no address to offer.
     const found = await Promise.all(known.map(({ invitations }) => invitations.promise.catch(() => [])))
     return found.flatMap(([address]) => address?.split(/[,#]/)[0] ?? [])
   }

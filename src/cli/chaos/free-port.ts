@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import { MurmurError } from '../../core/errors.ts'
 import type { Random } from '../../core/random.ts'
 
-/** Below the ports that systems give to outgoing connections, which would take that of a peer while it is down. */
+/** This range lies below the ports of outgoing connections, one of which could take a peer's port while it is down. */
 const PORTS = { first: 20_000, count: 12_000 }
 const ATTEMPTS = 100
 

@@ -13,14 +13,17 @@ interface Components {
   swarm: ChaosSwarm
 }
 
-/** Milliseconds of which a slow peer runs the first ones. */
+/** A slow peer runs only for the first `runs` of every `of` milliseconds. */
 const SLOW_PEER = { runs: 50, of: 200 }
 
 const SLOW_LINK = { latency: 150, rate: 250, loss: 0.02 }
 
 const DAY_MS = 86_400_000
 
-/** Milliseconds to wait for a checkpoint, an exchange or a hand-over in which a peer is to die; then it dies without. */
+/**
+ * How long to wait, in milliseconds, for the checkpoint, exchange or hand-over in which a peer is to die. After that it
+ * is killed anyway.
+ */
 const OCCASION_MS = 60_000
 
 /** Causes faults on a swarm. Every method resolves when the fault is over. */
@@ -31,7 +34,7 @@ export class Injector {
     this.#c = components
   }
 
-  /** @returns the peer that has to recover: the same one, or the one in its place */
+  /** Causes one fault. @returns the peer that has to recover: the same one, or its replacement */
   async inject({ kind, lasts, others }: Fault, peer: ChaosPeer, signal: AbortSignal): Promise<ChaosPeer> {
     const { swarm } = this.#c
     const acts: Record<FaultKind, () => Promise<unknown>> = {
@@ -128,7 +131,7 @@ export class Injector {
     process.disturb({ diskFull: false })
   }
 
-  /** A day ahead or back. */
+  /** Sets a peer's clock a day ahead or back while the fault lasts. */
   async #setClock({ process }: ChaosPeer, lasts: number, signal: AbortSignal): Promise<void> {
     process.disturb({ clockOffset: this.#c.random.next() < 0.5 ? DAY_MS : -DAY_MS })
     await this.#c.clock.sleep(lasts, signal)

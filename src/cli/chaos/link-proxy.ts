@@ -8,10 +8,12 @@ interface Components {
   sites: Pick<Sites, 'ofProxy' | 'callerOf'>
 }
 
-/** Connections that nobody announced. */
+/** The caller's name for connections that no process announced. */
 const STRANGER = 'stranger'
 
-/** The address at which others reach a process: forwards connections to it over links that can be slow or cut. */
+/**
+ * A proxy through which the others reach one process. It forwards their connections over links that can be slow or cut.
+ */
 export class LinkProxy {
   readonly #components: Components
   readonly #name: string

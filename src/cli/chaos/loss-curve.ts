@@ -12,7 +12,7 @@ export interface LossPoint {
 
 const EVERY_MS = 20_000
 
-/** The averaged model of a swarm at some moments. */
+/** Collects a swarm's averaged model at several moments of a run. */
 export class ModelSamples {
   readonly #samples: { tokens: number; mean: Float32Array }[] = []
 
@@ -39,8 +39,8 @@ export class ModelSamples {
 }
 
 /**
- * How much higher one curve is than another where both have seen the same tokens, as many as possible: relative, so 0.02 is 2%.
- * Losses between two points lie on a line.
+ * Returns how much higher a curve is than its baseline, at the most tokens that both have seen. The gap is relative, so
+ * 0.02 is 2%. Losses between two points are interpolated linearly.
  */
 export function lossGap(curve: readonly LossPoint[], baseline: readonly LossPoint[]): number {
   const tokens = Math.min(curve.at(-1)!.tokens, baseline.at(-1)!.tokens)

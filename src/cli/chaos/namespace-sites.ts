@@ -4,13 +4,16 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { Place, Sites } from './sites.ts'
 
-/** Few users have them in their path, and npm puts another program called `nft` into it. */
+/**
+ * The system's tools are run from these folders: few users have them in their path, and npm puts another program called
+ * `nft` into it.
+ */
 export const SYSTEM_PROGRAMS = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin' }
 
 /** Where all proxies listen. */
 const HUB = '10.77.0.1'
 
-/** Ports of the processes, and of the first proxy. */
+/** Every process listens on `PORT`, and the proxies on ports from `PROXY_PORT` on. */
 const PORT = 4001
 const PROXY_PORT = 20_000
 
@@ -24,17 +27,17 @@ table inet chaos {
 }`
 
 /**
- * Each process in a network namespace of its own: a cut link loses its packets, acknowledgements too, as a broken network does. For a
- * process that has its own network (`own-network.ts`).
+ * Runs each process in a network namespace of its own, so that a cut link loses its packets and acknowledgements, as a
+ * broken network does. Use it only in a process that has its own network (`own-network.ts`).
  */
 export class NamespaceSites implements Sites {
   readonly #directory: string
-  /** Numbers of the processes. */
+  /** The number of each process, by its name. */
   readonly #numbers = new Map<string, number>()
   /** How often each link is cut. */
   readonly #cut = new Map<string, number>()
 
-  /** @param directory new; gets a file for each namespace */
+  /** @param directory a folder that does not exist yet, and gets a file for each namespace */
   constructor(directory: string) {
     this.#directory = directory
     mkdirSync(directory)

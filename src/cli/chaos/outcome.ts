@@ -4,7 +4,7 @@ import type { ResourceTrend } from './resource-trend.ts'
 
 /** Result of `murmur chaos`: the last `--json` object. */
 export interface ChaosOutcome {
-  /** In the swarm at any time. */
+  /** The number of peers in the swarm at any time. */
   peers: number
   /** Faults that happened. */
   events: number
@@ -12,11 +12,14 @@ export interface ChaosOutcome {
   replaced: number
   /** Share of the faults that hit nobody but their target, which recovered. */
   survived: number
-  /** Validation loss of the averaged model, relative to that of the undisturbed run at equal tokens, minus 1. Absent without one. */
+  /**
+   * The averaged model's validation loss divided by the undisturbed run's at equal tokens, minus 1. Absent without such
+   * a run.
+   */
   lossGap?: number
-  /** Useful tokens for the same processor time, relative to the undisturbed run. Absent without one. */
+  /** Useful tokens for the same processor time, relative to the undisturbed run. Absent without such a run. */
   goodput?: number
-  /** From the end of a fault until its peer trained again; where its links had failed, until it averaged again. */
+  /** The time from the end of a fault until its peer trained again, or, if its links had failed, averaged again. */
   recoverSeconds: { p50: number; p95: number }
   /** Failed exchanges by reason, counted by those who began them. */
   exchangesLost: Record<string, number>

@@ -3,10 +3,10 @@ import { once } from 'node:events'
 import type { Interrupt } from '../interrupt.ts'
 import { RULES, SYSTEM_PROGRAMS } from './namespace-sites.ts'
 
-/** Set in a process that has a network of its own. */
+/** This environment variable is set in a process that has a network of its own. */
 const MARK = 'MURMUR_OWN_NETWORK'
 
-/** What `NamespaceSites` does. */
+/** A shell command that tries what `NamespaceSites` will do, to find out whether the system permits it. */
 const TRIAL = `site=$(mktemp) && trap 'umount "$site"; rm "$site"' EXIT && unshare --net="$site" true &&
   ip link add name trial type veth peer name eth0 netns "$site" && nsenter --net="$site" true && nft -f -`
 
@@ -25,8 +25,8 @@ export function inOwnNetwork(program: readonly string[]): string[] | undefined {
 }
 
 /**
- * Hands this command over to a process in a network of its own, and ends as that one does. Returns where there can be none, or this is that
- * process.
+ * Hands this command over to a process in a network of its own, and exits as that one does. Returns only if there can
+ * be no such network, or if this already is that process.
  */
 export async function moveToOwnNetwork(interrupt: Interrupt): Promise<void> {
   if (hasOwnNetwork()) return followStarter(interrupt)

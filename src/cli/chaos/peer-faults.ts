@@ -7,10 +7,10 @@ import { isMainThread } from 'node:worker_threads'
 // Runs inside each process of `murmur chaos`, before murmur does: it causes the faults that neither a signal nor a proxy can, and
 // reports what the process uses. murmur itself knows nothing of it.
 
-/** From the command to a process of its swarm. */
+/** A fault that the command tells a process of its swarm to cause in itself. */
 export type InnerFault = { diskFull: boolean } | { clockOffset: number } | { dieInCheckpoint: true }
 
-/** From a process to the command. */
+/** A message from a process of the swarm to the command. */
 export type Notice =
   | { type: 'dials'; from: number }
   | { type: 'usage'; processorMs: number; resident: number; heap: number; handles: number; connections: number }
@@ -53,7 +53,10 @@ function setClock(offset: number): void {
   Date.now = () => now() + offset
 }
 
-/** Files opened from now on fail to be written while `full`; with `deadly`, the process dies once a checkpoint is half written. */
+/**
+ * Patches the file system for faults. Files opened from now on fail to be written while `full` is set. With `deadly`,
+ * the process dies once a checkpoint is half written.
+ */
 async function replaceStorage(): Promise<{ full: boolean; deadly: boolean }> {
   const state = { full: false, deadly: false }
   const { open } = fs

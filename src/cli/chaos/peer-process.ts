@@ -28,10 +28,10 @@ export class PeerProcess {
   readonly invitations = Promise.withResolvers<readonly string[]>()
   readonly usage: Usage[] = []
   readonly exchanges: Record<string, number> = {}
-  /** When it last ended a step, and an exchange with another peer. */
+  /** When the process last ended a step, and (in the next field) an exchange with another peer. */
   steppedAt = Number.NEGATIVE_INFINITY
   exchangedAt = Number.NEGATIVE_INFINITY
-  /** Whether somebody means it to end. */
+  /** Whether the process is meant to end, so that its end is no loss. */
   doomed = false
   readonly #clock: Clock
   readonly #child: Child
@@ -52,7 +52,8 @@ export class PeerProcess {
     const companion = { url: COMPANION, onMessage }
     this.#child = spawnMurmur(args, line => this.#onLine(line as Line), { companion, launcher })
     this.ended = this.#child.ended
-    this.invitations.promise.catch(() => {}) // for those who wait for them
+    // Nobody may be waiting for the invitations. Whoever is still gets the rejection.
+    this.invitations.promise.catch(() => {})
     void this.ended.then(({ lastLine }) => this.invitations.reject(new Error(lastLine)))
   }
 
@@ -64,13 +65,13 @@ export class PeerProcess {
     return this.usage.at(-1)?.processorMs ?? 0
   }
 
-  /** Ends it at once; its work since the last checkpoint or exchange is lost. */
+  /** Ends the process at once. Its work since the last checkpoint or exchange is lost. */
   kill(): void {
     this.doomed = true
     this.#child.kill('SIGKILL')
   }
 
-  /** Counts the work of a killed process. */
+  /** Takes the steps that were lost with a killed process out of its useful work. */
   forgetLost(): void {
     this.#steps = this.#kept
   }

@@ -3,9 +3,11 @@ import type { Usage } from './peer-process.ts'
 
 /** What the processes of a swarm hold, and how it grows. Medians over the processes. */
 export interface ResourceTrend {
-  /** For which processes were watched, after their first minute. */
+  /** How long the processes were watched after their first minute. */
   minutes: number
-  /** Processes that were watched: for at least two minutes, and for half as long as the one that lived longest. */
+  /**
+   * How many processes count: those watched for at least two minutes, and for half as long as the longest-lived one.
+   */
   processes: number
   /** Resident bytes of the process. Systems also take back what a process seldom uses. */
   memory: Trend
@@ -17,17 +19,17 @@ export interface ResourceTrend {
 }
 
 interface Trend {
-  /** Median over the time that was watched: a process that ends closes what it has. */
+  /** The median over the watched time. The last value would mislead, since a process that ends closes what it has. */
   value: number
-  /** By least squares over the time that was watched. */
+  /** The growth per hour, fitted by least squares over the watched time. */
   perHour: number
 }
 
-/** Milliseconds in which a process fills its caches, and for which it must be watched after them. */
+/** The milliseconds in which a process fills its caches. It must then be watched for at least `LEAST_MS`. */
 const WARM_UP_MS = 60_000
 const LEAST_MS = 120_000
 
-/** Undefined where no process has lived long enough. */
+/** Summarises the processes' use of resources. Returns undefined if no process has lived long enough. */
 export function resourceTrend(histories: readonly (readonly Usage[])[]): ResourceTrend | undefined {
   const warm = histories.map(history => history.filter(({ at }) => at >= WARM_UP_MS))
   // Beside those that lived long, the others would only add noise.
@@ -50,7 +52,7 @@ export function resourceTrend(histories: readonly (readonly Usage[])[]): Resourc
 
 const span = (history: readonly Usage[]) => (history.at(-1)?.at ?? 0) - (history[0]?.at ?? 0)
 
-/** Of the line with the least squares. */
+/** Returns the slope of the least-squares line through the points. */
 function slope(points: readonly (readonly [x: number, y: number])[]): number {
   const mean = (pick: 0 | 1) => points.reduce((sum, point) => sum + point[pick], 0) / points.length
   const [meanX, meanY] = [mean(0), mean(1)]

@@ -27,7 +27,7 @@ import { Survival } from './survival.ts'
 
 export interface ChaosInit {
   specification: RunSpecification
-  /** The file of a model that is a module: absolute. */
+  /** The absolute path of the model's file, if the model is a module. */
   model?: string | undefined
   /** The file of a custom averaging rule. */
   rule?: string | undefined
@@ -36,12 +36,12 @@ export interface ChaosInit {
   minutes: number
   /** Seconds between two faults. */
   every: number
-  /** New and empty. */
+  /** A new and empty directory for the run. */
   directory: string
   /** What an undisturbed swarm achieved. @default trains one, if there is to be a comparison */
   baseline?: Achievement | undefined
   comparison: boolean
-  /** The run has a length, and all peers must end with one model. */
+  /** Whether the run has a length, so that all peers must end with one model. */
   finish: boolean
 }
 
@@ -81,7 +81,7 @@ export async function runChaos(context: CommandContext, init: ChaosInit): Promis
   throw new MurmurError({ code: 'NOT_SURVIVED', message, details: { ...outcome, problems } })
 }
 
-/** What lies between the processes of a swarm. */
+/** The links and sites between the processes of a swarm. */
 interface Surroundings {
   links: ShapedLinks
   callers: Callers
@@ -170,7 +170,7 @@ async function swarmInit(
   return { directory: folder, specificationPath, run, model, rule, data, peers, partitions, finish }
 }
 
-/** Measures a swarm that has begun to train. @param train resolves when it has trained enough */
+/** Measures a swarm that has begun to train. @param train resolves when the swarm has trained enough */
 async function achievementOf(
   { clock, signal, output }: CommandContext,
   swarm: ChaosSwarm,

@@ -3,11 +3,11 @@ import type { Random } from '../../core/random.ts'
 
 /** How a link is worse than the loopback interface. */
 export interface LinkQuality {
-  /** Milliseconds one way. */
+  /** The one-way latency, in milliseconds. */
   latency: number
-  /** Bytes a millisecond. */
+  /** The bandwidth, in bytes per millisecond. */
   rate: number
-  /** Share of packets lost. TCP sends them again, so that loss is delay. */
+  /** The share of packets that are lost. TCP sends them again, so that loss is delay. */
   loss: number
 }
 
@@ -21,14 +21,16 @@ const PACKET_BYTES = 1460
 /** Milliseconds after which Linux sends a lost packet again, at the least. */
 const RETRANSMISSION_MS = 200
 
-/** Heartbeats and questions come in smaller pieces; parameters in larger ones. */
+/** Pieces of this size or more are taken for parameters. Heartbeats and requests come in smaller ones. */
 const BULK_BYTES = 12 * 1024
 
 /** The links between the processes of a swarm as they are now: every piece of data waits here for as long as its link takes. */
 export class ShapedLinks {
   readonly #components: Components
   readonly #slow = new Map<string, LinkQuality>()
-  /** Links that carry nothing, from one process to another: how often they were cut, and what settles when all is mended. */
+  /**
+   * The links that carry nothing from one process to another: how often each was cut, and a promise for its mending.
+   */
   readonly #cut = new Map<string, { times: number; mended: PromiseWithResolvers<void> }>()
   readonly #watchers = new Set<(from: string, to: string) => void>()
 
@@ -36,13 +38,13 @@ export class ShapedLinks {
     this.#components = components
   }
 
-  /** All links of a process, both ways. */
+  /** Slows all links of a process in both directions, or restores them if `quality` is undefined. */
   slow(name: string, quality: LinkQuality | undefined): void {
     if (quality) this.#slow.set(name, quality)
     else this.#slow.delete(name)
   }
 
-  /** What one process sends to another does not arrive until `mend` was called as often. */
+  /** Holds back what one process sends to another, until `mend` has been called as often as this. */
   cut(from: string, to: string): void {
     const link = linkName(from, to)
     const cut = this.#cut.get(link) ?? { times: 0, mended: Promise.withResolvers<void>() }

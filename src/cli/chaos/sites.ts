@@ -7,7 +7,7 @@ import type { ShapedLinks } from './shaped-links.ts'
 /** An address where a process or a proxy listens. */
 export interface Place {
   host: string
-  /** 0: any. */
+  /** The port, or 0 for any free one. */
   port: number
 }
 
@@ -19,7 +19,7 @@ export interface Sites {
   ofProcess(name: string): Promise<Place & { launcher: readonly string[] }>
   /** The process that dialled a proxy; undefined for a stranger. */
   callerOf(socket: Socket): Promise<string | undefined>
-  /** What one process sends to another does not arrive until `mend` was called as often. */
+  /** Stops what one process sends to another from arriving, until `mend` has been called as often as this. */
   cut(from: string, to: string): void
   mend(from: string, to: string): void
 }
@@ -32,7 +32,7 @@ interface Components {
   links: ShapedLinks
 }
 
-/** All processes on the loopback interface: a cut link holds data back in the proxies. */
+/** Runs all processes on the loopback interface. A cut link holds data back in the proxies. */
 export class LoopbackSites implements Sites {
   readonly #components: Components
 

@@ -20,7 +20,7 @@ const HUNG_MS = 120_000
 
 const WATCH_MS = 1000
 
-/** After these, a peer has recovered when it has also averaged with another one. */
+/** After these faults, a peer counts as recovered only once it has also averaged with another one. */
 const LINK_FAULTS: ReadonlySet<Fault['kind']> = new Set(['slow-link', 'cut', 'deafen'])
 
 /** Lets faults happen to a swarm, each to a peer that no other fault concerns, and watches who recovers and who else is hit. */
@@ -45,7 +45,8 @@ export class Survival {
   async run(faults: readonly Fault[], signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
     const over = new AbortController()
-    const watching = this.#watch(AbortSignal.any([signal, over.signal])).catch(() => {}) // it ends with the last fault
+    // Watching ends by being aborted after the last fault, which is no failure.
+    const watching = this.#watch(AbortSignal.any([signal, over.signal])).catch(() => {})
     const begun = clock.now()
     const under: Promise<void>[] = []
     for (const fault of faults) {
@@ -57,7 +58,7 @@ export class Survival {
     await watching
   }
 
-  /** A process ended that nobody meant to end: it is started again, so that the others go on as before. */
+  /** Restarts a process that ended unexpectedly, so that the others go on as before. */
   onLoss(peer: ChaosPeer, { code, signal, lastLine }: ChildEnd): void {
     const how = signal ? `was killed by ${signal}` : `exited with code ${code}: ${lastLine}`
     this.#report(`${peer.name} ${how}${this.#aimed.has(peer.place) ? ', which its fault does not explain' : ''}`)

@@ -21,13 +21,14 @@ export interface OpenedSource {
   source: Source
   /** Metrics of the observer's own connections. */
   mesh?: Registry
-  /** The path, if it is no invitation. */
+  /** The run directory, unless the source is an invitation. */
   directory?: string
 }
 
 /**
- * What a run directory or an invitation leads to, started; stopped with `resources`.
- * @throws MurmurError `USAGE`, `STORAGE_FAILED`, `RECORD_INVALID`, `INVITATION_MALFORMED`, `PEER_UNREACHABLE`, `RUN_MISMATCH`
+ * Opens and starts the source that a run directory or an invitation leads to. It is stopped with `resources`.
+ * @throws MurmurError `USAGE`, `STORAGE_FAILED`, `RECORD_INVALID`, `INVITATION_MALFORMED`, `PEER_UNREACHABLE`,
+ * `RUN_MISMATCH`
  */
 export async function openSource(
   { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
@@ -66,12 +67,14 @@ export async function openSource(
   return { source, directory: where }
 }
 
-/** Between two rounds, or before the first, a site's directory has no records. */
+/**
+ * Whether a directory belongs to a run in training rounds. It has no records between two rounds, or before the first.
+ */
 async function hasRounds(path: string): Promise<boolean> {
   return (await readRounds(path)) !== undefined
 }
 
-/** Loads the schema of runs only for a directory that has a site's own files. */
+/** Reads a directory's training rounds. The schema of runs is loaded only if the directory has a site's own files. */
 export async function readRounds(
   path: string | undefined,
   reached?: readonly string[],
@@ -85,6 +88,7 @@ export async function readRounds(
 
 /** Says that a site has left, if it has. Loads the schema of runs only for a directory in which `murmur leave` was used. */
 export async function readDeparture(path: string | undefined): Promise<string | undefined> {
+  // A path that is no readable folder, such as a file of events, holds no record of a departure.
   if (path === undefined || !(await readdir(path).catch(() => [])).some(name => name.startsWith(LEFT_PREFIX)))
     return undefined
   return await (await import('../rounds/departure-text.ts')).departureText(path)
@@ -100,7 +104,10 @@ export async function severalRuns(
   return (await directory.runs()).length > 1 ? directory : undefined
 }
 
-/** Multiaddrs begin with a slash, as absolute paths do: what is there on the disk is a path. */
+/**
+ * Whether a text is an invitation. Multiaddrs begin with a slash, as absolute paths do, so what exists on disk is a
+ * path.
+ */
 async function isInvitation(text: string): Promise<boolean> {
   const { unwrapInvitation } = await import('../../run/access/invitation.ts')
   if (!/^\/(ip4|ip6|dns|dns4|dns6|dnsaddr|p2p|unix)\//.test(unwrapInvitation(text))) return false

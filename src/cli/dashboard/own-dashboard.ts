@@ -5,11 +5,14 @@ import { serveDashboard } from './serve.ts'
 
 export interface OwnDashboard {
   source: LiveSource
-  /** For the metrics of this process's own connections. */
+  /** The registry for the metrics of this process's own connections. */
   mesh: Registry
 }
 
-/** @param where the requested port, if any, and the address; see `openDashboard` */
+/**
+ * Serves a dashboard for the peers that this process runs, until `resources` are disposed of.
+ * @param where the requested port, if any, and the address to listen on
+ */
 export async function ownDashboard(
   { clock, output }: Pick<CommandContext, 'clock' | 'output'>,
   { asked, host }: { asked: number | undefined; host: string },

@@ -2,18 +2,18 @@ import type { SwarmState } from '../../dashboard/api/state.ts'
 import { formatCount } from '../format.ts'
 import { pad, type Span, span } from '../progress/line.ts'
 
-/** Peers beyond which a matrix can no longer be read. */
+/** The most peers in a matrix. With more, it can no longer be read. */
 const MOST_PEERS = 24
 
-/** Columns of a cell: at least enough for a count, at most the beginning of a name. */
+/** The least width of a cell, in columns, is enough for a count. The greatest shows the beginning of a name. */
 const LEAST_CELL = 6
 const MOST_CELL = 8
 const NAME = 10
 
 /**
- * Exchanges by pair: a row and a column for each peer, as many as fit, those with the most exchanges first; a cell
- * is the number that succeeded, with `!` where more than a tenth failed. Pure.
- * @param rows most lines, at least 4
+ * Renders the exchanges between pairs, with a row and a column for each peer that fits, the busiest first. A cell
+ * counts the successful exchanges, with `!` where more than a tenth failed. The function is pure.
+ * @param rows the most lines to use, at least 4
  */
 export function renderMatrix({ peers, edges }: SwarmState, columns: number, rows: number): Span[][] {
   // Stages pass micro-batches on, which are no exchanges.

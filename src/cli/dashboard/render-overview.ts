@@ -9,7 +9,7 @@ import { peerTable } from '../progress/peer-table.ts'
 import { tableWithin } from '../table.ts'
 
 const LABEL = 12
-/** Peers that are named for each measure, and for each kind of trouble. */
+/** How many peers are named for each measure, and for each kind of trouble. */
 const MOST_NAMED = 3
 
 const MEASURES: Record<Distribution['measure'], [title: string, outlier: string, format: (value: number) => string]> = {
@@ -21,7 +21,9 @@ const MEASURES: Record<Distribution['measure'], [title: string, outlier: string,
   partners: ['partners', 'isolated', String],
 }
 
-/** Wraps at spaces: the end of a caveat matters as much as its beginning. */
+/**
+ * Puts sentences after a label. They are wrapped rather than cut, since a caveat's end matters as much as its start.
+ */
 function labelled(label: string, sentences: readonly string[], columns: number): Span[][] {
   const line = new RegExp(`\\S.{0,${Math.max(20, columns - LABEL - 1)}}(?= |$)|\\S+`, 'g')
   return sentences

@@ -4,7 +4,7 @@ import { tableWithin } from '../table.ts'
 
 const TITLES = ['run', 'state', 'steps', 'validation loss', 'started (UTC)', 'took', 'peers', 'trained on', 'name']
 
-/** The runs of a directory as a table, the newest first, with as many columns as fit. Pure. */
+/** Renders the runs of a directory as a table, the newest first, with as many columns as fit. The function is pure. */
 export function renderRuns({ runs }: RunList, columns: number): string[] {
   return tableWithin(columns, TITLES, runs.map(cells))
 }

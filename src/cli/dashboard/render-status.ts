@@ -13,7 +13,7 @@ import { renderMatrix } from './render-matrix.ts'
 import { caveatLines, notablePeers, overviewLines } from './render-overview.ts'
 
 export interface StatusRenderOptions {
-  /** Width and height; nothing rendered exceeds them. */
+  /** The available width. Nothing rendered exceeds this width or the height in `rows`. */
   columns: number
   rows: number
   paint: Paint
@@ -24,16 +24,19 @@ const VALUE = 10
 const NOTE = 21
 const MOST_ALERTS = 5
 
-/** Lines of an exchange matrix of two peers and how many more there are. */
+/** The lines that the smallest exchange matrix needs: one of two peers, and a count of the others. */
 const LEAST_MATRIX = 4
 
-/** Curves get what is left of a line, up to this. */
+/** Curves get what is left of a line, up to this many columns. */
 const WIDEST_CURVE = 60
 
-/** All or nothing: a share that never changes is not at the bottom. */
+/** The fixed range for curves of shares, so that a share that never changes is not drawn at the bottom. */
 const SHARE = [0, 1] as const
 
-/** A swarm as lines of text: the verdict, totals, alerts, curves, the peers, the exchange matrix. The most important first. Pure. */
+/**
+ * Renders a swarm as lines of text, the most important first: the verdict, totals, alerts, curves, the peers and the
+ * exchange matrix. The function is pure.
+ */
 export function renderStatus(
   run: RunInfo,
   state: SwarmState,
@@ -66,7 +69,9 @@ export function renderStatus(
   return fitLines(lines, upper.length, room).map(line => renderLine(line, columns, paint).trimEnd())
 }
 
-/** A matrix is shown or not, and lists as far as there is room; a last line counts what is missing. */
+/**
+ * Cuts the lines to the room. A matrix is shown whole or not at all, and a last line counts what is missing of lists.
+ */
 function fitLines(lines: readonly Span[][], upper: number, room: number): readonly Span[][] {
   if (lines.length <= room) return lines
   const shown = Math.max(1, Math.min(upper, room - 1))
@@ -121,7 +126,7 @@ function failedLines({ sources }: RunInfo): Span[][] {
   ]
 }
 
-/** Bytes have a curve of their own. */
+/** Renders the run's cost without its bytes, which have a curve of their own. */
 function costLines({ totals: { cost, unit } }: SwarmState): Span[][] {
   return cost ? [[span('cost'.padEnd(LABEL + 1), 'faint'), span(costText({ ...cost, bytesPerToken: null }, unit))]] : []
 }

@@ -8,9 +8,9 @@ import type { CommandContext } from '../command.ts'
 import { version } from '../version.ts'
 
 export interface ServeOptions {
-  /** Undefined is the usual one. */
+  /** The port to listen on. Undefined means the default port. */
   port?: number
-  /** Takes any free port if that one is taken. */
+  /** Whether to use any free port if `port` is taken. */
   anyPort: boolean
   host: string
   /** Metrics of this process's own connections. */
@@ -20,7 +20,7 @@ export interface ServeOptions {
 interface ServedDashboard {
   url: string
   port: number
-  /** For other machines, if it listens on all addresses. */
+  /** The URL for other machines, if the server listens on all addresses. */
   remoteUrl?: string
   show: Dashboard['show']
 }

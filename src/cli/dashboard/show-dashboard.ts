@@ -7,7 +7,7 @@ import { openSource, readRounds, severalRuns } from './open-source.ts'
 import { serveDashboard } from './serve.ts'
 
 export interface ShowDashboardInit {
-  /** Undefined is the usual one, or any free one if that is taken. */
+  /** The port to listen on. Undefined means the default port, or any free one if that is taken. */
   port?: number
   host: string
   /** Seconds to wait for the run of an invitation. */
@@ -52,13 +52,18 @@ export async function showDashboard(
     opened = next.move()
   }
   while (source && directory !== undefined && !signal.aborted) {
+    // The sleep rejects only when the signal fires, which ends this loop.
     await context.clock.sleep(ROUNDS_MS, signal).catch(() => {})
-    if (!signal.aborted) await look(source, directory).catch(() => {}) // its files are being moved
+    // The directory's files may be being moved for a new training round. The next look will do.
+    if (!signal.aborted) await look(source, directory).catch(() => {})
   }
   if (!signal.aborted) await once(signal, 'abort')
 }
 
-/** It stays ready after the run has ended: the page then shows its history, which a restart would lose. */
+/**
+ * Derives the server's health from its sources. It stays ready after the run has ended, because the page then shows the
+ * run's history, which a restart would lose.
+ */
 function healthOf(sources: ReturnType<Source['sources']>): Health {
   if (sources.some(({ problem }) => problem !== null)) return { status: 'broken', live: false, ready: false }
   const ready = !sources.some(({ state }) => state === 'connecting')

@@ -59,7 +59,7 @@ export async function showStatus(
   await repeat(async () => withDeparture(await look(), await readDeparture(directory)), watch, context)
 }
 
-/** The records of a site that has left look like those of one that was interrupted. */
+/** Adds that a site has left, because its records look like those of a site that was interrupted. */
 function withDeparture(look: Look, departure: string | undefined): Look {
   if (!departure) return look
   return {
@@ -81,7 +81,7 @@ async function showRuns(directory: RunsDirectory, watch: boolean, context: Comma
 }
 
 interface Look {
-  /** For --json. */
+  /** The object that `--json` prints. */
   value: (SwarmState | RunList) & { left?: true }
   lines(columns: number, rows: number): string[]
 }
@@ -110,7 +110,9 @@ async function repeat(
   }
 }
 
-/** Records are indexed, so that totals are those of the whole run; a swarm is observed for as long as asked. */
+/**
+ * Waits until records are indexed, so that totals cover the whole run, or until a swarm was observed as long as asked.
+ */
 async function untilWhole(
   { source }: RunView,
   listenMs: number,

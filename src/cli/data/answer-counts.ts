@@ -5,10 +5,13 @@ import { openRedactor } from '../../compute/data/personal/open-redactor.ts'
 import { withPlaceholders } from '../../compute/data/personal/redactor.ts'
 import { isPersonal } from '../../core/personal-details.ts'
 
-/** More or longer answers are no labels, and may rightly differ for one prompt. Only so many prompts are remembered. */
+/**
+ * Limits for counting answers. More or longer answers are not labels, and may rightly differ for one prompt. `prompts`
+ * bounds the memory, and `named` the length of a warning.
+ */
 const MOST = { answers: 200, characters: 100, prompts: 1_000_000, named: 5 }
 
-/** A typing error is this many times rarer than the label that was meant. */
+/** A typing error is taken to be at least this many times rarer than the label that was meant. */
 const RARER = 4
 
 export interface AnswerCount {
@@ -81,7 +84,7 @@ async function* lastAnswers(
   }
 }
 
-/** @param answers the commonest first */
+/** Warns of answers that are spelled almost alike. @param answers the counted answers, the commonest first */
 function twinWarnings(answers: readonly AnswerCount[]): string[] {
   const twins = [...Map.groupBy(answers, each => answers.find(usual => isTwin(usual, each))).values()].filter(
     group => group.length > 1,
@@ -93,7 +96,7 @@ function twinWarnings(answers: readonly AnswerCount[]): string[] {
     : []
 }
 
-/** Signs stay, since A+ is not A-, nor -1 the same as 1. */
+/** Normalises an answer for comparison. Signs stay, since A+ is not A-, nor -1 the same as 1. */
 const folded = (text: string): string =>
   text
     .normalize('NFKD')

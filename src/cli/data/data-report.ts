@@ -22,7 +22,7 @@ import { withLabelDefault, withReading } from '../../run/own-data/site-data.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { type AnswerCount, countAnswers } from './answer-counts.ts'
 
-/** Tokens that are shown of a document. */
+/** How many tokens of a document are shown. */
 const SHOWN_TOKENS = 200
 
 /** The `--json` object of `murmur data`. */
@@ -31,29 +31,32 @@ export interface DataReport {
   tokenizer: string
   files: { path: string; format: string; schema?: string; fields?: Columns; count: number }[]
   skipped: SkippedFile[]
-  /** Examples or documents, without those that are skipped. */
+  /** The number of examples or documents, without those that are skipped. */
   count: number
   /** Records that are skipped, or in a split that serves neither training nor validation. */
   unused: number
-  /** If examples end in a small set of answers: the commonest first. */
+  /** The counts of the answers, the commonest first, if the examples end in a small set of them. */
   answers?: AnswerCount[] | undefined
   tokens: number
-  /** Tokens that the loss counts. */
+  /** The number of tokens that the loss counts. */
   trainedTokens: number
-  /** Of an example or document, in tokens. */
+  /** The distribution of the examples' or documents' lengths, in tokens. */
   lengths: { min: number; median: number; p95: number; max: number }
   /** Tokens beyond which examples are skipped or shortened. Null if no model was named; absent for documents. */
   context?: number | null
-  /** In training and validation data. */
+  /** The personal details in the training and validation data. */
   personalDetails: { found: DetailCount[]; replaced: boolean }
   warnings: string[]
-  /** The first ones. */
+  /** The first examples or documents. */
   samples: { tokens: number[]; spans: { text: string; trained: boolean }[] }[]
 }
 
 interface ReportInit extends OwnData {
   show: number
-  /** Else the default model's context says nothing about the user's run, and no example counts as too long. */
+  /**
+   * Whether the user named a model. If not, the default model's context says nothing about the user's run, and no
+   * example counts as too long.
+   */
   hasModel: boolean
   /** `data.fields`, if this user wrote it. */
   ownFields?: Fields | undefined
@@ -71,7 +74,11 @@ interface Contents {
   details?: DetailCount[] | undefined
 }
 
-/** @param specification with the hashes of its files. @throws MurmurError as training on the same files would */
+/**
+ * Reads data as training would, and describes it for `murmur data`.
+ * @param specification the run, with the hashes of its files
+ * @throws MurmurError as training on the same files would
+ */
 export async function reportData(specification: RunSpecification, init: ReportInit): Promise<DataReport> {
   const { data, base, teacher } = specification
   if (data.kind !== 'text')
@@ -131,7 +138,9 @@ export async function reportData(specification: RunSpecification, init: ReportIn
 const detailWarnings = ({ found, replaced }: DataReport['personalDetails']): string[] =>
   !replaced && found.some(({ kind }) => isPersonal(kind)) ? [`The data holds personal details. ${REDACT_ADVICE}`] : []
 
-/** Only a base's tokenizer can tell which examples are too long, so without one the preview counts those at risk. */
+/**
+ * Warns of examples that may be too long. Only a base's tokenizer can tell, so without one this counts those at risk.
+ */
 function lengthWarnings(sizes: readonly number[]): string[] {
   const long = sizes.filter(size => size - 1 > TUNING_CONTEXT.examples).length
   if (long === 0) return []
@@ -140,7 +149,7 @@ function lengthWarnings(sizes: readonly number[]): string[] {
   ]
 }
 
-/** Labelled texts are documents only without a base. */
+/** Tells the user if these documents would be examples with a base. Labelled texts are documents only without one. */
 function baseHint({ files }: TextFiles, { settings }: TextInput): string[] {
   const { schema, ignored = [] } = files[0]!
   const tuned = schema && schemaOf([schema.columns.text!, ...ignored], { trainLabels: true, ...settings })

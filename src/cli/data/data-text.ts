@@ -12,6 +12,7 @@ const MOST_ANSWERS = 12
 const MOST_PLACES = 3
 const MOST_CHARACTERS = 400
 
+/** Renders the report of `murmur data` for people. */
 export function dataText(report: DataReport, paint: Paint): string {
   const { content, files, lengths, warnings, samples, unused, answers, context } = report
   const rows = files

@@ -16,7 +16,10 @@ const readingIn = ({ set }: EvaluationOptions): TextInput['settings'] => reading
 export const evaluationData = (checkpoint: RunCheckpoint, options: EvaluationOptions): Promise<SiteData> =>
   checkpointData(checkpoint, { ...options, reading: readingIn(options) })
 
-/** Undefined if the user names no files of examples. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
+/**
+ * Finds the examples on which to evaluate. Returns undefined if the user names no files of examples. @throws
+ * MurmurError `CORPUS_MISSING`, `DATA_INVALID`
+ */
 export async function examplesToEvaluate(
   checkpoint: RunCheckpoint | undefined,
   options: EvaluationOptions,

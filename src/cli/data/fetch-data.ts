@@ -13,7 +13,7 @@ export async function fetchData(context: FetchingContext, paths: readonly string
   return local
 }
 
-/** Every command gets `--data` and `--validation` as local paths. */
+/** Wraps a runner so that every command gets `--data` and `--validation` as local paths. */
 export function withLocalData(runner: Runner): Runner {
   return run =>
     runner(async (...[context, options, ...args]: Parameters<typeof run>) => {

@@ -7,7 +7,7 @@ import { divisionOf } from '../../run/specification/division.ts'
 import { type CommandContext, commandName } from '../command.ts'
 import type { ComputeOptions } from '../compute-options.ts'
 
-/** The check stays on these if training ran there. After the others, the CPU's decoder is faster. */
+/** If training ran on one of these backends, the check runs there too. Otherwise the CPU's decoder is faster. */
 const ACCELERATED = ['pytorch', 'cuda', 'webgpu'] as const
 
 /** Tells a site how many of its details the model completes. Its peer has closed by now, so nobody waits for this or hears of it. */

@@ -6,8 +6,8 @@ import { parseSpecification } from '../../run/specification/parse.ts'
 type Reading = TextInput['settings']
 
 /**
- * What `--set` says about reading files, in a command that cannot change the run.
- * @param keys of `data` that the command takes
+ * Returns what `--set` says about reading files, in a command that cannot change the run.
+ * @param keys the keys of `data` that the command takes
  * @throws MurmurError `USAGE`, `SPECIFICATION_INVALID`
  */
 export function readingOf(keys: readonly (keyof Reading)[], set: readonly Override[] = []): Reading {

@@ -16,10 +16,10 @@ export const SITES: readonly string[] = [1, 2, 3].map(site => join(shippedExampl
 
 const TEST = join(shippedExamplesFolder, 'test.jsonl')
 
-/** It names the teams, so that the base has a fair chance. */
+/** The system message names the teams, so that the base has a fair chance. */
 const SYSTEM = 'Name the team: billing, network, travel, password, shipping, holiday, printer, building or hiring.'
 
-/** Test examples whose answers are shown. */
+/** How many test examples have their answers shown. */
 const SAMPLES = 6
 
 export function fineTuningSettings(): Override[] {

@@ -6,7 +6,7 @@ import { spawnMurmur } from '../swarm/child.ts'
 import { type SwarmInit, trainingArguments } from '../swarm/swarm.ts'
 import { parametersOf } from './measure.ts'
 
-/** Its name keeps its records out of the swarm's. */
+/** The lone peer's folder is hidden, which keeps its records out of the swarm's. */
 const FOLDER = '.alone'
 
 /**

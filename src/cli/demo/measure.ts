@@ -10,7 +10,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 export interface SwarmMeasurement {
   /** Validation loss of the mean of all peers' parameters, nats per token. */
   averaged: number
-  /** Of each peer's own parameters. */
+  /** The validation loss of each peer's own parameters. */
   perPeer: number[]
   /** Root mean square distance of the peers' parameters to their mean, as the dashboard shows it. */
   consensusDistance: number
@@ -22,9 +22,9 @@ export async function parametersOf(checkpoint: string): Promise<Float32Array> {
 
 export interface MeasuredRun {
   specification: RunSpecification
-  /** The file of a model that is a module: absolute. */
+  /** The absolute path of the model's file, if the model is a module. */
   model?: string | undefined
-  /** Of one of its peers, which keeps the run's tokenizer. */
+  /** The directory of one of the run's peers, which holds the run's tokenizer. */
   directory: string
 }
 

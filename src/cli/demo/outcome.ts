@@ -11,19 +11,19 @@ import { type DemoSamples, TEMPERATURE } from './sample.ts'
 
 /** Results of the swarm. The last `--json` object of the demo. */
 export interface DemoOutcome {
-  /** Peers that finished. */
+  /** The number of peers that finished. */
   peers: number
-  /** Of the model. */
+  /** The number of the model's parameters. */
   parameters: number
-  /** Trained on by all peers. */
+  /** The tokens that all peers together trained on. */
   tokens: number
-  /** From the start of the first process to the end of the last. */
+  /** The time from the start of the first process to the end of the last. */
   wallSeconds: number
-  /** Nats per token, of the mean of the peers' parameters and of each peer's own. */
+  /** The loss in nats per token, of the mean of the peers' parameters and of each peer's own. */
   validationLoss: {
     averaged: { start: number; end: number }
     perPeer: { start: number; end: number }[]
-    /** Of one more peer that trained as many steps at the same time, without the others. */
+    /** The loss of one more peer that trained as many steps at the same time, without the others. */
     alone?: { end: number }
   }
   /** Root mean square distance of the peers' parameters to their mean. */
@@ -33,7 +33,7 @@ export interface DemoOutcome {
   staleness: { p50: number; p95: number; max: number }
   bytesSent: { perPeer: number; perToken: number }
   tokensPerSecond: { perPeer: number; total: number }
-  /** Of the peers' wall time after warm-up, inside training steps. */
+  /** The share of the peers' wall time after warm-up that they spent in training steps. */
   trainingShare: number
   /** What the averaged model and the lone peer's write after the same prompt. */
   samples?: DemoSamples
@@ -72,7 +72,7 @@ export function outcomeOf(summaries: readonly PeerSummary[], measured: DemoMeasu
   }
 }
 
-/** The peers as they were before they took their mean, which is all that their checkpoints hold. */
+/** Restores the peers' figures from before they took their mean, since their checkpoints hold only that mean. */
 function beforeMean(end: SwarmMeasurement, summaries: readonly PeerSummary[]): SwarmMeasurement {
   const own = summaries.flatMap(({ finalMean }) => finalMean ?? [])
   if (own.length < summaries.length) return end
@@ -90,7 +90,7 @@ const ROUTES: Partial<Record<RunSpecification['averaging']['algorithm'], string>
   fragments: 'each peer publishes its parameters to its neighbours through gossipsub',
 }
 
-/** @param columns width of the terminal, if it is one */
+/** Renders the demo's results for people. @param columns the width of the terminal, if the output is one */
 export function outcomeText(
   outcome: DemoOutcome,
   { specification, directory }: { specification: RunSpecification; directory: string },

@@ -19,7 +19,7 @@ import { sampleTexts } from './sample.ts'
 
 export interface DemoInit {
   specification: RunSpecification
-  /** The file of a model that is a module: absolute. */
+  /** The absolute path of the model's file, if the model is a module. */
   model?: string
   /** The file of a custom averaging rule. */
   rule?: string | undefined
@@ -28,27 +28,27 @@ export interface DemoInit {
   peers: number
   /** See `SwarmInit`. */
   parts?: readonly string[] | undefined
-  /** Also trains one more peer alone. */
+  /** Whether to also train one more peer alone. */
   compare: boolean
   dashboard: DashboardOption
   /** See `SwarmInit`. */
   web?: number
-  /** New and empty. */
+  /** A new and empty directory for the run. */
   directory: string
 }
 
 interface TrainedDemo {
   finished: PeerEnd[]
-  /** Their parameters before the first step. */
+  /** The peers' parameters before the first step. */
   first: Float32Array[]
-  /** Those of the lone peer after the last. */
+  /** The lone peer's parameters after its last step. */
   alone: Float32Array | undefined
   wallSeconds: number
   /** Shows the scores on the open dashboard, and stores them for replays. */
   recordComparison(scores: Omit<DemoComparison, 'model'>): Promise<void>
 }
 
-/** @param resources keep the dashboard open */
+/** Trains the demo's swarm. @param resources hold the dashboard open until they are disposed of */
 export async function trainDemo(
   context: CommandContext,
   init: DemoInit,
@@ -147,6 +147,7 @@ export async function trainDemo(
   return { finished, first, alone, wallSeconds, recordComparison }
 }
 
+/** Runs `murmur demo`: trains a local swarm, then evaluates its averaged model and prints the results. */
 export async function runDemo(context: CommandContext, init: DemoInit): Promise<void> {
   const { output, signal } = context
   const { specification, model } = init

@@ -7,7 +7,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 
 const TOKENS = 100
 
-/** Lower than generate's: after so few steps, the less probable tokens rarely continue a word. */
+/** The temperature is lower than `generate`'s: after so few steps, the less probable tokens rarely continue a word. */
 export const TEMPERATURE = 0.6
 
 /** What models write after the same prompt. */
@@ -18,8 +18,8 @@ export interface DemoSamples {
 }
 
 /**
- * Lets the run's model continue a sentence, with the swarm's averaged parameters and a lone peer's.
- * @param checkpoint any of the run
+ * Lets the run's model continue a sentence, with the swarm's averaged parameters and with a lone peer's.
+ * @param checkpoint any checkpoint of the run
  * @returns undefined for a model that writes no text
  */
 export async function sampleTexts(

@@ -17,7 +17,10 @@ export function partsOf(specification: RunSpecification): string[] | undefined {
   return experts ? Array.from({ length: experts }, (_, index) => expertName(index)) : undefined
 }
 
-/** Peers hold different parameters, so there is no mean to evaluate: the figures are their own. */
+/**
+ * Runs the demo on a split model. Its peers hold different parameters, so there is no mean to evaluate, and the figures
+ * are the peers' own.
+ */
 export async function runSplitDemo(context: CommandContext, init: DemoInit): Promise<void> {
   const { output } = context
   await using resources = new AsyncDisposableStack()

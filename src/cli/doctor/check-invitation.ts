@@ -6,7 +6,7 @@ import { examineAddress, examineInvitation } from './examine-invitation.ts'
 import { explainAddress, explainInvitation } from './explain-invitation.ts'
 import type { Finding } from './finding.ts'
 
-/** `murmur doctor <invitation or URL>`. @throws MurmurError as `join` would, after printing the findings */
+/** Runs `murmur doctor <invitation or URL>`. @throws MurmurError as `join` would, after printing the findings */
 export async function checkInvitation(
   { output, signal }: CommandContext,
   text: string,

@@ -17,14 +17,14 @@ import { measureLink } from '../../peer/training/resources/measure-link.ts'
 import type { MeasuredLink } from '../../peer/training/resources/resources-protocol.ts'
 import { addressesOf, type Invitation } from '../../run/access/invitation.ts'
 
-/** For each step: a dial, finding the run, connecting directly, measuring. */
+/** The deadline in milliseconds for each step: a dial, finding the run, connecting directly and measuring. */
 const STEP_MS = 15_000
 const STUN_MS = 3_000
 const POLL_MS = 100
 
 export interface AddressReport {
   address: string
-  /** Why it does not answer; absent if it does. */
+  /** Why the address does not answer; absent if it does. */
   problem?: string
   /** The step that failed. */
   step?: ConnectStep
@@ -33,12 +33,12 @@ export interface AddressReport {
 
 export interface MemberReport {
   peer: PeerId
-  /** The name of its run. */
+  /** The name of the member's run. */
   run: string
   path: NetworkPath
   /** What keeps the path relayed, as far as this side can tell. */
   obstacle?: 'library' | 'stun' | 'nat' | 'proxy' | 'front'
-  /** Absent if the peer takes no measurements, as while it starts. */
+  /** The measured link. Absent if the peer takes no measurements, as while it starts. */
   link?: MeasuredLink
 }
 
@@ -67,12 +67,12 @@ export async function examineInvitation(invitation: Invitation, signal: AbortSig
   }
 }
 
-/** The findings give the details and remedies. */
+/** Creates a short error for an unreachable run. The findings give the details and remedies. */
 function unreachable(message: string, cause?: unknown): MurmurError {
   return new MurmurError({ code: 'PEER_UNREACHABLE', message, cause })
 }
 
-/** With a transport of its own: a shared one would reuse its connection to the same peer. */
+/** Dials one address with a transport of its own, because a shared one would reuse its connection to the same peer. */
 export async function examineAddress(address: string, signal: AbortSignal): Promise<AddressReport> {
   const transport = await libp2pTransport({ listen: [], neighbours: 0, relay: { holePunching: false } })
   try {
@@ -98,6 +98,7 @@ async function examineMember(invitation: Invitation, signal: AbortSignal): Promi
     const isDirect = (): boolean => transport.pathTo?.(peer) === 'direct'
     for (let ms = 0; !isDirect() && ms < STEP_MS; ms += POLL_MS) await systemClock.sleep(POLL_MS, signal)
     const obstacle = isDirect() ? undefined : await findObstacle(transport, peer, signal)
+    // A peer that takes no measurements is still reachable, so the report only lacks the link.
     const link = await withDeadline(systemClock, STEP_MS, 'measuring', signal, until =>
       measureLink({ transport, clock: systemClock }, peer, until),
     ).catch(() => undefined)

@@ -3,11 +3,11 @@ export interface Finding {
   name: string
   /** `missing`: absent and optional. `problem`: present but broken, or absent and required. */
   status: 'ok' | 'missing' | 'problem'
-  /** What was found, or why it does not work. One line. */
+  /** One line that says what was found, or why it does not work. */
   found: string
-  /** How to fix it. */
+  /** How to fix the problem. */
   remedy?: string
-  /** Training is impossible without it. */
+  /** Whether training is impossible without the thing that was checked. */
   essential?: boolean
 }
 

@@ -14,7 +14,7 @@ export const INSTALL_COMMANDS = {
   tensorflow: 'npm install --no-save --save-prod @tensorflow/tfjs-node-gpu',
 }
 
-/** Where those commands work. For a global installation that is never the current directory. */
+/** The folder in which the suggested commands work. For a global installation that is never the current directory. */
 const project = resolve(runtimeFolder() ?? 'node_modules/onnxruntime-node', '../..')
 
 const remedies: Readonly<Record<BuiltInBackend, string>> = {

@@ -8,7 +8,7 @@ import type { Finding, Probe } from './finding.ts'
 const LITTLE_MEMORY = 1e9
 const LITTLE_DISK = 1e9
 
-/** Cores, memory and the disk of the current folder. */
+/** Reports the cores, the memory and the disk of the current folder. */
 export const probeMachine: Probe = async () => {
   const cores = availableParallelism()
   const model = cpus()[0]?.model.trim() ?? 'unknown processor'

@@ -12,7 +12,7 @@ const MDNS = { address: '224.0.0.251', port: 5353 }
 /** Whether peers can listen, and can discover each other on the local network. */
 export const probeNetwork: Probe = async signal => [await tcp(signal), await multicast(signal), await ice(), ...proxy()]
 
-/** Reads the setting, and connects to nothing. */
+/** Reports the proxy setting, without connecting to anything. */
 function proxy(): Finding[] {
   try {
     const server = configuredProxy(process.env)

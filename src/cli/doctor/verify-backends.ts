@@ -9,7 +9,7 @@ import type { Finding } from './finding.ts'
 const TRIALS = new URL('../../compute/trainer/trial-steps', import.meta.url)
 const DEADLINE_MS = 300_000
 
-/** Leaves room for TF32, in which NVIDIA GPUs round the factors of each product to about 5e-4. */
+/** The tolerance leaves room for TF32, in which NVIDIA GPUs round the factors of each product to about 5e-4. */
 const TOLERANCE = 1e-2
 
 /** Compares each working backend with `cpu`, one after the other so that they do not slow each other down. */

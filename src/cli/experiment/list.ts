@@ -9,10 +9,10 @@ interface Listed {
   question: string
   /** What is compared, in the order of the report. */
   arms: readonly string[]
-  /** "0%, 10%, 30% downtime", "one peer as fast as the others, 5 times slower" */
+  /** The conditions in words, such as "0%, 10%, 30% downtime". */
   conditions: readonly string[]
   cells: number
-  /** Estimated, for all cells on this machine as busy as it is now. */
+  /** The estimated time for all cells, on this machine as busy as it is now. */
   seconds: number
 }
 
@@ -61,7 +61,7 @@ function render(listed: readonly Listed[], parallel: number, columns: number): s
   ]
 }
 
-/** "20 min": an estimate has one digit, two above ten. */
+/** Formats an estimate, such as "20 min", with one significant digit, or two from ten on. */
 function roughly(seconds: number): string {
   const [value, unit] = seconds < 90 ? [seconds, 's'] : seconds < 5400 ? [seconds / 60, 'min'] : [seconds / 3600, 'h']
   return `${Number(value.toPrecision(value < 10 ? 1 : 2))} ${unit}`

@@ -162,21 +162,22 @@ function environmentOf(settings: Settings, { seed, samples }: CellInit): NodeJS.
   }
 }
 
-/** An arm that names no averaging has the default, not the script's. */
+/** Returns the settings of an arm's run. An arm that names no averaging gets the default, not the script's. */
 function armSettings({ program, run, rule }: Settings, samples: number): Record<string, unknown> {
   const { steps: _, ...stated } = program!.settings
   const pinned = rule && { averaging: run.averaging }
   return { averaging: {}, evaluation: { every: Math.ceil(run.steps! / samples) }, ...stated, ...pinned }
 }
 
-/** Undefined until the site has logged it. */
+/** Returns the number of parameters, or undefined until the site has logged it. */
 async function modelSize({ directory }: SitePlace): Promise<number | undefined> {
   for await (const event of eventsOf(runPaths(directory).events)) if (event.type === 'trainer') return event.parameters
   return undefined
 }
 
-/** 0 if the end of the site's log has no step; undefined without a log. */
+/** Returns a site's latest step: 0 if the end of its log has none, and undefined if there is no log. */
 async function latestStep({ directory }: SitePlace): Promise<number | undefined> {
+  // A site that is still starting has no log yet.
   await using file = await open(runPaths(directory).events).catch(() => undefined)
   if (!file) return undefined
   const position = Math.max(0, (await file.stat()).size - LOG_TAIL)

@@ -2,21 +2,21 @@ import type { ExperimentProgress } from '../../experiment/recorded-cells.ts'
 import { formatDuration, formatPercent } from '../format.ts'
 import { textWidth, truncate } from '../progress/line.ts'
 
-/** Columns. */
+/** The greatest width of the progress bar, in columns. */
 const LONGEST_BAR = 30
 const LONGEST_NAME = 70
 
 /** Milliseconds over which the speed is measured: other programs come and go. */
 const RECENT_MS = 5 * 60_000
-/** Least share of the work before an estimate. */
+/** The share of the work that must be done before the time left is estimated. */
 const FIRST_SHARE = 0.01
 
-/** The time left of an experiment, from the speed of the last minutes. */
+/** Estimates the time left of an experiment from the speed of the last minutes. */
 export class TimeLeft {
-  /** Milliseconds of the clock, and the share of the work that this start had done. */
+  /** Recent samples of the clock, each with the share of the work that this invocation had done by then. */
   readonly #seen: { at: number; share: number }[] = []
 
-  /** Milliseconds left; undefined while too little is done to know. */
+  /** Records the progress, and returns the milliseconds left, or undefined while too little is done to know. */
   after({ done, reused }: Pick<ExperimentProgress, 'done' | 'reused'>, now: number): number | undefined {
     const share = done - reused
     const latest = this.#seen.at(-1)

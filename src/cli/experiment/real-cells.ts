@@ -142,7 +142,7 @@ async function removeOldCheckpoints(folder: string): Promise<void> {
   for (const { name } of older) await rm(join(folder, name), { force: true })
 }
 
-/** Writes a checkpoint for every sample, and keeps all of them until they are measured. */
+/** Returns a cell's run, which writes a checkpoint for every sample and retains them all until they are measured. */
 function specificationOf({ run }: Settings, { seed, samples }: CellInit): RunSpecification {
   const { steps = 0 } = run
   const every = Math.ceil(steps / Math.min(samples, MOST_CHECKPOINTS - 2))

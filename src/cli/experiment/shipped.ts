@@ -39,7 +39,7 @@ export async function loadExperiment(nameOrPath: string, overrides: readonly Ove
   return await readExperiment(text, path === nameOrPath ? path : `${nameOrPath}.yaml`, overrides)
 }
 
-/** Names at most two fifths of the letters away, as for keys of a specification. */
+/** Suggests a name that differs in at most two fifths of the letters, as is done for keys of a specification. */
 function suggestion(name: string, names: readonly string[]): string {
   const near = closest(name.toLowerCase(), names)
   return distance(name.toLowerCase(), near) <= Math.ceil(name.length * 0.4) ? ` (did you mean ${near}?)` : ''

@@ -57,7 +57,7 @@ function row({ arm, seed, lossByTokens, lossByTime, duration, toTarget, within }
   ]
 }
 
-/** NaN for curves that do not overlap in time. */
+/** Formats a relative difference, which is NaN for curves that do not overlap in time. */
 function share(relative: number): string {
   return Number.isNaN(relative) ? '-' : formatPercent(relative)
 }

@@ -6,7 +6,7 @@ import type { Program } from '../../experiment/specification/experiment.ts'
 
 /** Milliseconds between SIGTERM and SIGKILL. */
 const GRACE_MS = 15_000
-/** Characters of its error output that are kept for the message. */
+/** How many characters of a site's error output are retained for the message. */
 const TAIL = 400
 
 /**

@@ -7,7 +7,8 @@ import { loadIdentity, peerIdOf } from '../../network/libp2p/identity.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 
 /**
- * Topologies place peers by the order of their ids. With ascending ones, site n is node n of the graph in every arm.
+ * Gives the sites ascending peer ids. Topologies place peers by the order of their ids, so site n is then node n of the
+ * graph in every arm.
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function orderIdentities(directories: readonly string[]): Promise<void> {
@@ -33,6 +34,7 @@ const startSchema = z.object({
 export async function readStarts(directories: readonly string[]): Promise<Pick<CellOutcome, 'start' | 'data'>> {
   const read = async (directory: string) =>
     startSchema.parse(JSON.parse(await readFile(join(directory, 'start.json'), 'utf8')))
+  // Only the Python client writes this file, so it may be missing.
   const starts = await Promise.all(directories.map(directory => read(directory).catch(() => undefined)))
   const [first] = starts
   return {

@@ -15,7 +15,9 @@ export class SlowLinks implements Disposable {
   readonly #servers: Server[] = []
   readonly #sockets = new Set<Socket>()
 
-  /** @param callerOf the site that has sent its first bytes from a port; its connections share its bandwidth */
+  /**
+   * @param callerOf finds the site that has sent its first bytes from a port. A site's connections share its bandwidth.
+   */
   constructor(links: Links, callerOf: (port: number) => Promise<string>) {
     this.#callerOf = callerOf
     this.#network = {
