@@ -593,6 +593,116 @@ export function decodeFloat16(bytes: usize, into: usize, count: i32): i32 {
   return -1
 }
 
+/** Values and bytes of a block of the rotated code. */
+const ROTATED: i32 = 64
+const ROTATED_BYTES: usize = 50
+/** The upper 16 bits of 2^-100 and of 2^120. */
+const LEAST_SCALE: i32 = 0x0d80
+const MOST_SCALE: i32 = 0x7b80
+
+/** The first two rounds of a Hadamard transform, which stay within four values. */
+function mixLanes(values: v128, odd: v128, upper: v128): v128 {
+  const pairs = f32x4.add(v128.shuffle<f32>(values, values, 1, 0, 3, 2), v128.xor(values, odd))
+  return f32x4.add(v128.shuffle<f32>(pairs, pairs, 2, 3, 0, 1), v128.xor(pairs, upper))
+}
+
+/** Two more rounds, in place, among four vectors that lie `apart` bytes from each other. */
+function mixVectors(at: usize, apart: usize): void {
+  const a = v128.load(at)
+  const b = v128.load(at + apart)
+  const c = v128.load(at + 2 * apart)
+  const d = v128.load(at + 3 * apart)
+  v128.store(at, f32x4.add(f32x4.add(a, b), f32x4.add(c, d)))
+  v128.store(at + apart, f32x4.add(f32x4.sub(a, b), f32x4.sub(c, d)))
+  v128.store(at + 2 * apart, f32x4.sub(f32x4.add(a, b), f32x4.add(c, d)))
+  v128.store(at + 3 * apart, f32x4.sub(f32x4.sub(a, b), f32x4.sub(c, d)))
+}
+
+/** The last four rounds of a block's transform. */
+function mixBlock(block: usize): void {
+  for (let i: usize = 0; i < 256; i += 64) mixVectors(block + i, 16)
+  for (let i: usize = 0; i < 64; i += 16) mixVectors(block + i, 64)
+}
+
+/** Rounds 16 values to levels from 1 to 63, a byte each. */
+function sixBitLevels(values: usize, inverses: v128, rounders: v128, lowest: v128): v128 {
+  const a = v128.and(f32x4.add(f32x4.mul(v128.load(values), inverses), rounders), lowest)
+  const b = v128.and(f32x4.add(f32x4.mul(v128.load(values, 16), inverses), rounders), lowest)
+  const c = v128.and(f32x4.add(f32x4.mul(v128.load(values, 32), inverses), rounders), lowest)
+  const d = v128.and(f32x4.add(f32x4.mul(v128.load(values, 48), inverses), rounders), lowest)
+  return i8x16.narrow_i16x8_u(i16x8.narrow_i32x4_u(a, b), i16x8.narrow_i32x4_u(c, d))
+}
+
+/**
+ * See src/exchange/compression/int6.ts. `factors` are 64 signs, and have room for one more block behind them. Returns the index of the
+ * first block that cannot be encoded, or -1.
+ */
+export function encodeInt6(values: usize, blocks: i32, factors: usize, out: usize): i32 {
+  const work = factors + 4 * ROTATED
+  const odd = i32x4(0, signs, 0, signs)
+  const upper = i32x4(0, 0, signs, signs)
+  const shrink = f32x4.splat(0.015625)
+  const rounders = f32x4.splat(rounder + 32)
+  const lowest = i32x4.splat(lowestBytes)
+  const highest = i8x16.splat(<i8>0xc0)
+  for (let block = 0; block < blocks; block++) {
+    for (let i: usize = 0; i < 256; i += 16) {
+      const signed = f32x4.mul(v128.load(values + i), f32x4.mul(v128.load(factors + i), shrink))
+      v128.store(work + i, mixLanes(signed, odd, upper))
+    }
+    mixBlock(work)
+    let scale = (largestBits(work, ROTATED) >>> 16) + 1
+    if (scale > MOST_SCALE) return block
+    if (scale < LEAST_SCALE) scale = 0
+    store<u16>(out, scale)
+    const inverses = f32x4.splat(scale === 0 ? 0 : <f32>31 / reinterpret<f32>(scale << 16))
+    const last = sixBitLevels(work + 192, inverses, rounders, lowest)
+    for (let i = 0; i < 3; i++) {
+      const own = sixBitLevels(work + 64 * i, inverses, rounders, lowest)
+      v128.store(out + 16 * i, v128.or(own, v128.and(i8x16.shl(last, 6 - 2 * i), highest)), 2)
+    }
+    values += 4 * ROTATED
+    out += ROTATED_BYTES
+  }
+  return -1
+}
+
+/** Stores the values of 16 levels, after the first two rounds of the transform. */
+function storeLevels(into: usize, levels: v128, steps: v128, odd: v128, upper: v128): void {
+  const centred = i8x16.sub(levels, i8x16.splat(32))
+  const low = i16x8.extend_low_i8x16_s(centred)
+  const high = i16x8.extend_high_i8x16_s(centred)
+  v128.store(into, mixLanes(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_low_i16x8_s(low)), steps), odd, upper))
+  v128.store(into, mixLanes(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_high_i16x8_s(low)), steps), odd, upper), 16)
+  v128.store(into, mixLanes(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_low_i16x8_s(high)), steps), odd, upper), 32)
+  v128.store(into, mixLanes(f32x4.mul(f32x4.convert_i32x4_s(i32x4.extend_high_i16x8_s(high)), steps), odd, upper), 48)
+}
+
+/** See src/exchange/compression/int6.ts. Returns the index of the first block whose scale is invalid, or -1. */
+export function decodeInt6(bytes: usize, blocks: i32, factors: usize, into: usize): i32 {
+  const odd = i32x4(0, signs, 0, signs)
+  const upper = i32x4(0, 0, signs, signs)
+  const sixBits = i8x16.splat(63)
+  for (let block = 0; block < blocks; block++) {
+    const scale = <i32>load<u16>(bytes)
+    if (scale > MOST_SCALE) return block
+    const steps = f32x4.splat(reinterpret<f32>(scale << 16) / <f32>31)
+    let last = i8x16.splat(0)
+    for (let i = 0; i < 3; i++) {
+      const all = v128.load(bytes + 16 * i, 2)
+      storeLevels(into + 64 * i, v128.and(all, sixBits), steps, odd, upper)
+      last = v128.or(last, i8x16.shl(i8x16.shr_u(all, 6), 2 * i))
+    }
+    storeLevels(into + 192, last, steps, odd, upper)
+    mixBlock(into)
+    for (let i: usize = 0; i < 256; i += 16)
+      v128.store(into + i, f32x4.mul(v128.load(into + i), v128.load(factors + i)))
+    bytes += ROTATED_BYTES
+    into += 4 * ROTATED
+  }
+  return -1
+}
+
 /**
  * The first histogram counts magnitudes by their upper 16 bits, the second one those of a single bin by their lower 15.
  */

@@ -68,6 +68,8 @@ export interface Loops {
   correctInt8(received: number, sent: number, half: number, own: number, count: number): 0 | 1
   encodeFloat16(values: number, count: number, out: number): number
   decodeFloat16(bytes: number, into: number, count: number): number
+  encodeInt6(values: number, blocks: number, factors: number, out: number): number
+  decodeInt6(bytes: number, blocks: number, factors: number, into: number): number
   packMoments(first: number, second: number, count: number, squares: number, ratios: number): void
   unpackMoments(squares: number, ratios: number, count: number, first: number, second: number): number
   addSecondMoment(

@@ -25,7 +25,7 @@ export interface BlockFormat {
   loops?: { encode: LoopName<'encode'>; decode: LoopName<'decode'> }
 }
 
-type LoopName<Kind extends string> = Extract<keyof Loops, `${Kind}${string}`>
+type LoopName<Kind extends string> = Extract<keyof Loops, `${Kind}${'Int8' | 'Float16'}`>
 
 /**
  * A codec of blocks: the largest magnitude as a little-endian float32, then the values in units of it. A format must
