@@ -6,6 +6,7 @@ from pathlib import Path
 import emulated_device as emu
 import pytest
 import torch
+from torch.utils._python_dispatch import TorchDispatchMode
 
 from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.architecture import linear_layers, skeleton
@@ -173,6 +174,61 @@ def test_only_activations_adapter_and_gradients_leave_a_stage():
     both_ways = 4 * (4 * 64 * tokens) + sum(len(stage.adapter) for stage in pipeline)
     assert emu.rules.copied == {"cpu": both_ways + 8 * len(EXAMPLES), "emu": both_ways + 8 * (tokens + 2 * targets)}
     assert not through(pipeline, counts=False).any()
+
+
+def packed(pipeline, predicted=False):
+    """All examples in one pass, which holds their first five tokens once. Returns the adapter's gradient."""
+    first, last = pipeline
+    rests = [example["tokens"][5:] for example in EXAMPLES]
+    tokens, targets = ([token for rest in rests for token in rest[part]] for part in (slice(-1), slice(1, None)))
+    rows = [i for i, target in enumerate(targets) if target > 9]
+    fields = {
+        "slot": 0,
+        "trains": True,
+        "prefix": 5,
+        "sizes": [len(rest) - 1 for rest in rests],
+        "predicted": predicted,
+    }
+    output = last.ask("forward", first.ask("forward", tokens=[*range(5), *tokens], **fields).numpy(), **fields)
+    loss = {"rows": [5 + i for i in rows], "targets": [targets[i] for i in rows], "weight": 1 / 140}
+    gradient = first.ask("head", output.numpy(), trains=True, **loss)[:-2]
+    for stage in last, first:
+        gradient = stage.ask("backward", gradient.numpy(), slot=0, counts=True)
+    return torch.cat([stage.ask("collect") for stage in pipeline])
+
+
+class Operations(TorchDispatchMode):
+    count = 0
+
+    def __torch_dispatch__(self, operation, _, args=(), kwargs=None):
+        self.count += not operation.is_view
+        return operation(*args, **kwargs or {})
+
+
+def test_a_packed_pass_has_the_gradient_of_the_whole_model_and_about_its_operations():
+    whole, pipeline = Loaded(CPU), stages(CPU)
+    with Operations() as unsplit:
+        expected = whole.gradient()
+    with Operations() as staged:
+        for stage in pipeline:
+            stage.ask("set_adapter", stage.adapter)
+        found = packed(pipeline)
+    assert error(found, expected) < 1e-4
+    assert staged.count < 1.5 * unsplit.count
+
+
+@pytest.mark.parametrize("checkpointing", [False, True])
+def test_predicted_weights_serve_only_the_passes_that_ask_for_them(checkpointing):
+    """Recomputed blocks take the predicted weights again. Else the backward pass reads the adapter."""
+    expected, pipeline = Loaded(CPU).gradient(), stages(OLD)
+    for stage in pipeline:
+        stage.worker.model.plan.checkpointing = checkpointing
+        stage.ask("set_adapter", stage.adapter, predicted=True)
+        stage.ask("set_adapter", bytearray(len(stage.adapter)))
+    found = packed(pipeline, predicted=True)
+    assert found.any()
+    assert (error(found, expected) < 1e-4) == checkpointing
+    assert not packed(pipeline).any()
 
 
 def test_a_full_device_recomputes_the_micro_batches_in_flight(monkeypatch):

@@ -34,6 +34,7 @@ import { noteReach } from './reach-note.ts'
 import { notComparedText, reportText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
+import { stalenessText } from './staleness-text.ts'
 import {
   averagingText,
   continuationText,
@@ -105,6 +106,7 @@ export async function showPeer(
         )
         const [invitation] = listening.invitations
         if (options) output.line(averagingText(specification))
+        if (options && specification.stages) output.line(stalenessText(specification))
         if (listening.continues)
           output.line(continuationText(listening.continues, invitation !== undefined && !listening.standing))
         if (listening.continuedBy) output.line(successorText(listening.continuedBy))

@@ -19,7 +19,33 @@ export interface StageCall {
    * comes back.
    */
   trains: boolean
+  /** Its part of its batch's loss, in (0, 1]. @default that of one of the run's equal micro-batches */
+  share?: number | undefined
+  /** In a fine-tuning, whose passes differ in size. */
+  packing?: PassPacking | undefined
+}
+
+/** How examples lie in the rows of a pass: first the tokens that all begin with, then the rest of each. */
+export interface PassPacking {
+  prefix: number
+  sizes: number[]
+  /** The rows that go to the head, each run from its start to before its end. */
+  spans: [number, number][]
+}
+
+/** The most `spans` of a pass, and the most examples. */
+export const MOST_SPANS = 1024
+
+/** How the first stage sends its batches. */
+export interface StagePace {
+  /** With 1, a batch is sent before the gradient of the one before it is back. With 0, every step flushes the pipeline. */
+  staleness: 0 | 1
+  /** Activations that must be under way to fill the links. */
+  inFlight: number
 }
 
 /** A stage, as the rest of its peer sees it: takes the micro-batches of other peers, and hands its own on. */
-export type StageHost = PartHost<StageCall, number>
+export interface StageHost extends PartHost<StageCall, number> {
+  /** Holds from the next step on. Until it is called, steps flush. */
+  pace?(pace: StagePace): void
+}

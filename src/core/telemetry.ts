@@ -15,6 +15,7 @@ export type TelemetryEvent =
   | ShardCopyEvent
   | FeedbackEvent
   | CallsEvent
+  | PipelineEvent
   | AnswerEvent
   | MembershipEvent
   | PeerEvent
@@ -58,6 +59,15 @@ export interface DeliveryEvent {
   type: 'delivery'
   peer: string
   delivery: SiteDelivery
+}
+
+/** Under `staleness: auto`: recorded by a site when it has first measured its passes, and whenever its choice changes. */
+export interface PipelineEvent {
+  type: 'pipeline'
+  staleness: 0 | 1
+  /** Of a pass's way through all stages and back: the links' share of its time, and the fewest milliseconds on them. */
+  linkShare: number
+  roundTripMs: number
 }
 
 interface WaitingEvent {

@@ -40,7 +40,11 @@ export const FIELDS: Record<string, Classified> = {
     amount: 'weight',
     model: 'bounds bounds.second bounds.first bounds.step',
   },
-  'exchange/pipeline/protocol': { protocol: 'type run id owner stage trains', activations: 'values loss' },
+  'exchange/pipeline/protocol': {
+    protocol: 'type run id owner stage trains',
+    activations: 'values loss share packing packing.prefix packing.sizes packing.spans',
+    timing: 'busyMs',
+  },
   'exchange/power-sgd/summing-averager': {
     protocol: 'wantsMean',
     decisions: 'brings isFresh',

@@ -19,7 +19,7 @@ export function addPlan(program: Command, run: Runner): void {
     name: 'plan',
     summary: 'Estimate what a fine-tuning costs, or how to split a model',
     description:
-      'With a base or --secure, it times a few steps on your data, and estimates duration, memory, disk and traffic. With a base and `stages`, it divides the blocks by the memory of the GPUs instead.\n\nOtherwise it times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
+      'With a base or --secure, it times a few steps on your data, and estimates duration, memory, disk and traffic. With a base and `stages`, it divides the blocks by the memory of the GPUs instead, and says whether the links are the limit.\n\nOtherwise it times one block and the head of a `gpt` or `llama` on this machine, and estimates training speed with full replicas, experts, pipeline stages and, if the round trip is under a millisecond, tensor-parallel slices. Nothing is trained. The peers of a running swarm report their memory, speed and bandwidth; options override these reports.\n\nFor a `.gguf` file, it estimates generation speed with the layers split between two machines, as with `murmur lend`.',
     examples: [
       [
         'murmur plan --base HuggingFaceTB/SmolLM2-135M-Instruct --data ours.jsonl --peers 4',
@@ -81,7 +81,7 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   }
   if (specification.base && specification.stages) {
     const { planStages } = await import('../plan/plan-stages.ts')
-    return await planStages(context, specification, options, swarm)
+    return await planStages(context, specification, options, { swarm })
   }
   if (options.data || options.validation || options.backend)
     context.output.warn('--data, --validation and --backend have no effect without a base')
@@ -99,7 +99,13 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   const every = averaging.algorithm === 'none' || averaging.every === 'auto' ? USUAL_PERIOD : averaging.every
   const peers = plannedPeers(options, swarm && { ...swarm, ...(await timedModel(swarm, { model, times }, threads)) })
   const links = plannedLinks(options, swarm)
+  const { resolveDefaults } = await import('../../run/specification/resolve-defaults.ts')
+  const { stageSettings } = await import('../../run/specification/stage-settings.ts')
+  const { stalenessText } = await import('../staleness-text.ts')
+  const staged =
+    swarm && specification.stages ? specification : resolveDefaults({ ...specification, stages: 2 }, { start: {} })
   const init: PlanInit = {
+    pipeline: stageSettings(staged),
     model,
     mixture: mixtureOf(specification.model),
     batch,
@@ -110,7 +116,9 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
     times,
   }
   const planned = await planForms(init)
-  context.output.result({ peers, links, ...planned }, () => planText(planned, init))
+  const pipelines = planned.forms.filter(({ form }) => form.startsWith('stages'))
+  const notes = [...planned.notes, ...pipelines.map(({ form, choice }) => `${form}: ${stalenessText(staged, choice)}`)]
+  context.output.result({ peers, links, ...planned }, () => planText({ ...planned, notes }, init))
   if (planned.chosen !== null) return
   const least = formatBytes(Math.min(...planned.forms.map(form => form.memory)))
   const given = formatBytes(Math.min(...peers.map(({ memory }) => memory)))

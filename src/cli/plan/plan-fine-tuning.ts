@@ -2,9 +2,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { BackendChoice } from '../../compute/engine/engine.ts'
+import { openPartition } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
+import { dataConfig } from '../../peer/training/progress/settle-run.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { identifyTokenizer, keepTokenizer } from '../../run/model/run-tokenizer.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
@@ -50,7 +52,14 @@ export async function planFineTuning(
   const { identified, files } = await prepareRun(context, loaded.specification, { path, overrides, directory }, options)
   // A run whose length and context are given has not needed its tokenizer yet.
   const specification = await identifyTokenizer(identified, files.tokenizerFolder ?? '.')
-  if (specification.base && specification.stages) return await planStages(context, specification, options)
+  if (specification.base && specification.stages) {
+    const { train, lengths } = await openPartition(await dataConfig(specification, files), 0, {
+      signal: context.signal,
+    })
+    train.close()
+    const run = resolveDefaults(specification, { start: {} })
+    return await planStages(context, run, options, { exampleTokens: lengths?.mean })
+  }
   const tokenizer = await keepTokenizer(runPaths(directory), specification, { directory: files.tokenizerFolder ?? '.' })
   const config = await measuringConfig(
     { specification, tokenizer: tokenizer?.config, partition: 0 },

@@ -1,27 +1,35 @@
+import { sizeOf } from '../../compute/engine/graph.ts'
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import { mayHaveGpu, probePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { freeMemory } from '../../core/free-memory.ts'
 import { partName, partOf } from '../../core/part-layout.ts'
 import { fitStages } from '../../experiment/plan/fit-stages.ts'
+import { gpuPipeline, linkLimit } from '../../experiment/plan/gpu-pipeline.ts'
+import { simulatePipeline } from '../../experiment/plan/simulate-pipeline.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import { describeBase } from '../../run/model-files/kept-model.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import { stageSettings } from '../../run/specification/stage-settings.ts'
 import type { CommandContext } from '../command.ts'
-import { formatBytes } from '../format.ts'
+import { formatBytes, formatCount } from '../format.ts'
+import { stalenessText } from '../staleness-text.ts'
 import { table } from '../table.ts'
-import type { DescribedPeers } from './described-peers.ts'
+import { type DescribedPeers, plannedLinks } from './described-peers.ts'
 import type { FoundSwarm } from './find-swarm.ts'
 
+/** Narrow rows keep the simulation short. */
+const SIMULATED = { steps: 4, width: 64 }
+
 /**
- * Says how the stages of a base fit their hosts' devices. It loads no weights.
+ * Says how the stages of a base fit their hosts' devices, and whether their links are the limit. It loads no weights.
  * @throws MurmurError `USAGE` if one does not; see `describeBase`
  */
 export async function planStages(
   { output, signal }: CommandContext,
   run: RunSpecification,
   described: DescribedPeers,
-  swarm?: FoundSwarm,
+  { swarm, exampleTokens }: { swarm?: FoundSwarm | undefined; exampleTokens?: number | undefined },
 ): Promise<void> {
   const { model } = await createDescribed(await describeBase(run.base!))
   const given = [described.memory ?? []].flat()
@@ -42,11 +50,25 @@ export async function planStages(
     weights ?? 'does not fit',
   ])
   const advice = `Start with --set 'stageBlocks=[${stages.map(({ blocks }) => blocks)}]', and give each peer its --host.`
-  output.result({ stages }, () =>
+  const links = plannedLinks(described, swarm)
+  const tokens = Math.round(exampleTokens ?? context)
+  const size = {
+    width: model.parts.at(-1)!.input.shape.at(-1)!,
+    blocks: model.parts.length - 2,
+    weights: model.parameters.reduce((sum, { shape }) => sum + sizeOf(shape), 0),
+  }
+  const pipeline = { ...stageSettings(run), stages: run.stages!, model: size, links }
+  const { tokensPerSecond, choice } = await simulatePipeline(
+    gpuPipeline({ ...pipeline, ...SIMULATED, context, tokens, batch: run.batch }),
+  )
+  const speed = { tokensPerSecond, linkLimit: linkLimit(pipeline), staleness: choice?.staleness ?? pipeline.staleness }
+  output.result({ stages, links, ...speed }, () =>
     [
       `On GPUs under PyTorch, with sequences of ${context} tokens:`,
       ...table(['stage', 'blocks', 'memory', 'bfloat16 needs', 'nf4 needs', 'base in'], rows),
       ...(lacking < 0 && !run.stageBlocks ? [advice] : []),
+      `With GPUs of 50 TFLOP/s, ${links.bandwidth} Mb/s and batches of ${run.batch} x ${tokens} tokens: about ${formatCount(tokensPerSecond)} tokens/s, of ${formatCount(speed.linkLimit)} that the links can carry.`,
+      `${stalenessText(run, choice)}.`,
     ].join('\n'),
   )
   if (lacking < 0) return

@@ -6,6 +6,7 @@ import { lengthFor, millisecondsLeft, type RunLength } from '../../run/records/r
 import { stalenessQuantiles } from '../../run/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond } from '../../run/records/summary.ts'
 import { formatBytes, formatCount, formatDuration, formatLoss, formatMetrics, formatPercent } from '../format.ts'
+import { measuredStalenessText } from '../staleness-text.ts'
 import { printable } from './line.ts'
 import { callsText, copiesText, failures, privacyText, progressText } from './render-peer.ts'
 import { stateText, waitedTexts, waitingText } from './state-text.ts'
@@ -78,6 +79,8 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
       return event.wait && isWorthALine(event.wait) ? printable(`waiting for ${awaitedText(event.wait)}`) : undefined
     case 'incident':
       return event.kind === 'rollback' ? "went back to an earlier model, by the organizer's order" : undefined
+    case 'pipeline':
+      return measuredStalenessText(event)
     case 'concerns':
     case 'delivery':
     case 'progress':

@@ -67,12 +67,14 @@ export class BlockRow {
   /**
    * @param batch `inputs`, which are tokens or activations. Packed examples add `positions` and `mask`, which a tape refers to.
    * @param tape for a backward pass
+   * @param parameters the adapter for this pass alone. @default the one in memory
    */
   async forward(
     { inputs, positions, mask }: Batch,
     rows: number,
     tape?: Tape,
     signal?: AbortSignal,
+    parameters?: Float32Array,
   ): Promise<Float32Array> {
     const { weights, recomputes } = this.#c.plan
     const first = this.#parts[0]!
@@ -100,7 +102,7 @@ export class BlockRow {
       signal?.throwIfAborted()
       const next = steps[i + 1]
       await this.#programs.run(step.traced.forward, {
-        ...(await this.#bind(step, next)),
+        ...(await this.#bind(step, next, parameters)),
         [OUTPUT]: next?.inputs.inputs ?? output,
       })
     }
@@ -136,7 +138,11 @@ export class BlockRow {
     return this.#parts.map(part => this.#traced.get(keyOf(part))!)
   }
 
-  async #bind({ part, traced, inputs, kept }: Step, next: Step | undefined): Promise<Bindings> {
+  async #bind(
+    { part, traced, inputs, kept }: Step,
+    next: Step | undefined,
+    parameters?: Float32Array,
+  ): Promise<Bindings> {
     const { memory, plan } = this.#c
     const rangesOf = (of: AdaptedPart): WeightRange[] => denseWeights(of).map(({ name }) => plan.weights.rangeOf(name))
     const weights = await plan.weights.load(rangesOf(part), next && rangesOf(next.part))
@@ -149,7 +155,7 @@ export class BlockRow {
     }
     return {
       ...feedsOf({ ...inputs, ...named(traced.weights, weights) }),
-      ...views(adapter, memory.parameters, parameterName),
+      ...views(adapter, parameters ?? memory.parameters, parameterName),
       ...sumsIn(adapter, memory.gradients),
       ...(kept ?? named(traced.kept.keys(), this.#activations.floats([...traced.kept.values()]))),
     }

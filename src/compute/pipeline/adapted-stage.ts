@@ -1,23 +1,32 @@
 import type { Arena } from '../../core/arena.ts'
-import { MurmurError } from '../../core/errors.ts'
-import type { StageHost } from '../../core/stage-host.ts'
+import type { PassPacking, StageHost } from '../../core/stage-host.ts'
+import { examplesOf } from '../data/examples/example-batch.ts'
 import type { OpenData } from '../data/open-data.ts'
 import type { BackendName, Batch, TrainingMemory } from '../engine/engine.ts'
 import type { Elements } from '../engine/session.ts'
 import type { HeadGraph } from '../engine/stage/head-graph.ts'
 import type { Stage } from '../models/stages.ts'
-import { assembleStage, inFlight, type OpenedStage, type OpenStageInit } from './open-stage.ts'
-import { exampleSequences, sequenceLengths } from './sequence-batches.ts'
-import type { BackwardPass, Pass, StageRow, StageSlot } from './stage-row.ts'
+import { assembleStage, type OpenedStage, type OpenStageInit, slotsFor } from './open-stage.ts'
+import { headRows, type MicroBatch, packPasses, passCapacity, requirePacking } from './packed-passes.ts'
+import type { StageGraphComponents } from './stage-graph.ts'
+import type { BackwardPass, ForwardPass, StageRow, StageSlot } from './stage-row.ts'
 
 type Values = Float32Array<SharedArrayBuffer>
 
-/** How a backend computes a stage's blocks. A sequence has a numbered slot between its two passes. */
+export interface SequencePass {
+  inputs: Elements
+  packing: PassPacking
+  trains: boolean
+  /** Replace the adapter in this pass, but not in its backward pass. */
+  predicted: Float32Array | undefined
+}
+
+/** How a backend computes a stage's blocks. A row of packed examples has a numbered slot between its two passes. */
 export interface SequenceGraphs extends Pick<StageRow, 'collect' | 'release'> {
-  forward(slot: number, inputs: Elements, trains: boolean, output: Float32Array): Promise<void>
+  forward(slot: number, pass: SequencePass, output: Float32Array): Promise<void>
   /** @param counts see `BackwardPass` @param gradient filled with that of the input */
   backward(slot: number, outputGradient: Float32Array, counts: boolean, gradient?: Float32Array): Promise<void>
-  /** Used only in the first stage. */
+  /** Used only in the first stage. A batch has `inputs`, and the `targets` of some of their `rows`. */
   head: HeadGraph | undefined
 }
 
@@ -25,14 +34,24 @@ export interface SequenceGraphs extends Pick<StageRow, 'collect' | 'release'> {
 export interface SequenceLoad {
   memory: TrainingMemory
   slots: number
-  /** Of the longest sequence, and how many of them the loss counts. */
+  /** The most tokens that any site's pass may have. */
+  capacity: number
+  /** Of the largest pass that this peer expects, and how many of them the loss counts. */
   tokens: number
   trained: number
 }
 
+/** What all stages of a base know from the run, and which of them this one is. */
+interface PackedRowInit extends Pick<OpenStageInit, 'arena' | 'batchSize' | 'index' | 'count'> {
+  backend: BackendName
+  context: number
+  width: number
+  /** Where a simulation sends narrower rows than the model has. @default `width` */
+  modelWidth?: number
+}
+
 /**
- * Opens one stage of a LoRA run. A micro-batch is one sequence. Steps do not overlap, because the weight of an example depends on the
- * others in its batch.
+ * Opens one stage of a LoRA run. A micro-batch is one row of packed examples, or of windows of text.
  * @param load reads the stage's blocks of the base
  */
 export async function openAdaptedStage<Plan>(
@@ -42,62 +61,112 @@ export async function openAdaptedStage<Plan>(
 ): Promise<OpenedStage & { plan: Plan }> {
   const { layout, parameters, arena, batchSize, data } = init
   const [context, width] = stage.output.shape as [number, number]
-  const lengths = sequenceLengths(context)
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
-  const count = Math.min(inFlight(init.count), batchSize)
-  const tokens = lengths.find(length => length >= (data.lengths?.longest ?? context)) ?? context
-  const trained = Math.min(tokens, data.lengths?.mostTrained ?? tokens)
-  const { graphs, plan } = await load({ memory, slots: count, tokens, trained })
-  const slots = Array.from({ length: count }, (_, index) => new SequenceSlot(graphs, { index, lengths, width }, arena))
-  const components = {
-    memory,
-    row: { slots, keptBytes: 0, collect: graphs.collect, release: graphs.release }, // the plan accounts for activations
-    head: stage.head && graphs.head,
-    ...(data.lengths && { divide: (batch: Batch) => exampleSequences(batch, lengths) }),
+  const { longest = context, mostTrained = context } = data.lengths ?? {}
+  const capacity = passCapacity(context, batchSize)
+  const tokens = Math.min(capacity, batchSize * longest)
+  const trained = Math.min(tokens, batchSize * mostTrained)
+  const { graphs, plan } = await load({ memory, slots: slotsFor(init.count, batchSize), capacity, tokens, trained })
+  const { activations, ...row } = packedRow(graphs, { ...init, context, width })
+  const size = Math.min(longest, context)
+  const targets = new Int32Array(Math.min(size, mostTrained))
+  const largest: MicroBatch = {
+    batch: stage.head
+      ? { inputs: new Int32Array(size), rows: targets, targets }
+      : { inputs: new Float32Array(size * width) },
+    share: 1,
+    packing: { prefix: 0, sizes: [size], spans: [[0, size]] },
   }
-  const largest: Batch = stage.head
-    ? { inputs: new Int32Array(tokens), rows: new Int32Array(trained), targets: new Int32Array(trained) }
-    : { inputs: new Float32Array(tokens * width) }
-  const opened = await assembleStage(stage, components, { ...init, largest, microBatches: batchSize, lockstep: true })
-  return { ...opened, plan }
+  return {
+    ...(await assembleStage(stage, { memory, ...row }, { ...init, largest, activations, microBatches: 1 })),
+    plan,
+  }
+}
+
+/** What a `StageGraph` needs to send packed passes through a backend's graphs. */
+export function packedRow(
+  graphs: SequenceGraphs,
+  init: PackedRowInit,
+): Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { activations: number } {
+  const { context, width, batchSize, count } = init
+  const capacity = passCapacity(context, batchSize)
+  const slots = Array.from(
+    { length: slotsFor(count, batchSize) },
+    (_, index) =>
+      new PackedSlot(graphs, { index, context, capacity, width, isLast: init.index === count - 1 }, init.arena),
+  )
+  const divide = (batch: Batch, inFlight: number): MicroBatch[] => {
+    const examples = examplesOf(batch, context)
+    const tokens = examples.reduce((sum, example) => sum + example.tokens.length - 1, 0)
+    // The number of slots is fixed, so larger passes are what fills a long link. At most two batches are under way.
+    const filling = Math.min(inFlight / width, 2 * tokens) / slots.length
+    return packPasses(examples, Math.max(filling, usualTokens(tokens, init)), capacity)
+  }
+  return {
+    row: { slots, keptBytes: 0, collect: graphs.collect, release: graphs.release }, // the plan accounts for activations
+    head: init.index === 0 ? graphs.head : undefined,
+    divide,
+    activations: capacity * width,
+  }
+}
+
+/**
+ * Tokens of a pass, given those of its batch. Small passes keep all stages busy. But PyTorch takes as long to dispatch a block as a GPU
+ * takes for about 2^31 / width^2 tokens, so smaller passes would only multiply the operations.
+ */
+function usualTokens(tokens: number, { backend, width, modelWidth = width, count }: PackedRowInit): number {
+  const within = (least: number, value: number, most: number) => Math.max(least, Math.min(value, most))
+  return backend === 'pytorch' ? within(128, 2 ** 31 / modelWidth ** 2, 1024) : within(64, tokens / (2 * count), 256)
 }
 
 interface SlotInit {
   index: number
-  /** That sequences may have, ascending. A caller must not make this peer compile graphs for others. */
-  lengths: readonly number[]
+  /** The most tokens of an example, and of a pass. */
+  context: number
+  capacity: number
   width: number
+  /** Whether its output goes to the head, which needs only the trained rows. */
+  isLast: boolean
 }
 
-/** A sequence between its forward and its backward pass. */
-class SequenceSlot implements StageSlot {
+/** A row of examples between its forward and its backward pass. */
+class PackedSlot implements StageSlot {
   output: Values
   outputGradient: Values
   readonly #graphs: SequenceGraphs
   readonly #init: SlotInit
   readonly #room: readonly [Values, Values]
+  /** Values of the whole row, and the rows that were sent on, if not all. */
+  #pass: { size: number; sent: readonly number[] | undefined } = { size: 0, sent: undefined }
 
   constructor(graphs: SequenceGraphs, init: SlotInit, arena: Arena) {
     this.#graphs = graphs
     this.#init = init
-    this.output = arena.floats(init.lengths.at(-1)! * init.width)
+    this.output = arena.floats(init.capacity * init.width)
     this.outputGradient = arena.floats(this.output.length)
     this.#room = [this.output, this.outputGradient]
   }
 
-  async forward(inputs: Elements, { turn, trains }: Pass): Promise<void> {
-    const { index, lengths, width } = this.#init
+  async forward(inputs: Elements, { turn, trains, packing, predicted }: ForwardPass): Promise<void> {
+    const { index, context, capacity, width, isLast } = this.#init
     const size = inputs instanceof Float32Array ? inputs.length : inputs.length * width
-    if (!lengths.includes(size / width)) {
-      const message = `Expected ${lengths.map(time => time * width).join(' or ')} activations, got ${size}`
-      throw new MurmurError({ code: 'MESSAGE_INVALID', message })
-    }
-    this.output = this.#room[0].subarray(0, size)
-    this.outputGradient = this.#room[1].subarray(0, size)
-    await turn(() => this.#graphs.forward(index, inputs, trains, this.output))
+    requirePacking(packing, size / width, capacity, context)
+    const output = this.#room[0].subarray(0, size)
+    await turn(() => this.#graphs.forward(index, { inputs, packing, trains, predicted: predicted() }, output))
+    const sent = isLast ? headRows(packing) : undefined
+    for (const [i, row] of sent?.entries() ?? []) output.copyWithin(i * width, row * width, (row + 1) * width)
+    this.#pass = { size, sent }
+    this.output = output.subarray(0, sent ? sent.length * width : size)
+    this.outputGradient = this.#room[1].subarray(0, this.output.length)
   }
 
   async backward({ lastTurn }: BackwardPass, gradient: Float32Array | undefined): Promise<void> {
-    await lastTurn(counts => this.#graphs.backward(this.#init.index, this.outputGradient, counts, gradient))
+    const { index, width } = this.#init
+    const { size, sent } = this.#pass
+    // The output has been sent, so its memory can hold the gradient of all rows.
+    const whole = sent ? this.#room[0].subarray(0, size).fill(0) : this.outputGradient
+    for (const [i, row] of sent?.entries() ?? [])
+      whole.set(this.outputGradient.subarray(i * width, (i + 1) * width), row * width)
+    await lastTurn(counts => this.#graphs.backward(index, whole, counts, gradient))
   }
 }

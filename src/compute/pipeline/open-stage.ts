@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import type { StageHost } from '../../core/stage-host.ts'
-import type { BackendName, Batch, TracedBackend, TrainingMemory } from '../engine/engine.ts'
+import type { BackendName, TracedBackend, TrainingMemory } from '../engine/engine.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
 import { Orthogonalizers } from '../engine/orthogonalize.ts'
 import { openHead } from '../engine/stage/head-graph.ts'
@@ -8,10 +8,13 @@ import { openRow } from '../engine/stage/row-graph.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Stage } from '../models/stages.ts'
 import { createOptimizer } from '../optim/registry.ts'
-import { HostReplica } from '../replica/host-replica.ts'
+import type { HostReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
 import type { Compute } from './computing-queue.ts'
+import type { MicroBatch } from './packed-passes.ts'
+import { PredictedWeights } from './predicted-weights.ts'
 import { StageGraph, type StageGraphComponents } from './stage-graph.ts'
+import { StageReplica } from './stage-replica.ts'
 import { ownRow } from './stage-row.ts'
 
 export interface OpenStageInit
@@ -23,8 +26,6 @@ export interface OpenStageInit
   threads: number
   /** Wraps each computation. @default it runs as it is */
   compute?: Compute | undefined
-  /** Trains exactly like a peer with the whole model, but idles at the end of each step. @default false */
-  lockstep?: boolean
   /** Cancels the opening. */
   signal?: AbortSignal | undefined
 }
@@ -36,9 +37,10 @@ export interface OpenedStage {
 
 /**
  * Micro-batches of a peer between their forward and their backward pass, at most: three for each stage, so that all have work while others
- * are on the network or wait in a queue.
+ * are on the network or wait in a queue. They come from at most two batches.
+ * @param microBatches the most that a batch has
  */
-export const inFlight = (stages: number): number => 3 * stages
+export const slotsFor = (stages: number, microBatches: number): number => Math.min(3 * stages, 2 * microBatches)
 
 /**
  * Micro-batches of a step, if the batch can be divided so. The first and the last of a step leave some stages idle: the more there are, the
@@ -63,40 +65,34 @@ export async function openStage(
 ): Promise<OpenedStage> {
   const { layout, parameters, arena, threads, count, backend } = init
   const microBatches = microBatchesOf(init.batchSize)
-  const slots = Math.min(inFlight(count), microBatches)
+  const slots = slotsFor(count, microBatches)
   const batchSize = init.batchSize / microBatches
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
   const row = ownRow(await openRow(stage, memory, { batchSize, slots, threads, arena, backend }))
   const head = stage.head && (await openHead(stage.head, memory, { batchSize, threads, backend }))
   const { shape, dtype } = stage.row[0]!.input
-  const largest = zeroBatch([
+  const batch = zeroBatch([
     ...(stage.head?.inputs(batchSize) ?? []),
     { name: 'inputs', shape: [batchSize, ...shape], dtype },
   ])
-  return await assembleStage(stage, { memory, row, head }, { ...init, microBatches, largest })
+  const activations = stage.output.shape.reduce((product, size) => product * size, batchSize)
+  const passes = { microBatches, activations, largest: { batch, share: 1 } }
+  return await assembleStage(stage, { memory, row, head }, { ...init, ...passes })
 }
 
 /** The replica around a stage's graphs. A device rehearses the `largest` micro-batch. */
 export async function assembleStage(
   stage: Stage & Pick<StageHost, 'layouts'>,
   graphs: Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { memory: TrainingMemory },
-  init: OpenStageInit & { microBatches: number; backend: BackendName; largest: Batch },
+  init: OpenStageInit & { microBatches: number; activations: number; backend: BackendName; largest: MicroBatch },
 ): Promise<OpenedStage> {
-  const { arena, threads, clock, compute, index, count, microBatches, backend } = init
-  const { memory, row } = graphs
+  const { arena, threads, clock, compute, index, count, microBatches, activations, backend } = init
+  const { memory } = graphs
+  const prediction = new PredictedWeights(memory.parameters, arena)
   const engine = onnxEngine({ threads, backend: backend === 'cuda' || backend === 'webgpu' ? backend : 'cpu' })
   const host = new StageGraph(
-    { ...graphs, clock, compute, orthogonalizers: new Orthogonalizers(engine) },
-    {
-      index,
-      count,
-      layouts: stage.layouts,
-      activations: stage.output.shape.reduce((product, size) => product * size, init.batchSize / microBatches),
-      microBatches,
-      overlap: init.lockstep ? 0 : Math.min(row.slots.length, microBatches - 1),
-      threads,
-      backend,
-    },
+    { ...graphs, clock, compute, prediction, orthogonalizers: new Orthogonalizers(engine) },
+    { index, count, layouts: stage.layouts, activations, microBatches, threads, backend },
   )
   if (backend !== 'cpu') {
     await host.rehearse(init.largest, init.signal).catch(async (error: unknown) => {
@@ -104,9 +100,6 @@ export async function assembleStage(
       throw error
     })
   }
-  const replica = new HostReplica(
-    { graph: host, optimizer: createOptimizer(init.optimizer), memory, arena },
-    { microBatches: 1, gradientClip: init.gradientClip },
-  )
-  return { replica, host }
+  const optimizer = createOptimizer(init.optimizer)
+  return { replica: new StageReplica({ graph: host, optimizer, memory, arena, prediction }, init.gradientClip), host }
 }

@@ -17,13 +17,8 @@ export interface PartGraphComponents {
 }
 
 export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'activations' | 'layouts'> {
-  /** Of a step. */
+  /** Of a step, where they are equal; else 1. The gradient of each is that of its own mean loss, times this and its share. */
   microBatches: number
-  /**
-   * Micro-batches that may still be on their way when a step ends, so that no peer ever waits for the last one. Their gradients come one
-   * step late. Must be < `microBatches`.
-   */
-  overlap: number
   threads: number
   /** @default 'cpu' */
   backend?: BackendName | undefined
@@ -41,10 +36,6 @@ export class PartGraph {
   protected readonly queue: ComputingQueue
   protected readonly gathered: GatheredGradients
   readonly #c: PartGraphComponents
-  readonly #microBatches: number
-  readonly #overlap: number
-  /** Whether micro-batches are on their way when a step ends. */
-  #overlaps = false
 
   /** @param places micro-batches for which it has room */
   constructor(components: PartGraphComponents, init: PartGraphInit, places: number) {
@@ -52,8 +43,6 @@ export class PartGraph {
     this.#c = components
     this.backend = init.backend ?? 'cpu'
     this.threads = init.threads
-    this.#microBatches = init.microBatches
-    this.#overlap = init.overlap
     this.index = init.index
     this.count = init.count
     this.activations = init.activations
@@ -63,6 +52,7 @@ export class PartGraph {
     this.gathered = new GatheredGradients(
       { clock, queue: this.queue, collect: components.row?.collect },
       memory.gradients,
+      init.microBatches,
     )
   }
 
@@ -72,21 +62,6 @@ export class PartGraph {
 
   get waitedMs(): number {
     return this.gathered.waitedMs
-  }
-
-  /**
-   * Gathers the gradients of a step. The first one is short, at every peer: so all update their parameters after the same micro-batches, at
-   * about the same time, and none has to wait for another one that does.
-   */
-  protected async step(signal: AbortSignal | undefined): Promise<number> {
-    const micro = this.#microBatches - (this.#overlaps ? 0 : this.#overlap)
-    this.#overlaps = true
-    return await this.gathered.step(micro, signal)
-  }
-
-  /** Nothing is on its way any more. */
-  protected startAnew(): void {
-    this.#overlaps = false
   }
 
   updated(): void {

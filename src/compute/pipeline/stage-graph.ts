@@ -2,42 +2,72 @@ import { abortable } from '../../core/abortable.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { randomId } from '../../core/random-id.ts'
 import { Semaphore } from '../../core/semaphore.ts'
-import type { StageCall, StageHost, StageLink } from '../../core/stage-host.ts'
+import type { StageCall, StageHost, StageLink, StagePace } from '../../core/stage-host.ts'
+import { blend } from '../../core/vector.ts'
 import type { Batch, GradientInit, TrainingGraph } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import { microBatches } from '../engine/micro-batches.ts'
 import type { HeadGraph } from '../engine/stage/head-graph.ts'
 import { rehearse } from '../replica/rehearse.ts'
+import type { OpenPass } from './gathered-gradients.ts'
+import { headRows, type MicroBatch, rowsOf } from './packed-passes.ts'
 import { PartGraph, type PartGraphComponents, type PartGraphInit } from './part-graph.ts'
+import type { PredictedWeights } from './predicted-weights.ts'
 import type { BackwardPass, Pass, StageRow, StageSlot, Turn } from './stage-row.ts'
 
 export interface StageGraphComponents extends PartGraphComponents {
   row: StageRow
   /** Only in the first stage. */
   head: HeadGraph | undefined
-  /** Makes micro-batches whose mean loss is the batch's: `inputs`, and what the head needs. @default equal shares of the batch */
-  divide?(batch: Batch): Batch[]
+  /** @param inFlight see `StagePace`. @default equal shares of the batch */
+  divide?(batch: Batch, inFlight: number): MicroBatch[]
+  /** Without it, stale passes read the parameters as they are. */
+  prediction?: PredictedWeights
 }
 
 /** A micro-batch of this peer's own text that is on its way through the other stages. */
-interface OwnMicroBatch {
-  batch: Batch
-  slot: StageSlot
+interface OwnMicroBatch extends MicroBatch {
+  /** How many activations come back to the head. */
+  values(): number
   /** Once the way has led to the head. */
   measured?: Measurement
 }
 
+/** A batch of this peer whose step has not ended. */
+interface OwnStep {
+  batch: Batch
+  isSent: boolean
+  /** Resolves when the steps before it have their gradients, to which its backward passes must not add. */
+  turn: PromiseWithResolvers<void>
+}
+
+/** A micro-batch in a slot, from its forward pass on. */
+interface Passing {
+  call: StageCall
+  slot: StageSlot
+  signal: AbortSignal
+  open?: OpenPass
+}
+
 /**
  * The training graph of a peer that computes one stage of a model. The first stage sends its own micro-batches on their way; a step of
- * any other one ends when it has got as many from other peers.
+ * any other one ends when it has got a batch's worth from other peers.
+ *
+ * With a staleness of 1, the first stage sends each batch before the gradient of the previous one is back (PipeDream-2BW, Narayanan et al.
+ * 2021, arXiv:2006.09503). Later stages need not be told: each sees by itself which passes will come back after its next update.
  */
 export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   readonly activationBytes: number
+  /** No batch is sent ahead of the run's last step, as only the other stages would learn from it. */
+  isLastStep = false
   readonly #c: StageGraphComponents
   readonly #microBatches: number
   readonly #places: Semaphore
   readonly #free: StageSlot[]
   readonly #own = new Map<string, OwnMicroBatch>()
+  /** Oldest first. */
+  #steps: OwnStep[] = []
+  #pace: StagePace = { staleness: 0, inFlight: 0 }
   #next: StageLink | undefined
   /** Ends all micro-batches of this peer that are on their way. */
   #stop = new AbortController()
@@ -57,16 +87,20 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     this.#next = next
   }
 
+  pace(pace: StagePace): void {
+    this.#pace = pace
+  }
+
   /**
    * Runs all passes of a micro-batch without other peers, while another backend can still take over. It leaves no gradients.
    * @throws MurmurError `BACKEND_UNAVAILABLE`
    */
-  async rehearse(batch: Batch, signal: AbortSignal = this.#stop.signal): Promise<void> {
+  async rehearse({ batch, packing }: MicroBatch, signal: AbortSignal = this.#stop.signal): Promise<void> {
     const { row, head } = this.#c
     const slot = row.slots[0]!
     const turn: Turn = task => abortable(this.#onDevice(task), signal)
     const pass = { turn, trains: true, signal }
-    await slot.forward(batch.inputs!, pass)
+    await slot.forward(batch.inputs!, { ...pass, packing, predicted: () => undefined })
     await turn(async () => void (await head?.lossAndGradients({ ...batch, inputs: slot.output })))
     await slot.backward({ ...pass, loss: 0, lastTurn: task => turn(() => task(false)) }, undefined)
     this.updated()
@@ -74,22 +108,43 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
 
   async lossAndGradients(batch: Batch, { signal }: GradientInit = {}): Promise<number> {
     signal?.throwIfAborted()
-    if (this.#c.head) this.#sendAll(batch)
+    if (this.#c.head) this.#begin(batch)
     try {
-      return await this.step(signal)
+      const loss = await this.gathered.step(signal)
+      this.#steps.shift()
+      this.#steps[0]?.turn.resolve()
+      return loss
     } catch (error) {
-      if (this.#onTheirWay.size > 0) this.startAnew()
+      if (this.#c.head) this.gathered.startAnew()
       this.#cancel(error)
       throw error
     }
   }
 
+  override updated(): void {
+    this.#c.prediction?.afterUpdate()
+    super.updated()
+  }
+
+  /** A step brings one batch, and a stale one needs two. So the first stale step takes its batch twice, and later ones lag by a batch. */
+  #begin(given: Batch): void {
+    const batch = Object.fromEntries(Object.entries(given).map(([name, values]) => [name, values.slice()]))
+    const underWay = this.isLastStep ? 1 : 1 + this.#pace.staleness
+    do this.#steps.push({ batch, isSent: false, turn: Promise.withResolvers() })
+    while (this.#steps.length < underWay)
+    this.#steps[0]!.turn.resolve()
+    for (const step of this.#steps.slice(0, underWay)) if (!step.isSent) this.#sendAll(step)
+  }
+
   /** Sends the micro-batches of a batch on their way. Their number in flight is limited by the slots. */
-  #sendAll(batch: Batch): void {
-    const copy = Object.fromEntries(Object.entries(batch).map(([name, values]) => [name, values.slice()]))
+  #sendAll(step: OwnStep): void {
     const { signal } = this.#stop
-    for (const part of this.#divide(copy)) {
-      const way = this.#train(part, signal).catch((error: unknown) => {
+    step.isSent = true
+    for (const part of this.#divide(step.batch)) {
+      const way = this.#send(part, true, signal, async (passing, { loss }) => {
+        if (!this.#c.row.isShared) await abortable(step.turn.promise, signal)
+        await this.#finish(passing, loss)
+      }).catch((error: unknown) => {
         if (!signal.aborted) this.gathered.fail(error)
       })
       this.#onTheirWay.add(way)
@@ -97,42 +152,49 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     }
   }
 
-  #divide(batch: Batch): Batch[] {
-    return this.#c.divide?.(batch) ?? microBatches(batch, this.#microBatches)
+  #divide(batch: Batch): MicroBatch[] {
+    const share = 1 / this.#microBatches
+    return (
+      this.#c.divide?.(batch, this.#pace.inFlight) ??
+      microBatches(batch, this.#microBatches).map(part => ({ batch: part, share }))
+    )
   }
 
   #cancel(reason: unknown): void {
+    this.#steps = []
     this.#stop.abort(reason)
     this.#stop = new AbortController()
   }
 
   async evaluate(batch: Batch): Promise<Measurement> {
     const { signal } = this.#stop
-    const parts = this.#divide(batch).map(part => this.#send(part, false, signal, async (_, measured) => measured))
-    return meanMeasurement(await Promise.all(parts))
-  }
-
-  async #train(part: Batch, signal: AbortSignal): Promise<void> {
-    await this.#send(part, true, signal, (slot, { loss }, id) => this.#finish({ id, loss }, slot, signal))
+    const parts = this.#divide(batch)
+    const measured = parts.map(part => this.#send(part, false, signal, async (_, measurement) => measurement))
+    return meanMeasurement(
+      await Promise.all(measured),
+      parts.map(({ share }) => share),
+    )
   }
 
   /** Sends one of this peer's own micro-batches through all stages. @param then called while the slot is still taken */
   async #send<T>(
-    batch: Batch,
+    part: MicroBatch,
     trains: boolean,
     signal: AbortSignal,
-    then: (slot: StageSlot, measured: Measurement, id: string) => Promise<T>,
+    then: (passing: Passing, measured: Measurement) => Promise<T>,
   ): Promise<T> {
-    return await this.#inSlot(signal, async slot => {
-      const own: OwnMicroBatch = { batch, slot }
-      const id = randomId()
-      this.#own.set(id, own)
+    const { batch, share, packing } = part
+    const call = { id: randomId(), trains, share, ...(packing && { packing }) }
+    return await this.#inSlot(call, signal, async passing => {
+      const sent = packing ? headRows(packing).length / rowsOf(packing) : 1
+      const own: OwnMicroBatch = { ...part, values: () => Math.round(sent * passing.slot.output.length) }
+      this.#own.set(call.id, own)
       try {
-        await this.#handOn({ id, trains }, batch.inputs!, slot, signal)
-        if (own.measured) return await then(slot, own.measured, id)
+        await this.#handOn(passing, batch.inputs!)
+        if (own.measured) return await then(passing, own.measured)
         throw new MurmurError({ code: 'MESSAGE_INVALID', message: 'A micro-batch came back without its loss' })
       } finally {
-        this.#own.delete(id)
+        this.#own.delete(call.id)
       }
     })
   }
@@ -144,9 +206,14 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     signal: AbortSignal,
   ): Promise<number> {
     if (this.#c.head) return await this.#measure(call, activations, gradient)
-    return await this.#inSlot(signal, async slot => {
-      const loss = await this.#handOn(call, activations, slot, signal)
-      if (call.trains) await this.#finish({ id: call.id, loss, gradient }, slot, signal)
+    if (call.packing && !this.#c.divide)
+      throw new MurmurError({
+        code: 'MESSAGE_INVALID',
+        message: 'Expected a micro-batch of fixed size, got a packed one',
+      })
+    return await this.#inSlot(call, signal, async passing => {
+      const loss = await this.#handOn(passing, activations)
+      if (call.trains) await this.#finish(passing, loss, gradient)
       return loss
     })
   }
@@ -155,7 +222,7 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   async #measure(call: StageCall, inputs: Float32Array, gradient: Float32Array): Promise<number> {
     const { head } = this.#c
     const own = this.#own.get(call.id)
-    if (own?.slot.output.length !== inputs.length) {
+    if (own?.values() !== inputs.length) {
       throw new MurmurError({
         code: 'MESSAGE_INVALID',
         message: 'Expected a micro-batch of this peer, got an unknown one',
@@ -175,38 +242,49 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
         throw new MurmurError({ code: 'VALUES_INVALID', message })
       }
       gradient.set(found.gradient)
+      if (own.packing) blend(gradient, own.share, gradient, 0)
       own.measured ??= { loss: found.loss, metrics: {} }
       return found.loss
     })
   }
 
   /** Forward pass, and all that comes after it. */
-  async #handOn(call: StageCall, inputs: Batch[string], slot: StageSlot, signal: AbortSignal): Promise<number> {
+  async #handOn(passing: Passing, inputs: Batch[string]): Promise<number> {
     if (!this.#next) throw new Error('Expected `connect` before the first micro-batch')
-    await slot.forward(inputs, this.#pass('forward', call.trains, signal))
+    const { call, slot, signal } = passing
+    const { trains, packing, share = 1 / this.#microBatches } = call
+    const pass = this.#pass('forward', trains, signal)
+    const turn: Turn = task =>
+      pass.turn(() =>
+        passing.open
+          ? task()
+          : this.gathered.open(trains ? share : 0, open => {
+              passing.open = open
+              return task()
+            }),
+      )
+    const predicted = () => (trains && passing.open?.isAhead ? this.#c.prediction?.read() : undefined)
+    await slot.forward(inputs, { ...pass, turn, packing, predicted })
     return await this.#next.pass(call, slot.output, slot.outputGradient, signal)
   }
 
   /**
-   * Backward pass. The gradients of the parameters count in the step under way, or in the next one.
+   * Backward pass. The gradients of the parameters count in the step under way.
    * @param gradient filled with that of the activations. @default not needed
    */
-  async #finish(
-    { id, loss, gradient }: { id: string; loss: number; gradient?: Float32Array },
-    slot: StageSlot,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #finish({ call, slot, signal, open }: Passing, loss: number, gradient?: Float32Array): Promise<void> {
     const pass = this.#pass('backward', true, signal)
     let isNew: boolean | undefined
     const add = (task: (counts: boolean) => Promise<void>) => {
-      isNew ??= this.gathered.claim(id)
+      isNew ??= !this.gathered.isTooLate(open!) && this.gathered.claim(call.id)
       return this.gathered.add(isNew, () => task(isNew!))
     }
     const turn: Turn = task => pass.turn(() => add(task))
     const lastTurn: BackwardPass['lastTurn'] = task =>
       pass.turn(async () => {
         await add(task)
-        if (isNew) this.gathered.count(loss)
+        // A step of this peer that was given up must not end the next one early.
+        if (isNew && !(this.#c.head && signal.aborted)) this.gathered.count(loss, open)
       })
     await slot.backward({ ...pass, loss, turn, lastTurn }, gradient)
   }
@@ -229,13 +307,14 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     })
   }
 
-  async #inSlot<T>(signal: AbortSignal, task: (slot: StageSlot) => Promise<T>): Promise<T> {
+  async #inSlot<T>(call: StageCall, signal: AbortSignal, task: (passing: Passing) => Promise<T>): Promise<T> {
     return await this.#places.run(async () => {
-      const slot = this.#free.pop()!
+      const passing: Passing = { call, slot: this.#free.pop()!, signal }
       try {
-        return await task(slot)
+        return await task(passing)
       } finally {
-        this.#free.push(slot)
+        if (passing.open) this.gathered.close(passing.open)
+        this.#free.push(passing.slot)
       }
     }, signal)
   }

@@ -1,3 +1,4 @@
+import type { PassPacking } from '../../core/stage-host.ts'
 import type { Elements } from '../engine/session.ts'
 import type { RowGraph, RowSlot } from '../engine/stage/row-graph.ts'
 
@@ -12,6 +13,12 @@ export interface Pass {
   signal: AbortSignal
 }
 
+export interface ForwardPass extends Pass {
+  packing?: PassPacking | undefined
+  /** To be called within the turn: the weights for this pass, unless those are the parameters themselves. */
+  predicted(): Float32Array | undefined
+}
+
 export interface BackwardPass extends Pass {
   /** For the last computation: the gradients of the micro-batch are complete. They do not count if it is a replay. */
   lastTurn(task: (counts: boolean) => Promise<void>): Promise<void>
@@ -21,13 +28,15 @@ export interface BackwardPass extends Pass {
 /** One micro-batch on its way through a row of parts, which a peer computes alone or together with others. */
 export interface StageSlot extends Pick<RowSlot, 'output' | 'outputGradient'> {
   /** Fills `output`. The input must stay as it is until the backward pass. */
-  forward(input: Elements, pass: Pass): Promise<void>
+  forward(input: Elements, pass: ForwardPass): Promise<void>
   /** @param gradient filled with that of the input, unless those are integers. @default not needed */
   backward(pass: BackwardPass, gradient: Float32Array | undefined): Promise<void>
 }
 
 export interface StageRow extends Pick<RowGraph, 'keptBytes' | 'release'> {
   readonly slots: readonly StageSlot[]
+  /** Whether other peers hold a place for a micro-batch until its backward pass, which therefore must not wait for another. @default false */
+  readonly isShared?: boolean
   /** Moves the sum of the gradients that count from a device into the stage's memory. @default passes add them there */
   collect?: (() => Promise<void>) | undefined
 }
@@ -39,7 +48,7 @@ export const ownRow = (row: RowGraph): StageRow => ({
   slots: row.slots.map(slot => ({
     output: slot.output,
     outputGradient: slot.outputGradient,
-    forward: (input, { turn }) => turn(() => slot.forward(input)),
+    forward: (input, { turn, predicted }) => turn(() => slot.forward(input, predicted())),
     backward: ({ lastTurn }, gradient) =>
       lastTurn(async () => {
         const found = await slot.backward()

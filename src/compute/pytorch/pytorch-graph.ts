@@ -1,6 +1,5 @@
-import type { Example } from '../data/examples/encode-conversation.ts'
-import { examplesIn } from '../data/examples/example-batch.ts'
-import type { Batch, TrainingGraph, TrainingMemory } from '../engine/engine.ts'
+import { examplesOf } from '../data/examples/example-batch.ts'
+import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
 import type { PythonWorker } from './python-worker.ts'
 
 interface PytorchGraphInit {
@@ -49,13 +48,4 @@ export function pytorchGraph(
     async orthogonalize() {}, // no tensor of an adapter has `matrices`
     release: () => worker.close(),
   }
-}
-
-function examplesOf(batch: Batch, context: number): Example[] {
-  const { inputs, targets } = batch
-  if (!inputs) return examplesIn(batch)
-  return Array.from({ length: inputs.length / context }, (_, row) => {
-    const tokens = [inputs[row * context]!, ...targets!.subarray(row * context, (row + 1) * context)]
-    return { tokens, trained: tokens.map(() => true) }
-  })
 }

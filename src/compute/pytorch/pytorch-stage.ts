@@ -4,7 +4,7 @@ import type { SequenceGraphs } from '../pipeline/adapted-stage.ts'
 import type { PythonWorker } from './python-worker.ts'
 
 /**
- * The passes of a worker that has loaded a stage, which they close. The adapter goes to the device only when it has changed, and its
+ * The passes of a worker that has loaded a stage, which they close. The adapter and its prediction go to the device only when they have changed, and the
  * gradient comes back once a step.
  * @param onNotice called when the worker has had to change its plan
  */
@@ -18,22 +18,26 @@ export function pytorchStage(
     if (reply.notice) onNotice(reply.notice)
     return reply.values
   }
-  // Steps, exchanges and recovery all write the parameters. The worker's begin as zeros too.
-  const onDevice = new Float32Array(parameters.length)
-  const sendAdapter = async (): Promise<void> => {
-    if (Buffer.compare(rawBytes(onDevice), rawBytes(parameters)) === 0) return
-    onDevice.set(parameters)
-    await run('set_adapter', {}, onDevice)
+  // Steps, exchanges and recovery all write the parameters.
+  const onDevice: { adapter?: Float32Array; predicted?: Float32Array } = {}
+  const send = async (kind: keyof typeof onDevice, values: Float32Array): Promise<void> => {
+    const known = onDevice[kind]
+    if (known && Buffer.compare(rawBytes(known), rawBytes(values)) === 0) return
+    known?.set(values)
+    onDevice[kind] = known ?? values.slice()
+    await run('set_adapter', { predicted: kind === 'predicted' }, onDevice[kind])
   }
   const head = (batch: Batch, gradient?: Float32Array): Promise<Float32Array> =>
     run('head', { ...targetsOf(batch), trains: gradient !== undefined }, batch.inputs as Float32Array, gradient)
   return {
-    async forward(slot, inputs, trains, output) {
-      await sendAdapter()
-      if (inputs instanceof Float32Array) await run('forward', { slot, trains }, inputs, output)
-      else await run('forward', { slot, trains, tokens: [...inputs] }, undefined, output)
+    async forward(slot, { inputs, packing: { prefix, sizes }, trains, predicted }, output) {
+      await send(predicted ? 'predicted' : 'adapter', predicted ?? parameters)
+      const fields = { slot, trains, prefix, sizes, predicted: predicted !== undefined }
+      if (inputs instanceof Float32Array) await run('forward', fields, inputs, output)
+      else await run('forward', { ...fields, tokens: [...inputs] }, undefined, output)
     },
     async backward(slot, outputGradient, counts, gradient) {
+      await send('adapter', parameters)
       await run('backward', { slot, counts }, outputGradient, gradient)
     },
     async collect() {
@@ -55,12 +59,6 @@ export function pytorchStage(
   }
 }
 
-/** Without padding. The other targets of a sequence have one weight. */
-function targetsOf({ rows, targets, weights }: Batch): { rows: number[]; targets: number[]; weight: number } {
-  const counted = [...targets!.keys()].filter(i => weights?.[i] !== 0)
-  return {
-    rows: counted.map(i => rows?.[i] ?? i),
-    targets: counted.map(i => targets![i]!),
-    weight: weights?.[0] ?? 1 / targets!.length,
-  }
+function targetsOf({ rows, targets }: Batch): { rows: number[]; targets: number[]; weight: number } {
+  return { rows: [...rows!], targets: [...targets!], weight: 1 / targets!.length }
 }

@@ -41,6 +41,8 @@ export interface UpdateInit {
   reduce?: (gradient: Float32Array<SharedArrayBuffer>) => Promise<void>
   /** Called when the gradient is there, before the parameters change; not if they do not. */
   beforeChange?: () => void
+  /** Whether the run ends with this step. @default false */
+  isLast?: boolean
   /** Ends a wait for other peers: the update then rejects with its reason, and nothing has changed. */
   signal?: AbortSignal
 }

@@ -8,6 +8,7 @@ import type { Slice } from '../models/slices.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { microBatchesOf, type OpenStageInit } from '../pipeline/open-stage.ts'
 import { StageGraph } from '../pipeline/stage-graph.ts'
+import { StageReplica } from '../pipeline/stage-replica.ts'
 import { HostReplica } from '../replica/host-replica.ts'
 import { SliceGraph } from './slice-graph.ts'
 import { SlicedRow } from './sliced-row.ts'
@@ -21,7 +22,7 @@ export const SLICED_MICRO_BATCHES = 2
  */
 export async function openSlice(
   slice: Slice & Pick<SliceHost, 'layouts'>,
-  init: OpenStageInit,
+  init: OpenStageInit & { lockstep?: boolean },
 ): Promise<{ replica: HostReplica; host: SliceHost }> {
   const { layout, parameters, arena, threads, clock, compute, index, count } = init
   const microBatches = microBatchesOf(init.batchSize, SLICED_MICRO_BATCHES)
@@ -32,18 +33,14 @@ export async function openSlice(
     openRow({ row: [part], output: input }, memory, { batchSize, slots: microBatches, threads, arena })
   const components = { clock, compute, memory, orthogonalizers: new Orthogonalizers(onnxEngine({ threads })) }
   const activations = input.shape.reduce((product, size) => product * size, batchSize)
-  const overlap = init.lockstep ? 0 : microBatches - 1
-  const place = { index, count, activations, layouts: slice.layouts, microBatches, overlap, threads }
-  const replicaOf = (graph: StageGraph | SliceGraph) =>
-    new HostReplica(
-      { graph, optimizer: createOptimizer(init.optimizer), memory, arena },
-      { microBatches: 1, gradientClip: init.gradientClip },
-    )
+  const place = { index, count, activations, layouts: slice.layouts, microBatches, threads }
+  const trained = { optimizer: createOptimizer(init.optimizer), memory, arena }
+  const { gradientClip } = init
   if (index > 0) {
     const branches: RowGraph[] = []
     for (const { branch } of slice.layers) branches.push(await open(branch))
     const host = new SliceGraph({ ...components, branches, arena }, place)
-    return { replica: replicaOf(host), host }
+    return { replica: new HostReplica({ ...trained, graph: host }, { microBatches: 1, gradientClip }), host }
   }
   const layers: { norm: RowGraph; branch: RowGraph }[] = []
   for (const { norm, branch } of slice.layers) layers.push({ norm: await open(norm), branch: await open(branch) })
@@ -52,6 +49,7 @@ export async function openSlice(
   // A pipeline of one stage, whose row other peers help to compute.
   const graph = new StageGraph({ ...components, row, head }, place)
   graph.connect(graph)
+  graph.pace({ staleness: init.lockstep ? 0 : 1, inFlight: 0 })
   const host: SliceHost = {
     ...place,
     layers: layers.length,
@@ -61,5 +59,5 @@ export async function openSlice(
       throw new Error('Expected no calls: the first slice calls the others')
     },
   }
-  return { replica: replicaOf(graph), host }
+  return { replica: new StageReplica({ ...trained, graph }, gradientClip), host }
 }

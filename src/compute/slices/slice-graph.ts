@@ -48,7 +48,7 @@ export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
 
   async lossAndGradients(_: unknown, { signal }: GradientInit = {}): Promise<number> {
     signal?.throwIfAborted()
-    return await this.step(signal)
+    return await this.gathered.step(signal)
   }
 
   async pass(call: SliceCall, values: Float32Array, answer: Float32Array, signal: AbortSignal): Promise<void> {

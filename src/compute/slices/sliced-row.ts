@@ -17,6 +17,7 @@ export interface SlicedRowComponents {
 
 /** A row of layers of which this peer computes one slice, and others the rest. */
 export class SlicedRow implements StageRow {
+  readonly isShared = true
   readonly keptBytes: number
   readonly slots: readonly SlicedSlot[]
   readonly #graphs: readonly RowGraph[]

@@ -91,6 +91,7 @@ export function assembleTrainer(
         privacy: protection?.plan,
         ...(protection && config.model.kind === 'adapter' && { privacyWarning: noiseWarning(protection.plan, length) }),
       },
+      steps: length,
       learningRate: config.optimizer.learningRate,
       weightDecay: 'weightDecay' in config.optimizer ? config.optimizer.weightDecay : 0,
       warmup: config.schedule.warmup,

@@ -46,6 +46,8 @@ export interface LocalTrainerComponents extends ValidationSetComponents {
 
 export interface LocalTrainerInit {
   description: TrainerDescription
+  /** The run's length, unless `leadSchedule` gives another. @default unknown */
+  steps?: number
   learningRate: number
   /** The optimizer's, for steps by feedback. */
   weightDecay: number
@@ -178,6 +180,7 @@ export class LocalTrainer implements Trainer {
       seed,
       reduce,
       beforeChange,
+      isLast: this.#step + this.#lead + 1 === (this.#steps ?? this.#init.steps),
       signal,
     }
     const update = replica.update(this.#lastBatch, init).finally(beforeChange)

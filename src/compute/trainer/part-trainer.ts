@@ -29,7 +29,7 @@ export interface PartTrainerInit
   threads: number
   /** Wraps each computation. @default it runs as it is */
   compute?: Compute | undefined
-  /** Trains exactly like a peer with the whole model, but idles at the end of each step. @default false */
+  /** Slices train exactly like a peer with the whole model, but idle at the end of each step. @default false */
   lockstep?: boolean
   /** Cancels the loading of a base. */
   signal?: AbortSignal | undefined

@@ -98,7 +98,7 @@ async function openReplicas(
     return { layout, parameters, arena, threads, batchSize: BATCH_SIZE, optimizer, gradientClip: 1 }
   }
   if (!inStages) return [await openReplica(backend, { ...initOf(model), model, microBatches: 1, precision: 'float32' })]
-  const pipeline = { backend: backend as TracedBackend, count: 2, clock: systemClock, lockstep: true }
+  const pipeline = { backend: backend as TracedBackend, count: 2, clock: systemClock }
   const stages = []
   for (const [index, stage] of cutStages(model, 2).entries())
     stages.push(await openStage({ ...stage, layouts: [] }, { ...initOf(stage), ...pipeline, index }))

@@ -3,7 +3,7 @@ import type { ErrorData } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { Applied, MomentShares, Stamp, Trial } from '../../core/parameters.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
-import type { StageHost } from '../../core/stage-host.ts'
+import type { StageHost, StagePace } from '../../core/stage-host.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
 import type { Tokenising } from '../data/tokenise.ts'
 import type { BackendNotice } from '../engine/fallback.ts'
@@ -35,6 +35,7 @@ export interface TrainerCalls {
   readMoments: { request: MomentsLocation; reply: boolean }
   mixMoments: { request: MomentsLocation & { shares: MomentShares }; reply: null }
   addMoments: { request: MomentsLocation; reply: null }
+  pace: { request: StagePace; reply: null }
   scaleSteps: { request: StepScaling; reply: null }
   leadSchedule: { request: { lead: number; steps: number | undefined; scale: number; trunkLead: number }; reply: null }
   score: { request: { parameters: Float32Array; captures: boolean }; reply: Evaluation | undefined }
@@ -56,7 +57,7 @@ interface MomentsLocation {
 
 /** Which part of a model the trainer computes: what its own thread knows of it. */
 export interface PartPlace {
-  stage?: Omit<StageHost, 'connect' | 'pass'> | undefined
+  stage?: Omit<StageHost, 'connect' | 'pass' | 'pace'> | undefined
   slice?: Omit<SliceHost, 'connect' | 'pass'> | undefined
 }
 

@@ -186,7 +186,10 @@ class WorkerTrainer implements Trainer {
         return (await calls.call('pass', { call, ...places }, signal)) as Result // what the same method returns there
       },
     })
-    this.stage = place.stage && { ...place.stage, ...link() }
+    const pace: StageHost['pace'] = request => {
+      calls.call('pace', request).catch(() => {}) // `run` reports a thread that died
+    }
+    this.stage = place.stage && { ...place.stage, ...link(), pace }
     this.slice = place.slice && { ...place.slice, ...link() }
   }
 

@@ -133,6 +133,9 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         if ('pass' in call) return await trainer.slice!.pass(call, values, answer, signal)
         return await trainer.stage!.pass(call, values, answer, signal)
       }
+      case 'pace':
+        trainer.stage?.pace?.(request)
+        return null
       case 'leadSchedule':
         trainer.leadSchedule(request.lead, request.steps, request.scale, request.trunkLead)
         return null

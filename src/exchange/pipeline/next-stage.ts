@@ -14,6 +14,7 @@ import { CallRefused, LONGEST_CALL } from '../calls/protocol.ts'
 import { CallTally, type CallTallyComponents } from '../calls/tally.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
 import { whileThere } from '../while-there.ts'
+import { LinkWatch, type Staleness } from './link-watch.ts'
 import { type ActivationFormat, STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
 export interface NextStageComponents extends CallTallyComponents, HostNaming {
@@ -21,11 +22,11 @@ export interface NextStageComponents extends CallTallyComponents, HostNaming {
   clock: Clock
   reputation: Reputation
   run: string
-  stage: Pick<StageHost, 'index' | 'count' | 'activations'>
+  stage: Pick<StageHost, 'index' | 'count' | 'activations' | 'pace'>
   /** @default 'int8' */
   format?: ActivationFormat | undefined
-  /** Micro-batches are single examples, which differ in length and difficulty. @default false */
-  fineTunes?: boolean
+  /** @default 1 */
+  staleness?: Staleness | undefined
   /** Live peers that host a stage and answer for it. */
   hosts(stage: number): readonly PeerId[]
 }
@@ -53,6 +54,10 @@ export class NextStage implements StageLink {
   readonly #awaited: AwaitedHosts
   /** This peer's own micro-batches that have not come back to its text yet. */
   readonly #away = new Set<string>()
+  /** Only in the first stage. */
+  readonly #watch: LinkWatch | undefined
+  /** Milliseconds that other peers' micro-batches spent on links after this stage, until their callers are answered. */
+  readonly #linkMs = new Map<string, number>()
   /** Of the micro-batches so far. A rare long one must not miss a deadline that short ones have set. */
   #lengths = { least: Infinity, most: 0 }
 
@@ -63,6 +68,7 @@ export class NextStage implements StageLink {
     const others = [...partNames({ kind: 'stage', count }).entries()].slice(1)
     this.#awaited = new AwaitedHosts(components, new Map(others))
     this.#next = partName('stage', (index + 1) % count)
+    this.#watch = index === 0 ? new LinkWatch(components, components.staleness ?? 1) : undefined
     this.#tally = new CallTally(components, { role: 'initiator', shard: this.#next })
   }
 
@@ -83,13 +89,14 @@ export class NextStage implements StageLink {
     let doubts = 0
     for (let attempt = 1; ; attempt++) {
       if (isOwn && call.trains) await this.awaitHosts(signal)
+      if (attempt === 1) await this.#watch?.awaitDeparture(activations.length, signal)
       const peer = this.#choose(own, doubting)
       try {
         if (peer === undefined) throw unavailable(`Found no host of ${this.#next}`)
         const loss = await this.#timed(peer, isOwn, signal, inner =>
           this.#call(peer, own, { activations, gradient }, inner),
         )
-        if (call.trains && !this.#sizes.limit(gradient, this.#kindOf(gradient, loss))) this.#suspect(peer)
+        if (call.trains && !this.#sizes.limit(gradient, call.packing ? kindOf(gradient, loss) : '')) this.#suspect(peer)
         return loss
       } catch (error) {
         signal.throwIfAborted()
@@ -109,9 +116,11 @@ export class NextStage implements StageLink {
     this.#away.delete(id)
   }
 
-  /** The gradient of a hard example can be thousands of times that of an easy one, so only similar examples are compared. */
-  #kindOf({ length }: Float32Array, loss: number): string {
-    return this.#c.fineTunes ? `${length} ${Math.floor(Math.log2(Math.min(8, Math.max(2 ** -20, loss))))}` : ''
+  /** How long another peer's micro-batch has been on links after this stage. Must be called once it has passed, or failed. */
+  takeLinkMs(id: string): number {
+    const ms = this.#linkMs.get(id) ?? 0
+    this.#linkMs.delete(id)
+    return ms
   }
 
   /** Says once what is wrong with a peer, until it finishes a micro-batch again. */
@@ -177,7 +186,7 @@ export class NextStage implements StageLink {
 
   async #call(
     peer: PeerId,
-    { id, owner, trains }: StageCall & { owner: PeerId },
+    { id, owner, trains, share, packing }: StageCall & { owner: PeerId },
     { activations, gradient }: Record<'activations' | 'gradient', Float32Array>,
     signal: AbortSignal,
   ): Promise<number> {
@@ -186,6 +195,7 @@ export class NextStage implements StageLink {
     const shorter = activations.length < stage.activations && { values: activations.length }
     const start = clock.now()
     const channel = await transport.open(peer, STAGE_PROTOCOL.id, signal)
+    const openMs = clock.now() - start
     const finish = (ms?: number) => {
       const { bytesSent, bytesReceived } = channel
       this.#tally.add(peer, { ...(ms !== undefined && { ms }), bytesSent, bytesReceived })
@@ -193,12 +203,19 @@ export class NextStage implements StageLink {
     if (owner === transport.id) this.#away.add(id)
     try {
       const next = stage.index + 1
-      await stageMessages.send(channel, { type: 'pass', run, id, owner, stage: next, trains, ...shorter }, signal)
+      const described = next < stage.count && { share, packing } // the head is at the peer whose text it is
+      const call = { run, id, owner, stage: next, trains, ...shorter, ...described }
+      await stageMessages.send(channel, { type: 'pass', ...call }, signal)
       await sendValues(channel, codecs.activations, activations, clock, signal)
-      const loss = await this.#answer(channel, signal)
+      const { loss, busyMs: claimed = 0 } = await this.#answer(channel, signal)
       if (trains) await receiveValues(channel, codecs.gradients, gradient, signal)
       if (this.#away.has(id)) throw unavailable('The micro-batch did not return to the first stage')
-      finish(clock.now() - start)
+      const ms = clock.now() - start
+      const busyMs = Math.min(claimed, ms)
+      if (!this.#watch) this.#linkMs.set(id, ms - busyMs)
+      else if (trains)
+        this.#watch.add({ share: share ?? 1, values: activations.length, linkMs: ms - busyMs, busyMs, openMs })
+      finish(ms)
       channel.close().catch(error => channel.abort(error))
       return loss
     } catch (error) {
@@ -210,12 +227,17 @@ export class NextStage implements StageLink {
     }
   }
 
-  async #answer(channel: Channel, signal: AbortSignal): Promise<number> {
+  async #answer(channel: Channel, signal: AbortSignal): Promise<{ loss: number; busyMs?: number | undefined }> {
     const answer = await stageMessages.receive(channel, ['passed', 'refused'], signal)
-    if (answer.type === 'passed') return answer.loss
+    if (answer.type === 'passed') return answer
     if (answer.reason === 'invalid') throw invalid('The loss of a micro-batch is not finite: lower the learning rate')
     throw new CallRefused(channel.peer, answer.reason)
   }
+}
+
+/** The gradient of a hard example can be thousands of times that of an easy one, so only similar passes are compared. */
+function kindOf({ length }: Float32Array, loss: number): string {
+  return [length, Math.min(8, Math.max(2 ** -20, loss))].map(value => Math.floor(Math.log2(value))).join()
 }
 
 /** Whether a failure says nothing against the peer: it is busy, or the peer whose text it is may be at fault. */

@@ -1,13 +1,16 @@
 import * as z from 'zod'
 import { declareProtocol } from '../../core/protocols.ts'
+import { MOST_SPANS } from '../../core/stage-host.ts'
 import { messages } from '../../network/messages.ts'
 import { loss, refused } from '../calls/protocol.ts'
 import { float16 } from '../compression/float16.ts'
 import { float32 } from '../compression/float32.ts'
+import { int6 } from '../compression/int6.ts'
 import { int8 } from '../compression/int8.ts'
 
 /** By the run's `activations`. */
 export const STAGE_CODECS = {
+  int6: { activations: int6, gradients: int6 },
   /** Against float32 this changes the loss by 1.5e-4 and the gradients by 0.6%, at 3 instead of 8 bytes a value. */
   int8: { activations: int8, gradients: float16 },
   float16: { activations: float16, gradients: float16 },
@@ -17,6 +20,21 @@ export const STAGE_CODECS = {
 export type ActivationFormat = keyof typeof STAGE_CODECS
 
 const peer = z.string().min(1).max(128)
+
+const row = z
+  .int()
+  .min(0)
+  .max(2 ** 24)
+
+/** See `PassPacking`. */
+const packing = z.strictObject({
+  prefix: row,
+  sizes: z.array(row.min(1)).min(1).max(MOST_SPANS),
+  spans: z
+    .array(z.tuple([row, row]))
+    .min(1)
+    .max(MOST_SPANS),
+})
 
 const pass = z.strictObject({
   type: z.literal('pass'),
@@ -28,19 +46,26 @@ const pass = z.strictObject({
   /** The stage that is called; the number of stages for the end of the way. */
   stage: z.int().min(1).max(1024),
   trains: z.boolean(),
-  /** Of a sequence that is shorter than the run's context. */
+  /** Of a pass that has fewer than the most. */
   values: z.int().min(1).optional(),
+  share: z.number().min(1e-9).max(1).optional(),
+  packing: packing.optional(),
 })
 
 /** The gradient follows, if the call trains. */
-const passed = z.strictObject({ type: z.literal('passed'), loss })
+const passed = z.strictObject({
+  type: z.literal('passed'),
+  loss,
+  /** Milliseconds that the micro-batch spent within this stage and the later ones, and not on links. */
+  busyMs: z.number().min(0).optional(),
+})
 
 /**
  * One nested call for each micro-batch. The caller sends activations and gets their gradient; before it answers, the peer makes the same
- * call to a host of the next stage, and the last one to the peer whose text it is. How many values travel follows from the run.
+ * call to a host of the next stage, and the last one to the peer whose text it is. In a fine-tuning, only the trained rows make that last call.
  */
 export const STAGE_PROTOCOL = declareProtocol({
-  id: '/murmuration/stage/1.0.0',
+  id: '/murmuration/stage/2.0.0',
   schemas: { message: z.discriminatedUnion('type', [pass, passed, refused]) },
   deadlineMs: 'adaptive',
   discloses: 'activations',

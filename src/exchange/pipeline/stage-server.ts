@@ -11,11 +11,11 @@ import { receiveValues, sendValues } from '../compression/streaming.ts'
 import type { NextStage, NextStageComponents } from './next-stage.ts'
 import { STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
-export interface StageServerComponents extends CallServerComponents, Pick<NextStageComponents, 'format' | 'fineTunes'> {
+export interface StageServerComponents extends CallServerComponents, Pick<NextStageComponents, 'format'> {
   stage: StageHost
   run: string
-  /** Learns which micro-batches of this peer have come back to its text. */
-  next: Pick<NextStage, 'returned'>
+  /** Learns which micro-batches of this peer have come back to its text, and knows how long the others were on links. */
+  next: Pick<NextStage, 'returned' | 'takeLinkMs'>
 }
 
 /** Answers the calls of the stage before this one; in the first stage, those that come back to their text. */
@@ -54,7 +54,8 @@ export class StageServer {
     // The second stage is called by those whose text it is. Later ones take the word of the stage before.
     const isOwner = here !== 1 || call.owner === channel.peer
     const { values = stage.activations } = call
-    const fits = this.#c.fineTunes ? values <= stage.activations : values === stage.activations
+    // The graphs check that values match their packing, and the first stage knows how many it expects.
+    const fits = call.packing || stage.index === 0 ? values <= stage.activations : values === stage.activations
     if (call.run !== run || call.stage !== here || !isOwner || !fits)
       return await refuse(channel, 'mismatch', clock, signal)
     const [activations, gradient] = [buffers.activations.subarray(0, values), buffers.gradient.subarray(0, values)]
@@ -62,18 +63,22 @@ export class StageServer {
     await settledDeadline(clock, ms, `activations of ${channel.peer}`, signal, inner =>
       receiveValues(channel, codecs.activations, activations, inner),
     )
-    const { id, owner, trains } = call
+    const { id, owner, trains, share, packing } = call
+    const start = clock.now()
     let loss: number
     try {
-      const pass = (inner: AbortSignal) => stage.pass({ id, owner, trains }, activations, gradient, inner)
+      const pass = (inner: AbortSignal) =>
+        stage.pass({ id, owner, trains, share, packing }, activations, gradient, inner)
       loss = await (stage.index === 0 ? pass(signal) : this.#places.run(owner, signal, pass))
     } catch (error) {
+      next.takeLinkMs(id)
       signal.throwIfAborted()
       if (isErrorCode(error, 'TRAINER_FAILED')) throw error
       return await refuse(channel, refusalFor(error), clock, signal)
     }
     if (stage.index === 0) next.returned(id)
-    await stageMessages.send(channel, { type: 'passed', loss }, signal)
+    const busyMs = Math.max(0, clock.now() - start - next.takeLinkMs(id))
+    await stageMessages.send(channel, { type: 'passed', loss, busyMs }, signal)
     if (trains) await sendValues(channel, codecs.gradients, gradient, clock, signal)
     return true
   }

@@ -2,7 +2,8 @@ import { sizeOf } from '../../compute/engine/graph.ts'
 import { adaptedLayers } from '../../compute/models/adapter.ts'
 import type { SequenceModel } from '../../compute/models/model.ts'
 import { baseStages } from '../../compute/models/stages.ts'
-import { inFlight } from '../../compute/pipeline/open-stage.ts'
+import { slotsFor } from '../../compute/pipeline/open-stage.ts'
+import { passCapacity } from '../../compute/pipeline/packed-passes.ts'
 
 /** Bytes of a linear layer's weight, the more exact format first. */
 const FORMATS = { bfloat16: 2, nf4: 4.5 / 8 } as const
@@ -56,7 +57,7 @@ function relieve(base: SequenceModel, init: FitStagesInit, stages: StageFit[], f
 
 /** As `make_plan` in python/src/murmur_mesh/_worker/device.py does on the device itself. */
 function estimate(base: SequenceModel, { memory, batch, context, blocks: given }: FitStagesInit): StageFit[] {
-  const waiting = Math.min(inFlight(memory.length), batch) - 1
+  const waiting = slotsFor(memory.length, batch) - 1
   return baseStages(base, memory.length, given).map((parts, i) => {
     const parameters = base.parameters.filter(({ part }) => parts.some(({ name }) => name === part))
     const layers = adaptedLayers({ parameters }, [])
@@ -65,7 +66,8 @@ function estimate(base: SequenceModel, { memory, batch, context, blocks: given }
     const units = layers.reduce((sum, { inputs, outputs }) => sum + inputs + outputs, 0)
     const [blocks, logits] = i === 0 ? [parts.length - 2, 3 * base.vocabulary] : [parts.length, 0]
     const width = parts.at(-1)!.input.shape.at(-1)!
-    const activations = 4 * context * (units * Math.min(1, 2 / blocks) + waiting * blocks * width + logits)
+    const activations =
+      4 * passCapacity(context, batch) * (units * Math.min(1, 2 / blocks) + waiting * blocks * width + logits)
     const bytesIn = (format: Format): number => FORMATS.bfloat16 * (all - linear) + FORMATS[format] * linear
     const needs = {
       bfloat16: Math.ceil(Math.max(bytesIn('bfloat16') + activations, bytesIn('bfloat16') / WEIGHTS_SHARE)),

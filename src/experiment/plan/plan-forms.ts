@@ -6,14 +6,14 @@ import { cutSlices } from '../../compute/models/slices.ts'
 import { cutStages } from '../../compute/models/stages.ts'
 import { type TransformerInit, transformer } from '../../compute/models/transformer.ts'
 import type { OptimizerConfig } from '../../compute/optim/registry.ts'
-import { inFlight, microBatchesOf } from '../../compute/pipeline/open-stage.ts'
+import { microBatchesOf, slotsFor } from '../../compute/pipeline/open-stage.ts'
 import { SLICED_MICRO_BATCHES } from '../../compute/slices/open-slice.ts'
 import { feedbackBytes, trainingBytes } from '../../compute/trainer/memory-limit.ts'
 import { layoutModel, layoutPath, trunkLength } from '../../core/expert-layout.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import type { LinksInit } from '../../network/simulation/links.ts'
 import { sliceWork, stageWork, wholeWork } from './part-work.ts'
-import { type PipelineScenario, simulatePipeline } from './simulate-pipeline.ts'
+import { type PipelineOutcome, type PipelineScenario, simulatePipeline } from './simulate-pipeline.ts'
 import type { PartTimes } from './time-parts.ts'
 
 export interface PlannedPeer {
@@ -36,6 +36,8 @@ export interface PlanInit {
   /** Megabits a second, each way, and milliseconds one way. */
   links: { bandwidth: number; latency: number }
   times: PartTimes
+  /** @default as in a new run */
+  pipeline?: Pick<PipelineScenario, 'format' | 'staleness'>
 }
 
 /** A way to distribute a model, and what is expected of it. */
@@ -52,6 +54,8 @@ interface PlannedForm {
   bytesPerToken: number
   /** Share of their time in which peers wait for others. */
   bubble: number
+  /** Of stages under `staleness: auto`. */
+  choice?: PipelineOutcome['choice']
 }
 
 export interface Plan {
@@ -81,7 +85,7 @@ const SLICES_ROUND_TRIP = 1
 const PASS = { bytesPerValue: 2, ms: 1, bytesPerMs: 90_000 }
 
 /** Steps of a simulated pipeline. */
-const STEPS = 6
+const STEPS = 4
 
 /** Compares the forms in which some peers could train a model. */
 export async function planForms(init: PlanInit): Promise<Plan> {
@@ -194,7 +198,7 @@ async function inStages(init: PlanInit, count: number): Promise<PlannedForm> {
   const { model, batch, optimizer, peers, times, links } = init
   const microBatches = microBatchesOf(batch)
   const cut = cutStages(transformer(model), count)
-  const slots = Math.min(inFlight(count), microBatches)
+  const slots = slotsFor(count, microBatches)
   const memory = Math.max(
     ...cut.map(({ parameters, row }) => {
       const kept = times.keptBytes * row.length * slots
@@ -207,9 +211,8 @@ async function inStages(init: PlanInit, count: number): Promise<PlannedForm> {
     stages: cut.map(({ row }, stage) => stageWork(row.length, stage === 0, times)),
     hosts: cut.map((_, stage) => speeds.filter((_, peer) => peer % count === stage)),
     links: { kind: 'uniform', latency: links.latency, up: links.bandwidth, down: links.bandwidth } satisfies LinksInit,
-    microBatches,
-    tokens,
-    activations: tokens * model.width,
+    work: { microBatches, tokens, activations: tokens * model.width },
+    ...(init.pipeline ?? { format: 'int6', staleness: 'auto' }),
     steps: STEPS,
   }
   return { form: `stages: ${count}`, memory, fits, ...(await simulatePipeline(scenario)) }

@@ -1,19 +1,25 @@
+import { exampleBatch } from '../../compute/data/examples/example-batch.ts'
+import type { Batch } from '../../compute/engine/engine.ts'
+import { packedRow } from '../../compute/pipeline/adapted-stage.ts'
 import type { Computation } from '../../compute/pipeline/computing-queue.ts'
-import { inFlight } from '../../compute/pipeline/open-stage.ts'
-import { StageGraph } from '../../compute/pipeline/stage-graph.ts'
+import { slotsFor } from '../../compute/pipeline/open-stage.ts'
+import { rowsOf } from '../../compute/pipeline/packed-passes.ts'
+import { StageGraph, type StageGraphComponents } from '../../compute/pipeline/stage-graph.ts'
 import type { StageSlot } from '../../compute/pipeline/stage-row.ts'
 import { type Arena, createArena } from '../../core/arena.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
-import { silentTelemetry } from '../../core/telemetry.ts'
+import type { PipelineEvent, TelemetryEvent } from '../../core/telemetry.ts'
 import { VirtualTime } from '../../core/virtual-time.ts'
+import type { Staleness } from '../../exchange/pipeline/link-watch.ts'
 import { NextStage } from '../../exchange/pipeline/next-stage.ts'
+import type { ActivationFormat } from '../../exchange/pipeline/protocol.ts'
 import { StageServer } from '../../exchange/pipeline/stage-server.ts'
 import { createLinks, type LinksInit } from '../../network/simulation/links.ts'
 import { simulatedNetwork } from '../../network/simulation/simulated-network.ts'
 
-/** Milliseconds that a stage computes for one micro-batch. Only the first one has a head. */
+/** Milliseconds that a stage computes for one micro-batch, or for a token of packed examples. Only the first one has a head. */
 export type StageTimes = Readonly<Record<'forward' | 'backward', number>> & { readonly head?: number }
 
 export interface PipelineScenario {
@@ -21,16 +27,36 @@ export interface PipelineScenario {
   /** Speed of each peer that hosts each stage: at 2, it takes half of the stage's times. */
   hosts: readonly (readonly number[])[]
   links: LinksInit
-  /** As with a base: steps do not overlap, and activations travel as float16. @default false */
-  fineTunes?: boolean
+  work: EqualMicroBatches | PackedExamples
+  format: ActivationFormat
+  staleness: Staleness
+  /** Of each peer with text. They are measured after the first few, which choose the staleness and fill the pipeline. */
+  steps: number
+}
+
+/** A step of a model from scratch. */
+interface EqualMicroBatches {
   microBatches: number
   /** Of one micro-batch. */
   tokens: number
   /** Values that a micro-batch has between two stages. */
   activations: number
-  /** Of each peer with text. */
-  steps: number
 }
+
+/** A step of a fine-tuning under PyTorch. */
+interface PackedExamples {
+  batch: number
+  /** Of one example. */
+  tokens: number
+  context: number
+  /** Of the rows that travel, and of the model. */
+  width: number
+  modelWidth: number
+  /** A pass of fewer tokens takes as long as one of these. */
+  leastTokens: number
+}
+
+const UNMEASURED_STEPS = 4
 
 export interface PipelineOutcome {
   tokensPerSecond: number
@@ -38,52 +64,54 @@ export interface PipelineOutcome {
   bytesPerToken: number
   /** Share of the peers' time in which they compute nothing: the bubble. */
   bubble: number
+  /** What a site has chosen under `staleness: auto`. */
+  choice: PipelineEvent | undefined
 }
 
 /** Finds out how fast a pipeline is: the same queues, calls and codecs as in a real one, on modelled links in virtual time. */
 export async function simulatePipeline(scenario: PipelineScenario): Promise<PipelineOutcome> {
-  const { stages, hosts, steps, microBatches, tokens, fineTunes } = scenario
+  const { stages, hosts, steps, work, format, staleness } = scenario
   const time = new VirtualTime()
-  const arena = createArena() // most of the time goes into encoding activations
   const ids = hosts.map((speeds, stage) => speeds.map((_, i) => `stage-${stage}-${i}`))
   const links = createLinks(scenario.links, ids.flat(), random('plan').fork('links'))
-  const slots = Math.min(inFlight(stages.length), microBatches)
-  const overlap = fineTunes ? 0 : Math.min(slots, microBatches - 1)
   const network = simulatedNetwork({ time, random: random('plan'), links }, { neighbours: 0 })
-  const format = fineTunes ? ('float16' as const) : undefined
   let busy = 0
+  let choice: PipelineEvent | undefined
+  const telemetry = {
+    record(event: TelemetryEvent) {
+      if (event.type === 'pipeline') choice = event
+    },
+  }
   const open = async (id: string, index: number, speed: number) => {
-    const times = stages[index]!
-    const compute = async <T>(kind: Computation, task: () => Promise<T>) => {
-      const ms = kind === 'update' ? 0 : (times[kind] ?? 0) / speed
+    const compute: Sleep = async (kind, units = 1) => {
+      const ms = (units * (stages[index]![kind] ?? 0)) / speed
       await time.sleep(ms)
       busy += ms
-      return await task()
     }
+    const arena = createArena() // most of the time goes into encoding activations
+    const place = { index, count: stages.length }
+    const { activations, microBatches, ...graphs } =
+      'batch' in work
+        ? packedGraphs(work, compute, { ...place, arena })
+        : equalGraphs(work, compute, { ...place, arena })
+    const orthogonalizers = { run: nothing, release: nothing }
+    const memory = { layout: layoutParameters([]), gradients: arena.floats(0) }
     const graph = new StageGraph(
-      { clock: time, compute, ...emptyGraphs(arena, scenario.activations, slots, index === 0) },
-      {
-        ...{ index, count: stages.length, activations: scenario.activations, layouts: [], threads: 1 },
-        ...{ microBatches, overlap },
-      },
+      { ...graphs, clock: time, orthogonalizers, memory },
+      { ...place, activations, microBatches, layouts: [], threads: 1 },
     )
     const transport = network.transport(id)
     await transport.start()
     const reputation = new Reputation(time)
-    const components = {
-      transport,
-      clock: time,
-      telemetry: silentTelemetry,
-      reputation,
-      stage: graph,
-      run: 'plan',
-      format,
-    }
+    const components = { transport, clock: time, telemetry, reputation, stage: graph, run: 'plan', format, staleness }
     const next = new NextStage({ ...components, hosts: stage => ids[stage]! })
     graph.connect(next)
     await new StageServer({ ...components, next, parameters: { allocate: arena.floats.bind(arena) } }).start()
     return { graph, transport }
   }
+  /** At the end of each step of any peer with text. */
+  const marks: Record<'ms' | 'busy' | 'sent', number>[] = []
+  const sites = hosts[0]!.length
   const train = async () => {
     const peers = []
     for (const [stage, names] of ids.entries()) {
@@ -93,63 +121,83 @@ export async function simulatePipeline(scenario: PipelineScenario): Promise<Pipe
       for (const other of peers) await transport.learn(other.transport.id, other.transport.addresses())
     }
     const over = new AbortController()
-    const own = { inputs: new Int32Array(microBatches), targets: new Int32Array(microBatches) }
-    const served = peers
-      .filter(({ graph }) => graph.index > 0)
-      .map(async ({ graph }) => {
-        while (!over.signal.aborted) {
-          await graph.lossAndGradients({}, over).catch(() => {}) // ended with the simulation
-          graph.updated()
-        }
-      })
-    const trained = peers
-      .filter(({ graph }) => graph.index === 0)
-      .map(async ({ graph }) => {
-        for (let step = 0; step < steps; step++) {
-          await graph.lossAndGradients(own)
-          graph.updated()
-        }
-      })
-    await Promise.all(trained)
-    over.abort('over')
-    await Promise.all(served)
+    const batch = batchOf(work)
+    const loops = peers.map(async ({ graph }) => {
+      while (!over.signal.aborted) {
+        await graph.lossAndGradients(batch, over).catch((error: unknown) => {
+          if (!over.signal.aborted) throw error
+        })
+        graph.updated()
+        if (graph.index > 0 || over.signal.aborted) continue
+        const sent = ids.flat().reduce((sum, id) => sum + network.traffic(id).streams.sent, 0)
+        if (marks.push({ ms: time.now(), busy, sent }) === sites * (UNMEASURED_STEPS + steps)) over.abort('over')
+      }
+    })
+    await Promise.all(loops)
   }
   await time.run(train())
-  const all = hosts[0]!.length * (steps * microBatches - overlap) * tokens // the last ones are still on their way
-  const peers = ids.flat()
-  const sent = peers.reduce((sum, id) => sum + network.traffic(id).streams.sent, 0)
+  const measured = (key: 'ms' | 'busy' | 'sent') => marks.at(-1)![key] - marks[sites * UNMEASURED_STEPS - 1]![key]
+  const all = sites * steps * ('batch' in work ? work.batch : work.microBatches) * work.tokens
   return {
-    tokensPerSecond: (1000 * all) / time.now(),
-    bytesPerToken: sent / all,
-    bubble: 1 - busy / (time.now() * peers.length),
+    tokensPerSecond: (1000 * all) / measured('ms'),
+    bytesPerToken: measured('sent') / all,
+    bubble: Math.max(0, 1 - measured('busy') / (measured('ms') * ids.flat().length)),
+    choice,
   }
 }
 
-/** Graphs that compute nothing, on memory that all slots share. */
-function emptyGraphs(
-  arena: Arena,
-  activations: number,
-  slots: number,
-  isFirst: boolean,
-): Omit<ConstructorParameters<typeof StageGraph>[0], 'clock'> {
-  const [output, outputGradient] = [arena.floats(activations), arena.floats(activations)]
+/** Stands for a computation of so many micro-batches or tokens. */
+type Sleep = (kind: Exclude<Computation, 'update'>, units?: number) => Promise<void>
+type Place = { index: number; count: number; arena: Arena }
+type EmptyGraphs = Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { activations: number; microBatches: number }
+
+const nothing = async (): Promise<void> => {}
+
+function batchOf(work: PipelineScenario['work']): Batch {
+  if (!('batch' in work)) return { inputs: new Int32Array(work.microBatches) }
+  const tokens = Array<number>(work.tokens + 1).fill(0)
+  return exampleBatch(Array(work.batch).fill({ tokens, trained: tokens.map((_, i) => i > 0) }))
+}
+
+const emptyHead = (compute: (batch: Batch) => Promise<void>): StageGraphComponents['head'] => ({
+  lossAndGradients: batch => compute(batch).then(() => ({ loss: 0, gradient: batch.inputs as Float32Array })),
+  evaluate: async () => ({ loss: 0, metrics: {} }),
+  release: nothing,
+})
+
+/** All slots share their memory. */
+function equalGraphs(
+  { activations, microBatches }: EqualMicroBatches,
+  sleep: Sleep,
+  { index, count, arena }: Place,
+): EmptyGraphs {
   const slot: StageSlot = {
-    output,
-    outputGradient,
-    forward: (_, { turn }) => turn(async () => {}),
-    backward: ({ lastTurn }) => lastTurn(async () => {}),
+    output: arena.floats(activations),
+    outputGradient: arena.floats(activations),
+    forward: (_, { turn }) => turn(() => sleep('forward')),
+    backward: ({ lastTurn }) => lastTurn(() => sleep('backward')),
   }
-  const release = async () => {}
   return {
-    row: { slots: Array.from({ length: slots }, () => slot), keptBytes: 0, release },
-    head: isFirst
-      ? {
-          lossAndGradients: async () => ({ loss: 0, gradient: output }),
-          evaluate: async () => ({ loss: 0, metrics: {} }),
-          release,
-        }
-      : undefined,
-    orthogonalizers: { run: async () => {}, release },
-    memory: { layout: layoutParameters([]), gradients: arena.floats(0) },
+    row: { slots: Array(slotsFor(count, microBatches)).fill(slot), keptBytes: 0, release: nothing },
+    head: index === 0 ? emptyHead(() => sleep('head')) : undefined,
+    activations,
+    microBatches,
   }
+}
+
+function packedGraphs(
+  { batch, context, width, modelWidth, leastTokens }: PackedExamples,
+  sleep: Sleep,
+  place: Place,
+): EmptyGraphs {
+  const row = packedRow(
+    {
+      forward: (_, { packing }) => sleep('forward', Math.max(leastTokens, rowsOf(packing))),
+      backward: (_, { length }) => sleep('backward', Math.max(leastTokens, length / width)),
+      head: emptyHead(({ targets }) => sleep('head', Math.max(leastTokens, targets!.length))),
+      release: nothing,
+    },
+    { ...place, batchSize: batch, context, width, modelWidth, backend: 'pytorch' },
+  )
+  return { ...row, microBatches: 1 }
 }

@@ -208,6 +208,13 @@ export const recordedSchema = z.discriminatedUnion('type', [
   }),
   z.object({ ...stamp, type: z.literal('waiting'), wait: waitSchema.optional() }),
   z.object({ ...stamp, type: z.literal('delivery'), peer: text, delivery: deliverySchema }),
+  z.object({
+    ...stamp,
+    type: z.literal('pipeline'),
+    staleness: z.literal([0, 1]),
+    linkShare: amount,
+    roundTripMs: amount,
+  }),
   z.object({ ...stamp, type: z.literal('order'), order: z.enum(['end', 'leave']) }),
   incidentSchema.extend({ ...stamp, type: z.literal('incident'), agoMs: amount.optional() }),
   z.object({

@@ -246,6 +246,7 @@ function changes(state: PeerSummary, event: Recorded): Partial<PeerSummary> {
     case 'trainer':
       return { shards: event.shards }
     case 'answer':
+    case 'pipeline':
     case 'feedback':
     case 'shard-copy':
     case 'transfer':

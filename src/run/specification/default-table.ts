@@ -28,6 +28,8 @@ export interface Facts {
   }
   /** The founder's data has been found. */
   data?: { hasSites: boolean }
+  /** The founder's data has been opened, for a run with `epochs`. An example has `tokens` on average. */
+  size?: { tokens: number; epochSteps: number; stored?: Stored | undefined }
   /** The founder's examples have been counted, for a run with `epochs`. */
   count?: { epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
   /** The run is about to get its id. */
@@ -57,6 +59,12 @@ const INNER_BY_WIDTH = 3
 const TIMED_WARMUP = 4
 /** Under `fragments`, two sites then meet in the middle with one exchange. */
 const FRAGMENT_WEIGHT = 0.5
+
+/**
+ * A fine-tuning in stages has at most two batches under way. These must hold what ordinary links, of 100 Mb/s and 25 ms, carry during
+ * a round trip through all stages. Little data keeps a smaller batch, so that an epoch has enough steps.
+ */
+const STAGED_BATCH = { tokensPerStage: 640, leastEpochSteps: 32 }
 
 const when = <T>(condition: unknown, value: T): T | undefined => (condition ? value : undefined)
 const always = (): boolean => true
@@ -106,6 +114,28 @@ function beganUnpooled(
 ): boolean {
   const earlier = [...stored.filter(canPool), ...trained.filter(({ sites }) => !sites)]
   return earlier.some(each => each.averaging.algorithm === averaging.algorithm && !('secondMoment' in each.averaging))
+}
+
+/** Whether a release up to 0.7.0 began the directory's run in stages. */
+const hadFormerStages = (runs: Stored): boolean => runs.some(run => run.stages && run.staleness === undefined)
+
+function batchOfStages(
+  run: RunSpecification,
+  { tokens, epochSteps, stored = [] }: NonNullable<Facts['size']>,
+): number | undefined {
+  if (!run.base || !run.stages || hadFormerStages(stored)) return undefined
+  const filling = Math.ceil((STAGED_BATCH.tokensPerStage * run.stages) / tokens)
+  return Math.max(run.batch, Math.min(filling, Math.floor((run.batch * epochSteps) / STAGED_BATCH.leastEpochSteps)))
+}
+
+/** A rule that gives new runs in stages a setting. */
+function ofNewStages(key: string, value: (run: RunSpecification) => unknown): DefaultRule {
+  return {
+    stage: 'start',
+    key,
+    value: (run, { stored = [], trained = [] }) =>
+      when(run.stages && !hadFormerStages([...stored, ...trained]), value(run)),
+  }
 }
 
 /** A rule that gives new runs of these algorithms their paper's setting. Masked groups need a least size, which a grid does not keep. */
@@ -212,6 +242,8 @@ export const DEFAULTS: readonly DefaultRule[] = [
     value: (run, { hasSites }) => when(hasSites && !obstacleToPacing(run), siteSettings.parse({})),
   },
 
+  { stage: 'size', key: 'batch', value: batchOfStages },
+
   // `epochs` becomes `steps`, and stays under `sites` for larger sites to lengthen the run.
   {
     stage: 'count',
@@ -260,6 +292,10 @@ export const DEFAULTS: readonly DefaultRule[] = [
       return when(hadIt && stepsOfImages(run), warmup)
     },
   },
+
+  // Stages.
+  ofNewStages('activations', () => 'int6'),
+  ofNewStages('staleness', ({ activations }) => (activations === 'float32' ? 0 : 'auto')),
 
   // Averaging. A privacy budget is laid out for the founder's steps, so a larger site must not lengthen a run that sums its noise.
   {

@@ -78,5 +78,7 @@ function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: 
   const isLeft = (key: string): boolean =>
     key === 'averaging' ? !hasSection : settingAt(whole, key) === undefined && !(isKept && key.startsWith('averaging.'))
   const unnamed = isStored || averaging.includes('algorithm') ? [] : ['averaging.algorithm']
-  return { unset: unsetEntries(run, [...LATER_KEYS.filter(isLeft), ...unnamed]), averaging }
+  // Only stages get another batch later.
+  const later = LATER_KEYS.filter(key => isLeft(key) && (key !== 'batch' || run.stages))
+  return { unset: unsetEntries(run, [...later, ...unnamed]), averaging }
 }

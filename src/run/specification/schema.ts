@@ -122,9 +122,15 @@ export const specificationSchema = z
         "How many of the `base`'s blocks each stage holds, for devices of unequal memory; `murmur plan` suggests them. If left out, stages take about equal time.",
       unit: 'blocks',
     }),
-    activations: z.enum(['int8', 'float16', 'float32']).optional().register(keyDocumentation, {
+    activations: z.enum(['int6', 'int8', 'float16', 'float32']).optional().register(keyDocumentation, {
       description:
-        'How activations travel between `stages`; float32 is exact. Without it: int8, or float16 with a `base`.',
+        'How activations and their gradients travel between `stages`. New runs get int6, a rotated code of 6.25 bits a value; float32 is exact.',
+    }),
+    staleness: z.literal(['auto', 0, 1]).optional().register(keyDocumentation, {
+      description:
+        'Steps by which the gradients of `stages` may be late. 0 flushes the pipeline at every step; 1 sends the next batch ahead, at predicted weights. New runs get `auto`, which is 1 only while links are the limit, or 0 with `activations: float32`.',
+      unit: 'steps',
+      source: 'Narayanan et al. 2021, PipeDream-2BW, arXiv:2006.09503',
     }),
     slices: z.int().min(2).max(64).optional().register(keyDocumentation, {
       description:
@@ -282,8 +288,10 @@ export const specificationSchema = z
     const { stageBlocks } = specification
     if (stageBlocks && (base === undefined || stageBlocks.length !== stages))
       refuse(['stageBlocks'], stageBlocks, 'one number for each of the `stages` of a `base`')
-    if (specification.activations !== undefined && stages === undefined)
-      refuse(['activations'], specification.activations, 'left out without `stages`')
+    for (const key of ['activations', 'staleness'] as const) {
+      if (specification[key] !== undefined && stages === undefined)
+        refuse([key], specification[key], 'left out without `stages`')
+    }
     if (model.kind === 'adapter' && base === undefined) refuse(['base'], base, 'the pretrained model to fine-tune')
     if (model.kind !== 'adapter' && base !== undefined) refuse(['base'], base, 'left out, as only an `adapter` has one')
     const needed = dataKindOf(model.kind)

@@ -17,9 +17,10 @@ from . import Float16Overflow, Json, Refusal
 from .shared_memory import SharedMemory
 
 PROTOCOL = 1
-REVISION = 4
+REVISION = 5
 """Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`.
-4: `load` takes `stage`, and devices report their `freeBytes`."""
+4: `load` takes `stage`, and devices report their `freeBytes`.
+5: a stage's passes are packed, and may read `predicted` weights."""
 LENGTHS = struct.Struct("<II")
 
 

@@ -24,6 +24,16 @@ export function examplesIn({ tokens, trained, sizes }: Batch): Example[] {
   })
 }
 
+/** Also of a batch of windows of text, all of whose tokens are trained. */
+export function examplesOf(batch: Batch, context: number): Example[] {
+  const { inputs, targets } = batch
+  if (!inputs) return examplesIn(batch)
+  return Array.from({ length: inputs.length / context }, (_, row) => {
+    const tokens = [inputs[row * context]!, ...targets!.subarray(row * context, (row + 1) * context)]
+    return { tokens, trained: tokens.map(() => true) }
+  })
+}
+
 /** The tokens that the loss of a batch of examples counts; undefined for other batches. */
 export function trainedTokens({ tokens, trained }: Batch): number[] | undefined {
   return trained && [...tokens!].filter((_, i) => trained[i])

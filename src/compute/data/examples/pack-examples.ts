@@ -62,7 +62,7 @@ export function packExamples(examples: readonly Example[], shapes: readonly Pack
 }
 
 /** Leading tokens that all examples have and that predict nothing, such as a system prompt. They are computed once. */
-function sharedPrefix(group: readonly Example[]): number {
+export function sharedPrefix(group: readonly Example[]): number {
   const [{ tokens: first }] = group as [Example]
   let length = 0
   while (group.every(({ tokens, trained }) => tokens[length] === first[length] && trained[length + 1] === false))
@@ -71,24 +71,40 @@ function sharedPrefix(group: readonly Example[]): number {
 }
 
 function packOf(group: readonly Example[], shape: PackShape): Pack {
-  const size = shape.tokens
-  const [inputs, positions] = [new Int32Array(size), new Int32Array(size)]
+  const inputs = new Int32Array(shape.tokens)
   const [rows, targets] = [new Int32Array(shape.targets), new Int32Array(shape.targets)]
-  const mask = new Float32Array(size * size).fill(-1e9)
   const shared = sharedPrefix(group)
   let [row, count] = [0, 0]
   for (const { tokens, trained } of group) {
-    const [start, skipped] = [row, row === 0 ? 0 : shared]
-    for (let at = skipped; at < tokens.length - 1; at++, row++) {
+    for (let at = row === 0 ? 0 : shared; at < tokens.length - 1; at++, row++) {
       inputs[row] = tokens[at]!
-      positions[row] = at
-      mask.fill(0, row * size, row * size + skipped).fill(0, row * size + start, row * size + row + 1)
       if (!trained[at + 1]) continue
       rows[count] = row
       targets[count++] = tokens[at + 1]!
     }
   }
-  for (; row < size; row++) mask[row * size + row] = 0
+  const sizes = group.map(({ tokens }) => tokens.length - 1 - shared)
   const weights = new Float32Array(shape.targets).fill(1 / count, 0, count)
-  return { shape, examples: group, batch: { inputs, positions, mask, rows, targets, weights }, trained: count }
+  const batch = { inputs, ...packedAttention(shared, sizes, shape.tokens), rows, targets, weights }
+  return { shape, examples: group, batch, trained: count }
+}
+
+/** Keeps examples apart in a row of `size` tokens: a shared prefix, the rest of each example, and padding. */
+export function packedAttention(
+  prefix: number,
+  sizes: readonly number[],
+  size: number,
+): { positions: Int32Array; mask: Float32Array } {
+  const positions = new Int32Array(size)
+  const mask = new Float32Array(size * size).fill(-1e9)
+  let row = 0
+  for (const length of [prefix, ...sizes]) {
+    const [start, seen] = [row, Math.min(row, prefix)]
+    for (; row < start + length; row++) {
+      positions[row] = seen + row - start
+      mask.fill(0, row * size, row * size + seen).fill(0, row * size + start, row * size + row + 1)
+    }
+  }
+  for (; row < size; row++) mask[row * size + row] = 0
+  return { positions, mask }
 }

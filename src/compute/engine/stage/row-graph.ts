@@ -4,7 +4,7 @@ import type { TracedBackend, TrainingMemory } from '../engine.ts'
 import { type Graph, sizeOf } from '../graph.ts'
 import { openSession } from '../open-session.ts'
 import { optimize } from '../optimize.ts'
-import type { Bindings, Elements, Session, SessionInit } from '../session.ts'
+import type { BindableSession, Bindings, Elements, Session, SessionInit } from '../session.ts'
 import { feedsOf, parameterName, views } from '../signature.ts'
 import { verify } from '../verify.ts'
 import { accumulate, sumsIn } from './accumulate.ts'
@@ -31,8 +31,11 @@ export interface RowSlot {
   readonly output: Float32Array<SharedArrayBuffer>
   /** Room for the gradient of the output, which the backward pass reads. */
   readonly outputGradient: Float32Array<SharedArrayBuffer>
-  /** Fills `output`, and keeps what `backward` needs. The input must stay as it is until then. */
-  forward(input: Elements): Promise<void>
+  /**
+   * Fills `output`, and keeps what `backward` needs. The input must stay as it is until then.
+   * @param parameters for this pass alone. @default those in the stage's memory
+   */
+  forward(input: Elements, parameters?: Float32Array): Promise<void>
   /**
    * Adds the gradients of the parameters to those in the stage's memory.
    * @returns the gradient of the input, valid until the next backward pass of any slot; undefined for integers
@@ -71,7 +74,6 @@ export async function openRow(
   const sizes = [...kept].map(([name, value]) => [name, sizeOf(value.shape)] as const)
   const passes = { forward: verify(forward, 'the cut'), backward: verify(accumulate(backward, layout), 'the cut') }
   const bound = {
-    ...views(layout, memory.parameters, parameterName),
     ...sumsIn(layout, memory.gradients),
     ...(dtype === 'float32' && { [INPUT_GRADIENT]: arena.floats(sizeOf(input.shape)) }),
   }
@@ -82,7 +84,12 @@ export async function openRow(
       [OUTPUT]: arena.floats(sizeOf(outputShape)),
       [OUTPUT_GRADIENT]: arena.floats(sizeOf(outputShape)),
     }
-    slots.push(await Slot.open(passes, { ...bound, ...own }, { provider: backend, threads }))
+    const memoryWith = (parameters = memory.parameters as Float32Array): Bindings => ({
+      ...views(layout, parameters, parameterName),
+      ...bound,
+      ...own,
+    })
+    slots.push(await Slot.open(passes, memoryWith, { provider: backend, threads }))
   }
   return {
     slots,
@@ -93,21 +100,32 @@ export async function openRow(
   }
 }
 
+type SlotMemory = (parameters?: Float32Array) => Bindings
+
 class Slot implements RowSlot {
   readonly output: Float32Array<SharedArrayBuffer>
   readonly outputGradient: Float32Array<SharedArrayBuffer>
   readonly #inputGradient: Float32Array | undefined
-  readonly #forward: Session
+  readonly #forward: BindableSession
   readonly #backward: Session
+  readonly #memoryWith: SlotMemory
+  /** What the forward session reads in place of the stage's parameters. */
+  #parameters: Float32Array | undefined
   #input: Elements | undefined
 
   /** Slots of equal graphs share the compiled ones: see `session-cache.ts`. */
-  static async open(passes: { forward: Graph; backward: Graph }, memory: Bindings, init: SessionInit): Promise<Slot> {
-    const forward = await openSession(passes.forward, memory, init)
-    return new Slot(forward, await openSession(passes.backward, memory, init), memory)
+  static async open(
+    passes: { forward: Graph; backward: Graph },
+    memoryWith: SlotMemory,
+    init: SessionInit,
+  ): Promise<Slot> {
+    const forward = await openSession(passes.forward, memoryWith(), init)
+    return new Slot(forward, await openSession(passes.backward, memoryWith(), init), memoryWith)
   }
 
-  private constructor(forward: Session, backward: Session, memory: Bindings) {
+  private constructor(forward: BindableSession, backward: Session, memoryWith: SlotMemory) {
+    const memory = memoryWith()
+    this.#memoryWith = memoryWith
     this.#forward = forward
     this.#backward = backward
     this.output = memory[OUTPUT] as Float32Array<SharedArrayBuffer>
@@ -115,7 +133,9 @@ class Slot implements RowSlot {
     this.#inputGradient = memory[INPUT_GRADIENT] as Float32Array | undefined
   }
 
-  async forward(input: Elements): Promise<void> {
+  async forward(input: Elements, parameters?: Float32Array): Promise<void> {
+    if (parameters !== this.#parameters) this.#forward.bind(this.#memoryWith(parameters))
+    this.#parameters = parameters
     this.#input = input
     await this.#forward.run(feedsOf({ inputs: input }))
   }

@@ -11,7 +11,7 @@ import { SliceServer } from '../../../exchange/slices/slice-server.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { weighSlices, weighStage } from './weighted-calls.ts'
 
-interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'fineTunes' | 'nameOf' | 'hadHost'> {
+interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'staleness' | 'nameOf' | 'hadHost'> {
   transport: Transport
   clock: Clock
   telemetry: Telemetry

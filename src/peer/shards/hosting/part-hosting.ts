@@ -7,10 +7,10 @@ import { remember } from '../../../core/remember.ts'
 import type { Reputation } from '../../../core/reputation.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import { AwaitedHosts } from '../../../exchange/calls/awaited-hosts.ts'
-import type { ActivationFormat } from '../../../exchange/pipeline/protocol.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 import type { Member } from '../../../network/membership/membership-view.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
+import { stageSettings } from '../../../run/specification/stage-settings.ts'
 import { connectPart, type PartCalls } from './part-calls.ts'
 import type { PartVersions } from './part-versions.ts'
 import { starvedPart } from './starved-part.ts'
@@ -32,7 +32,7 @@ interface PartHostingComponents {
   membership: Membership
   trainer: PeerTrainer
   run: string
-  specification?: { activations?: ActivationFormat | undefined; base?: object | undefined }
+  specification?: Parameters<typeof stageSettings>[0]
   parts?: Pick<PartVersions, 'known' | 'isAvailable'> | undefined
   nameOf?(peer: PeerId): string
 }
@@ -56,14 +56,10 @@ export class PartHosting {
     const hosts = (shard: string) => membership.hosts(shard)
     const stopping = new AbortController()
     const telemetry = reportingCalls(components)
-    const { activations, base } = components.specification ?? {}
-    // A few channels of a pretrained model are thousands of times larger than the rest, which int8 would round to zero.
-    const format = activations ?? (base ? 'float16' : 'int8')
     const calls = connectPart({
       ...components,
-      format,
+      ...stageSettings(components.specification ?? {}),
       weight: components.site?.weight,
-      fineTunes: base !== undefined,
       telemetry,
       hosts,
       hadHost: hadHost(components),

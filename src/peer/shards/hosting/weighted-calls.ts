@@ -29,6 +29,7 @@ export function weighStage(stage: StageHost, weight: () => number): StageHost {
     places,
     layouts,
     ...scaling(stage, 1),
+    pace: pace => stage.pace?.(pace),
     connect: next => stage.connect(scaling(next, -1)),
   }
 }

@@ -46,8 +46,10 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   if (epochs === undefined) return specification
   const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
   data.train.close()
-  const count = { epochs, epochSteps: epochSteps(data, config.batch), stored: own.stored }
-  return resolveDefaults(specification, { count })
+  const { stored } = own
+  const tokens = data.lengths?.mean ?? ('context' in config.model ? config.model.context : 1)
+  const sized = resolveDefaults(specification, { size: { tokens, epochSteps: epochSteps(data, config.batch), stored } })
+  return resolveDefaults(sized, { count: { epochs, epochSteps: epochSteps(data, sized.batch), stored } })
 }
 
 /** The weights of bases differ tenfold in size. With an A of their size, one learning rate changes all by the same share. */

@@ -14,7 +14,25 @@ for (const file of ['text.txt', 'examples.jsonl'] as const) {
   })
 }
 
-test.serial('too many stages, and sequences of a length that the run does not have, are refused', async t => {
+test.serial('of a batch of examples, only the trained rows travel to the head', async t => {
+  const open = await setUp(t, 'examples.jsonl')
+  const stages = [await open(0), await open(1)]
+  const rows = [0, 0]
+  let trained = 0
+  for (const [i, { stage }] of stages.entries()) {
+    stage!.connect({
+      pass(call, values, ...rest) {
+        rows[i]! += values.length / 64
+        if (i === 0) trained += call.packing!.spans.reduce((sum, [start, end]) => sum + end - start, 0)
+        return stages[1 - i]!.stage!.pass(call, values, ...rest)
+      },
+    })
+  }
+  await Promise.all(stages.map(stage => stage.run(1, () => {}, signal)))
+  t.true(rows[1] === trained && trained < rows[0]!, `${rows}, ${trained}`)
+})
+
+test.serial('too many stages, and a pass that does not say how it is packed, are refused', async t => {
   const open = await setUp(t, 'text.txt')
   await t.throwsAsync(open(0, { count: 3 }), { message: /at most 2, the layers of the base/ })
   const { stage } = await open(1)

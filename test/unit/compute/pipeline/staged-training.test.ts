@@ -31,13 +31,13 @@ async function open(
   return trainer
 }
 
-const lockstep = (given: TrainerConfig) => stageTrainer(given, { clock: systemClock, lockstep: true })
+const inThread = (given: TrainerConfig) => stageTrainer(given, { clock: systemClock })
 
 /** Each hands on to the next one, and the last to the first. @param link what lies between two of them */
 async function ring(
   t: ExecutionContext,
   stages: number,
-  build = lockstep,
+  build = inThread,
   link = (next: StageLink): StageLink => next,
 ) {
   const peers: Trainer[] = []
@@ -83,6 +83,7 @@ for (const count of [2, 3]) {
 test('in threads of their own and without waiting for the end of each step, they learn as much', async t => {
   const whole = await open(t, buildTrainer)
   const peers = await ring(t, 2, workerTrainer)
+  peers[0]!.stage!.pace!({ staleness: 1, inFlight: 0 })
   const [expected, losses] = [await train([whole], 40), await train(peers, 40)]
   const last = (values: number[]) => values.slice(-10).reduce((sum, value) => sum + value, 0) / 10
   t.true(last(expected) < expected[0]! - 0.5)
@@ -94,28 +95,20 @@ test('in threads of their own and without waiting for the end of each step, they
   t.true((await peers[0]!.evaluate()).loss < expected[0]!)
 })
 
-test('all stages update their parameters after the same micro-batches, also after an evaluation', async t => {
-  let passed = 0
-  const count = (next: StageLink): StageLink => ({
-    async pass(call, ...values) {
-      const loss = await next.pass(call, ...values)
-      if (call.trains) passed += 1
-      return loss
-    },
-  })
-  const overlapping = (given: TrainerConfig) => stageTrainer(given, { clock: systemClock })
-  const [first, second] = await ring(t, 2, overlapping)
-  first!.stage!.connect(count(second!.stage!))
-  const steps = new Map([first!, second!].map(peer => [peer, [] as number[]]))
+test('stale stages make one step for each batch, also across an evaluation, and none after the last', async t => {
+  const short = (given: TrainerConfig) => inThread({ ...given, steps: 4 })
+  const [first, second] = await ring(t, 2, short)
+  first!.stage!.pace!({ staleness: 1, inFlight: 0 })
+  const over = new AbortController()
+  const steps: number[] = []
+  const served = second!.run(Infinity, ({ step }) => steps.push(step), over.signal)
   for (const until of [2, 4]) {
-    await Promise.all(steps.entries().map(([peer, seen]) => peer.run(until, () => seen.push(passed), forever)))
-    await first!.evaluate() // meanwhile all that is on its way arrives
+    await first!.run(until, () => {}, forever)
+    for (let time = 0; time < 2; time++) await first!.evaluate() // meanwhile all that is on its way arrives
   }
-  t.deepEqual(
-    steps.get(second!),
-    [0, 1, 2, 3].map(step => 1 + step * config.batch),
-  )
-  t.deepEqual(steps.get(first!), steps.get(second!))
+  over.abort('over')
+  await served
+  t.deepEqual(steps, [1, 2, 3, 4])
 })
 
 test('a call that is repeated counts once', async t => {
@@ -190,5 +183,5 @@ test('values of another peer that overflow cost a step, and end no training', as
 test('a failure between two steps ends the next one', async t => {
   const gathered = new GatheredGradients({ clock: systemClock, queue: { busyMs: 0 } }, new Float32Array(1))
   gathered.fail(new Error('diverged'))
-  await t.throwsAsync(gathered.step(1), { message: 'diverged' })
+  await t.throwsAsync(gathered.step(), { message: 'diverged' })
 })

@@ -46,7 +46,7 @@ test('the whole model is chosen where it fits, else stages', async t => {
 })
 
 test('slow links cost stages their speed, and faster peers add theirs', async t => {
-  const slow = await planForms({ ...init, links: { bandwidth: 0.1, latency: 100 } })
+  const slow = await planForms({ ...init, links: { bandwidth: 0.05, latency: 100 } })
   t.true(slow.forms[2]!.bubble > 0.7)
   const [whole] = (await planForms({ ...init, peers: peers(1e9, 1, 3) })).forms
   t.is(Math.round(whole!.tokensPerSecond), Math.round((4 * 64 * 1000) / 372))

@@ -1,6 +1,8 @@
 import test from 'ava'
 import { type PipelineScenario, simulatePipeline } from '../../../../src/experiment/plan/simulate-pipeline.ts'
 
+const work = { microBatches: 8, tokens: 512, activations: 512 * 384 }
+
 /** A CPU peer with half of a GPT of 11 million parameters, and the other half's peer. */
 const scenario: PipelineScenario = {
   stages: [
@@ -9,13 +11,13 @@ const scenario: PipelineScenario = {
   ],
   hosts: [[1], [1]],
   links: { kind: 'lan' },
-  microBatches: 8,
-  tokens: 512,
-  activations: 512 * 384,
-  steps: 8,
+  work,
+  format: 'int6',
+  staleness: 1,
+  steps: 4,
 }
 /** Tokens a second of as many peers with the whole model, which wait for nobody. */
-const ideal = ({ stages, hosts, tokens }: PipelineScenario) => {
+const ideal = ({ stages, hosts, work: { tokens } }: PipelineScenario) => {
   const ms = stages.reduce((sum, { forward, backward, head = 0 }) => sum + forward + backward + head, 0)
   return (hosts.flat().reduce((sum, speed) => sum + speed, 0) * 1000 * tokens) / ms
 }
@@ -29,8 +31,8 @@ for (const [name, links] of [
     const share = tokensPerSecond / ideal(scenario)
     t.log(`${share.toFixed(3)} of the ideal, ${bytesPerToken.toFixed(0)} bytes a token, bubble ${bubble.toFixed(3)}`)
     t.true(share >= 0.8)
-    // Twice around: int8 there, float16 back.
-    t.true(Math.abs(bytesPerToken / (2 * 3 * 384) - 1) < 0.05)
+    // Twice around: 6.25 bits there, and as many back.
+    t.true(Math.abs(bytesPerToken / ((2 * 2 * 384 * 6.25) / 8) - 1) < 0.05)
   })
 }
 
@@ -39,7 +41,7 @@ test('four stages with two hosts each', async t => {
   const four = { ...scenario, stages: [{ forward: 40, backward: 80, head: 30 }, quarter, quarter, quarter] }
   const eight = {
     ...four,
-    microBatches: 16,
+    work: { ...work, microBatches: 16 },
     hosts: Array(4).fill([1, 1]),
     links: { kind: 'uniform', latency: 25 } as const,
   }
