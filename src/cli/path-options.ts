@@ -51,6 +51,10 @@ export function expertOption(): Option {
   )
 }
 
+export function noExpertOption(): Option {
+  return new Option('--no-expert', "Use the shared adapter without this site's pinned expert")
+}
+
 export function fromOption(): Option {
   return new Option(
     '--from <source...>',

@@ -3,14 +3,14 @@ import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import { number, repeated } from './arguments.ts'
 import type { BorrowOptions } from './borrow-layers.ts'
 import { addEngineOptions, type EngineOptions, weightsOption } from './compute-options.ts'
-import { dataOption, expertOption, fromOption, modelOption } from './path-options.ts'
+import { dataOption, expertOption, fromOption, modelOption, noExpertOption } from './path-options.ts'
 
 /** Options of the commands that let a model write. */
 export interface WriterOptions extends EngineOptions, BorrowOptions {
   weights?: WeightFormat
   data?: string[]
   model?: string
-  expert?: string
+  expert?: string | false
   from?: string[]
   variant?: string
   latency?: number
@@ -22,6 +22,7 @@ export function addWriterOptions(command: Command, standardThreads?: string): Co
     .addOption(dataOption())
     .addOption(modelOption())
     .addOption(expertOption())
+    .addOption(noExpertOption())
     .addOption(fromOption())
     .option('--variant <name>', 'Variant to load from the output of `murmur shrink` (default: the largest that fits)')
     .option('--latency <ms>', 'Load the largest variant that meets this latency limit per token', number(0.001))

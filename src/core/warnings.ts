@@ -21,7 +21,7 @@ export const WARNINGS = {
     ],
     'foreign-labels': [
       "The model answers with labels that this site's data never uses.",
-      'Read the answers with `murmur evaluate --show`, and agree on one list of labels.',
+      'Read the answers with `murmur evaluate --show`, and agree on one list of labels. Sites that must keep their own need `adapter.expert`.',
     ],
     'site-differs': [
       "A site's learning rate, gradients or input statistics are far from the others'.",
@@ -330,7 +330,7 @@ export const WARNINGS = {
   },
   Storage: {
     'local-state-missing': [
-      "A rollback found none of this site's local tensors or declared state from that model's time.",
+      "A rollback or restart did not find this site's expert, local tensors or declared state from that model's time.",
       'They adapt as training goes on. Otherwise go back to a model that every site has kept, such as the best one.',
     ],
     'checkpoint-failed': [

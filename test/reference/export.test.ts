@@ -106,16 +106,28 @@ const tiny = {
   settings: { adapter: { rank: 8, context: 64 }, steps: 150, optimizer: { learningRate: 0.01 } },
 }
 
-withLlamaCpp('so does a SentencePiece GGUF base, which begins with <s> and stops at its second end token', async t => {
+function normalizingTokenizer(): object {
   const normalizers = [
     { type: 'Prepend', prepend: '▁' },
     { type: 'Replace', pattern: { String: ' ' }, content: '▁' },
   ]
-  const tokenizer = { ...sentencePieceJson(), normalizer: { type: 'Sequence', normalizers }, pre_tokenizer: null }
-  const baseFolder = await tinyModelFolder(t, { tokenizer })
+  return { ...sentencePieceJson(), normalizer: { type: 'Sequence', normalizers }, pre_tokenizer: null }
+}
+
+withLlamaCpp('so does a SentencePiece GGUF base, which begins with <s> and stops at its second end token', async t => {
+  const baseFolder = await tinyModelFolder(t, { tokenizer: normalizingTokenizer() })
   const base = join(baseFolder, 'base.gguf')
   await murmur('export', baseFolder, '--gguf', base, '--weights', 'float32')
   await checkExports(t, { ...tiny, base, baseFolder, llamaCppAnswer: ' sings', special: ['<s>', '</s>', '<pad>'] })
+})
+
+withLlamaCpp("so does an adapter with its site's expert, which has learned nearly everything", async t => {
+  const baseFolder = await tinyModelFolder(t, { tokenizer: normalizingTokenizer() })
+  const adapter = { rank: 4, context: 64, expert: true, expertRate: 10 }
+  const settings = { adapter, steps: 150, optimizer: { learningRate: 0.001 } }
+  const special = ['<s>', '</s>', '<pad>']
+  const config = await checkExports(t, { ...tiny, settings, base: baseFolder, llamaCppAnswer: ' sings', special })
+  t.like(config, { r: 8, lora_alpha: 32 })
 })
 
 withLlamaCpp('so does a byte-level GPT-2 folder without a chat template, converted from GGUF', async t => {

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { ExecutionContext } from 'ava'
 import type { TokenGenerator } from '../../src/compute/generate/token-generator.ts'
+import { AdapterSet } from '../../src/compute/pytorch/adapter-set.ts'
 import { PythonWorker } from '../../src/compute/pytorch/python-worker.ts'
 import { PytorchGenerator } from '../../src/compute/pytorch/pytorch-generator.ts'
 import { folderToGguf } from '../../src/pretrained/gguf/folder-to-gguf.ts'
@@ -91,7 +92,9 @@ withPython('transformers computes the GGUF copy of every built-in family as the 
     const [model, { transformers }] = [await openGguf(path), await storedBase(path)]
     await worker.request('load', { ...transformers, threads: 1, memory: { free: 1e10, used: 0 }, weights: 'float32' })
     const limits = { context: 8, sequences: 1, symbols: model.tokenizer.vocabulary }
-    const theirs = await scores(new PytorchGenerator({ worker, summary: '', weights: '' }, undefined, limits))
+    const theirs = await scores(
+      new PytorchGenerator({ worker, summary: '', weights: '' }, new AdapterSet(undefined), limits),
+    )
     const engine = await generatorOf(model, { weights: 'float32', context: 8, signal })
     const error = relativeError(theirs, await scores(engine).finally(() => engine.close()))
     t.true(error < 1e-4, `${transformers?.config.model_type}: ${error}`)

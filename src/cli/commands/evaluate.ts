@@ -13,7 +13,14 @@ import { addComputeOptions, type ComputeOptions, computeInit } from '../compute-
 import { fetchShards } from '../fetch-shards.ts'
 import { formatCount, formatLoss, formatMetrics } from '../format.ts'
 import type { Output } from '../output.ts'
-import { dataOption, fromOption, languageModelArgument, modelOption, validationOption } from '../path-options.ts'
+import {
+  dataOption,
+  fromOption,
+  languageModelArgument,
+  modelOption,
+  noExpertOption,
+  validationOption,
+} from '../path-options.ts'
 import { requireNothing } from '../require-nothing.ts'
 import { type SettingOptions, setOption } from '../setting-options.ts'
 
@@ -29,6 +36,7 @@ interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   html?: string | true
   force?: boolean
   personalDetails?: boolean
+  expert?: boolean
 }
 
 /** Examples whose answers are shown by default. */
@@ -69,6 +77,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     .addOption(validationOption())
     .addOption(setOption('How to read --data: data.fields, data.columns or data.system; repeatable'))
     .addOption(modelOption())
+    .addOption(noExpertOption())
     .addOption(fromOption())
   addComputeOptions(command)
     .addOption(
@@ -140,7 +149,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const { measuringConfig } = await import('../../peer/starting/setup/measuring-config.ts')
 
   const { allParts } = await import('../../run/checkpoint/checkpoint-parts.ts')
-  const held = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const held = await openCheckpoint(path, ({ message }) => output.warn(message), options)
   const { specification } = held
   const { streamLanguageModel } = await import('../../run/model/open-language-model.ts')
   if (
@@ -170,6 +179,8 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
     for (const warning of trainer.description.dataWarnings ?? []) output.warn(warning)
     requireParameters(opened, trainer.layout)
     await trainer.adopt(state.parameters, state.step)
+    // A trainer's new expert changes nothing, so a checkpoint without one is measured as it is.
+    if (held.expert) await trainer.expert?.write({ parameters: held.expert, optimizer: {}, optimizerAge: 0 })
     const { step, loss, metrics, tokens } = await trainer.evaluate()
     signal.throwIfAborted()
     const { bytesPerToken, hasLongAnswers } = trainer.description

@@ -4,7 +4,14 @@ import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import type { Exported, ExportOptions } from '../export/export-model.ts'
 import { formatBytes } from '../format.ts'
-import { dataOption, expertOption, fromOption, languageModelArgument, modelOption } from '../path-options.ts'
+import {
+  dataOption,
+  expertOption,
+  fromOption,
+  languageModelArgument,
+  modelOption,
+  noExpertOption,
+} from '../path-options.ts'
 import { requireNothing } from '../require-nothing.ts'
 
 export function addExport(program: Command, run: Runner): void {
@@ -51,6 +58,7 @@ export function addExport(program: Command, run: Runner): void {
     .addOption(modelOption())
     .option('--prompt <text>', 'With sequence-routed experts, export the one that this text is routed to')
     .addOption(expertOption())
+    .addOption(noExpertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite existing files')
     .action(run(runExport))

@@ -23,6 +23,9 @@ const PAIRS = [
   ['personal', 'together'],
 ] as const
 
+const EXPERT_ADVICE =
+  'If the sites answer alike prompts differently, one adapter cannot serve them all: train with `--set adapter.expert=true`, which gives each site an expert of its own.'
+
 /** Nats. Two models that are both always right still differ in their loss. */
 const LEAST_LOSS = 0.02
 
@@ -31,6 +34,8 @@ export interface ArmComparison extends Omit<Comparison, 'samples'> {
   site: string
   /** Whether the examples are windows of documents, which have no answers to match. */
   documents?: boolean | undefined
+  /** Whether the run gave each site an expert. */
+  hasExpert?: boolean | undefined
   /** The score of `arm` minus that of `model`. */
   differences: (Difference & { arm: Arm })[]
   /** The arm to use; null with too few examples. */
@@ -41,9 +46,11 @@ export interface ArmComparison extends Omit<Comparison, 'samples'> {
 
 export function compareArms(
   scores: Record<Arm, Scores>,
-  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes' | 'documents'>,
+  about: Pick<ArmComparison, 'site' | 'skipped' | 'notes' | 'documents' | 'hasExpert'>,
 ): ArmComparison {
   const { examples, generated } = scores.together
+  const { recommended, advice } = advise(scores)
+  const needsExpert = !about.hasExpert && recommended !== null && lead(scores.alone, scores.together)
   return {
     ...about,
     examples,
@@ -55,7 +62,8 @@ export function compareArms(
     differences: PAIRS.flatMap(([arm, other]) =>
       differencesOf(scores[arm], scores[other], other).map(each => ({ arm, ...each })),
     ),
-    ...advise(scores),
+    recommended,
+    advice: needsExpert ? `${advice} ${EXPERT_ADVICE}` : advice,
   }
 }
 

@@ -38,7 +38,13 @@ const recordSchema = z.object({
   test: z.string().optional(),
   scores: z.partialRecord(z.enum(ARMS), scores),
   about: z
-    .object({ site: z.string(), skipped: number, notes: z.array(z.string()), documents: z.boolean().optional() })
+    .object({
+      site: z.string(),
+      skipped: number,
+      notes: z.array(z.string()),
+      documents: z.boolean().optional(),
+      hasExpert: z.boolean().optional(),
+    })
     .optional(),
 })
 

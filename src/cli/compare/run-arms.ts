@@ -6,6 +6,7 @@ import { streamBase } from '../../run/adapters/adapted-model.ts'
 import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import { readBaseline } from '../../run/records/report-files.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { CommandContext } from '../command.ts'
@@ -97,7 +98,13 @@ export async function runArms(context: CommandContext, path: string, options: Ar
     record.trained.push(arm)
   }
   const notes = [...(await startNotes(path, specification, recipes.alone, start)), privacyNote(path)]
-  record.about = { site: times?.site ?? 'this site', skipped: set.skipped, notes, documents: set.isText }
+  record.about = {
+    site: times?.site ?? 'this site',
+    skipped: set.skipped,
+    notes,
+    documents: set.isText,
+    hasExpert: runFeatures(specification).siteExperts || undefined,
+  }
   await writeArmRecord(path, record)
   for (const arm of unmeasured) {
     output.line(`Evaluating ${arm} ...`)

@@ -32,7 +32,7 @@ export interface ExportOptions extends OnnxOptions {
   gguf?: string
   weights?: GgufWeightFormat | 'base'
   dtype?: FloatDtype | 'base'
-  expert?: string
+  expert?: string | false
   prompt?: string
   from?: string[]
 }
@@ -57,7 +57,7 @@ export async function exportModel(context: CommandContext, path: string, options
 async function stageExport(context: ExportContext, path: string, options: ExportOptions): Promise<Exported> {
   const pretrained = await describeForeignModel(path)
   if (pretrained) {
-    const flag = (['onnx', 'peft', 'expert', 'prompt', 'from'] as const).find(name => options[name] !== undefined)
+    const flag = (['onnx', 'peft', 'expert', 'prompt', 'from'] as const).find(name => options[name])
     if (flag) throw usage(`--${flag}: expected a run or a checkpoint, got the pretrained model ${path}`)
     return { checkpoint: path, ...(await writeLanguageModel(context, await streamModel(pretrained), options)) }
   }
@@ -77,7 +77,8 @@ async function wholeCheckpoint(
   path: string,
   options: ExportOptions,
 ): Promise<OpenedCheckpoint> {
-  const found = await openCheckpoint(path, ({ message }) => output.warn(message))
+  const found = await openCheckpoint(path, ({ message }) => output.warn(message), options)
+  if (found.expert) output.line("The export holds this site's expert: add --no-expert for a model that others may get")
   if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
     throw usage(`--prompt selects a sequence-routed expert, but ${found.path} has none: leave it out`)
   }

@@ -28,7 +28,7 @@ const sum = (values: readonly (number | null)[]): number => values.reduce<number
 /** Writes the README.md that the Hub shows. @returns its path @throws MurmurError `STORAGE_FAILED` */
 export async function writeModelCard(
   folder: string,
-  { path, specification, state }: OpenedCheckpoint,
+  { path, specification, state, expert }: OpenedCheckpoint,
   { siteNames, warn }: { siteNames: boolean; warn(message: string): void },
   staged: StagedFiles,
 ): Promise<string> {
@@ -58,6 +58,7 @@ export async function writeModelCard(
     `---\n${stringify(header)}---`,
     `# ${plain(specification.name)}`,
     `Exported with Murmuration ${version()}.${specification.base ? ' The adapter is merged into the weights, and is also in `adapter/` for PEFT.' : ''}`,
+    ...(runFeatures(specification).siteExperts ? [expertText(expert !== undefined)] : []),
     ...(report && isBest ? [bestText(report, model, state.step)] : []),
     '## Training',
     markdownTable(['Setting', 'Value'], [...runFacts(specification), ...totals]),
@@ -75,6 +76,9 @@ export async function writeModelCard(
     })
   return file
 }
+
+const expertText = (isIncluded: boolean): string =>
+  `Each site trained an expert of its own beside the shared adapter, and scored the model with it. This export holds ${isIncluded ? "the shared adapter and one site's expert" : 'only the shared adapter, so those scores are not its own'}.`
 
 function bestText({ sites }: RunReport, model: string, step: number): string {
   const losses = clearlyLowerLoss(sites.filter(({ best }) => best?.model === model))

@@ -14,6 +14,7 @@ import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { type AnyModel, isStreamed, tensorReader } from '../../pretrained/streamed-model.ts'
 import { writeMerged } from '../../pretrained/transformers/write-merged.ts'
+import { withExpert } from '../../run/adapters/open-adapter.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { readSources } from '../../run/model-files/model-sources.ts'
 
@@ -58,9 +59,10 @@ export async function writeAdapterFolder(
     throw new MurmurError({ code: 'USAGE', message: `Expected a LoRA run, got a model of kind ${settings.kind}` })
   }
   const tokenizer = Buffer.from(JSON.stringify(model.tokenizer.json()))
+  const whole = withExpert(checkpoint, settings)
   const adapter = {
-    settings,
-    state: checkpoint.state,
+    settings: whole.settings,
+    state: whole,
     kind: transformerOf(model.settings)?.kind,
     embeddingScale: embeddingScale(model),
     base: await baseOf(checkpoint),

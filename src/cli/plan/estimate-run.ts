@@ -1,3 +1,4 @@
+import { hasSiteExperts } from '../../compute/models/registry.ts'
 import { ADAPTER_COPIES } from '../../compute/trainer/plan-base.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { lingerMs } from '../../peer/ending/finish.ts'
@@ -69,6 +70,7 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
     ? { sent: steps * sums.sent, waitMs: steps * sums.ms, endMs: 2 * curveMs }
     : traffic(run, { steps, computeMs, parameters, curveMs }, sites)
   const bytes = baseBytes + 4 * parameters
+  const adapters = hasSiteExperts(run.model) ? 2 : 1
   return {
     steps,
     ms: {
@@ -81,7 +83,7 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
     },
     memory: times.memory + 4 * ADAPTER_COPIES * parameters + (answersMs && baseBytes),
     // A checkpoint has two moments beside each value, and is written before an old one goes. Generation caches the base in int8.
-    disk: baseBytes * (answersMs ? 1.6 : 1) + 12 * parameters * (run.checkpoint.keep + 1),
+    disk: baseBytes * (answersMs ? 1.6 : 1) + 12 * parameters * adapters * (run.checkpoint.keep + 1),
     sent,
     ...('secure' in averaging &&
       averaging.secure && { impractical: secureObstacle({ computeMs: stepMs, waitMs: waitMs / steps }, sites) }),

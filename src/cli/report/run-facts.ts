@@ -11,7 +11,7 @@ export function runFacts(run: RunSpecification): [name: string, value: string][]
     model.kind === 'adapter' &&
     (model.virtualTokens
       ? `prompt tuning, ${model.virtualTokens} virtual tokens`
-      : `LoRA, rank ${model.rank}, alpha ${model.alpha}`)
+      : `LoRA, rank ${model.rank}, alpha ${model.alpha}${model.expert ? ', with an expert at each site' : ''}`)
   // Muon leaves all tensors of an adapter to AdamW.
   const update = adapter && optimizer.kind === 'muon' ? 'adamw' : optimizer.kind
   const facts = {

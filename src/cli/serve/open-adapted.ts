@@ -27,7 +27,7 @@ export async function openAdapted(
   const opened = await streamLanguageModel(path, { ...options, fetchShards }, onNotice, signal)
   const places: string[] = []
   for (const each of paths) places.push(await modelPath({ output, signal, clock }, each))
-  const runs = await openAdapters(places, opened, onNotice, signal)
+  const runs = await openAdapters(places, opened, onNotice, signal, options)
   const adapters = new Map(Array.from(runs, ([name, { changes }]) => [name, changes]))
   const { backend, threads, strict, weights, context, sequences } = options
   const init = { backend, threads, strict, weights, context, sequences, adapters, signal, onNotice }

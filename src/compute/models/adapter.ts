@@ -47,6 +47,14 @@ const options = settings(
         form: 'true, false or a number > 0',
         source: 'Sun et al. 2024, FFA-LoRA, arXiv:2403.12313',
       }),
+    expert: z.boolean().optional().register(keyDocumentation, {
+      description: 'Gives each site a pinned expert: a second LoRA of the same rank, which never leaves the site.',
+      source: 'docs/guides/experts.md',
+    }),
+    expertRate: z.number().gt(0).max(10).optional().register(keyDocumentation, {
+      description: "The expert's learning rate, as a multiple of the shared adapter's. Left out: 0.5.",
+      source: 'docs/internals/decisions/measured-defaults.md',
+    }),
     virtualTokens: count(1024).optional().register(keyDocumentation, {
       description: 'Prompt tuning instead of LoRA: trains this many embeddings before each sequence.',
       unit: 'tokens',
@@ -60,6 +68,7 @@ const options = settings(
 ).superRefine((given, context) => {
   const refuse = (key: keyof typeof given, message: string): void =>
     context.addIssue({ code: 'custom', path: [key], message, params: { value: given[key] } })
+  if (given.expertRate !== undefined && !given.expert) refuse('expertRate', 'left out without `expert`')
   if (given.virtualTokens === undefined) {
     if (given.initText !== undefined) refuse('initText', 'left out without `virtualTokens`')
     return

@@ -36,6 +36,12 @@ export const expertsOf = (model: ModelConfig): number | undefined => routed(mode
 /** The settings of a model whose tokens choose among experts, of which a peer holds all; undefined for another one. */
 export const mixtureOf = (model: ModelConfig): GptConfig | undefined => routed(model, 'token')
 
+/** Whether each site trains a pinned expert beside the shared LoRA adapter. */
+export const hasSiteExperts = (model: ModelConfig): model is AdapterConfig & { expert: true } =>
+  model.kind === 'adapter' && model.expert === true
+
+type AdapterConfig = Extract<ModelConfig, { kind: 'adapter' }>
+
 type GptConfig = Extract<ModelConfig, { kind: 'gpt' }>
 
 const routed = (model: ModelConfig, route: GptConfig['route']): GptConfig | undefined =>

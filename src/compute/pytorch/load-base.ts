@@ -9,6 +9,8 @@ export interface LoadBaseInit {
   lora?: { rank: number; alpha: number; layers: readonly string[]; frozen?: boolean } | undefined
   /** Loads only these blocks, with room for `slots` micro-batches in flight. */
   stage?: { blocks: readonly number[]; slots: number }
+  /** Whether requests will choose among several adapters. @default false */
+  switchesAdapters?: boolean
   threads: number
   /** Bytes of the device's memory. @default all that are free */
   memory?: number | undefined
@@ -40,7 +42,7 @@ type LoadReply = Omit<LoadedBase, 'worker'> & DeviceReport
 /** Starts a worker with a model. @throws MurmurError `BACKEND_UNAVAILABLE`, `CHECKPOINT_INVALID`, `MODEL_MISMATCH` */
 export async function loadBase(
   model: TransformersModel | undefined,
-  { memory: limit, signal, trained, float16, onWarning, ...init }: LoadBaseInit,
+  { memory: limit, signal, trained, float16, onWarning, switchesAdapters, ...init }: LoadBaseInit,
 ): Promise<LoadedBase> {
   if (!model) {
     const message = 'transformers has no architecture for this model, which may be pruned: pass --backend cpu'
@@ -50,6 +52,10 @@ export async function loadBase(
   try {
     if (init.stage && worker.revision < 5) {
       const message = `The Python package murmur-mesh is too old to compute a stage: ${INSTALL_PYTORCH}`
+      throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
+    }
+    if (switchesAdapters && worker.revision < 5) {
+      const message = `The Python package murmur-mesh is too old for --adapter: ${INSTALL_PYTORCH}`
       throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
     }
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }

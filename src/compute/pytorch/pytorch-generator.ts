@@ -2,7 +2,7 @@ import { abortable } from '../../core/abortable.ts'
 import { Generation, type GenerationLimits } from '../generate/generation.ts'
 import { Review } from '../generate/review.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
-import type { AdapterChanges } from '../models/adapter-changes.ts'
+import type { AdapterSet } from './adapter-set.ts'
 import type { LoadedBase } from './load-base.ts'
 import type { PythonWorker } from './python-worker.ts'
 
@@ -13,18 +13,15 @@ export class PytorchGenerator implements TokenGenerator {
   readonly weights: string
   readonly #worker: PythonWorker
   readonly #limits: GenerationLimits & { sequences: number }
-  readonly #lora: AdapterChanges | undefined
-  #isSent = false
+  readonly #adapters: AdapterSet
+  /** The adapters that the worker has. */
+  readonly #sent = new Set<string | undefined>()
 
-  constructor(
-    { worker, weights }: LoadedBase,
-    lora: AdapterChanges | undefined,
-    limits: GenerationLimits & { sequences: number },
-  ) {
+  constructor({ worker, weights }: LoadedBase, adapters: AdapterSet, limits: GenerationLimits & { sequences: number }) {
     this.context = limits.context
     this.weights = weights
     this.#worker = worker
-    this.#lora = lora
+    this.#adapters = adapters
     this.#limits = limits
   }
 
@@ -36,7 +33,7 @@ export class PytorchGenerator implements TokenGenerator {
     const generation = new Generation(init, this.#limits)
     const fields = { tokens: generation.tokens, sequences: this.#limits.sequences }
     while (!generation.isComplete) {
-      const next = generation.read(await this.#request('next_logits', fields, signal))
+      const next = generation.read(await this.#request('next_logits', fields, signal, init.adapter))
       if (!next) return
       yield next
     }
@@ -55,38 +52,33 @@ export class PytorchGenerator implements TokenGenerator {
     }
   }
 
-  async review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<ReviewedToken[]> {
+  async review(
+    tokens: readonly number[],
+    first: number,
+    signal: AbortSignal,
+    adapter?: string,
+  ): Promise<ReviewedToken[]> {
     if (new Review(tokens, first, this.#limits).isComplete) return []
-    const values = await this.#request('review', { tokens, first, symbols: this.#limits.symbols }, signal)
+    const values = await this.#request('review', { tokens, first, symbols: this.#limits.symbols }, signal, adapter)
     return tokens
       .slice(first)
       .map((_, i) => ({ best: values[3 * i]!, logProbability: values[3 * i + 1]!, margin: values[3 * i + 2]! }))
   }
 
   forget(): void {
-    this.#isSent = false
+    this.#sent.clear()
   }
 
   async close(): Promise<void> {
     await this.#worker.close()
   }
 
-  async #request(task: string, fields: object, signal: AbortSignal): Promise<Float32Array> {
+  async #request(task: string, given: object, signal: AbortSignal, adapter?: string): Promise<Float32Array> {
     signal.throwIfAborted()
-    const values = this.#isSent ? undefined : this.#lora && flatten(this.#lora)
-    this.#isSent = true
+    const values = this.#sent.has(adapter) ? undefined : this.#adapters.valuesOf(adapter)
+    this.#sent.add(adapter)
+    const fields = this.#adapters.hasSeveral ? { ...given, adapter: adapter ?? '' } : given
     // The adapter must arrive even if the request that carries it is cancelled.
     return (await abortable(this.#worker.request(task, fields, values ? { values } : { signal }), signal)).values
   }
-}
-
-function flatten(lora: AdapterChanges): Float32Array {
-  const tensors = [...lora.values()].flatMap(({ a, b }) => [a, b])
-  const values = new Float32Array(tensors.reduce((sum, { length }) => sum + length, 0))
-  let offset = 0
-  for (const tensor of tensors) {
-    values.set(tensor, offset)
-    offset += tensor.length
-  }
-  return values
 }

@@ -18,6 +18,7 @@ import { Statistics } from '../optim/statistics.ts'
 import { ExpertFeedback } from './expert-feedback.ts'
 import { LossScale } from './loss-scale.ts'
 import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'
+import type { SiteExpert } from './site-expert.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
 export interface HostReplicaComponents {
@@ -29,6 +30,8 @@ export interface HostReplicaComponents {
   memory: TrainingMemory
   /** Memory for optimizer state and sums. The SIMD loops need the arena of `memory`. */
   arena: Arena
+  /** The expert that `graph` computes with. */
+  expert?: SiteExpert | undefined
 }
 
 export interface HostReplicaInit {
@@ -119,6 +122,7 @@ export class HostReplica implements Replica {
     lossScale?: number,
   ): Promise<UpdateReport> {
     const memory = this.#memory
+    this.#c.expert?.clearGradient()
     const loss = await this.#lossAndGradients(batch, { lossScale, seed, signal })
     const gradients = this.#sum ?? memory.gradients
     if (reduce && Number.isFinite(loss) && allFinite(gradients)) await reduce(gradients)
@@ -130,6 +134,7 @@ export class HostReplica implements Replica {
       beforeChange?.()
       await this.#trained.update({ parameters: memory.parameters, gradients }, { learningRate, age, scale, pooling })
       this.#statistics.apply(memory.parameters)
+      if (this.#c.expert) await this.#c.expert.update(learningRate, this.#init.microBatches)
     }
     this.#graph.updated?.()
     return { loss, gradientNorm: norm }

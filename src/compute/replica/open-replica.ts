@@ -23,6 +23,7 @@ import { quantizedGraph } from './quantized-graph.ts'
 import { rehearse } from './rehearse.ts'
 import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
+import type { SiteExpert } from './site-expert.ts'
 
 export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   model: Model
@@ -53,6 +54,8 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   quantization?: WeightFormat | undefined
   /** Makes the gradients private. @default they are exact */
   protection?: Protection | undefined
+  /** With an expert, `model` and `packing` have its rank too, but `layout` and `parameters` do not. */
+  expert?: SiteExpert | undefined
 }
 
 /**
@@ -70,10 +73,12 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
     privacy: init.protection !== undefined,
   }
   requireCombinable({ ...used, [backend]: true }, { backend, precision: init.precision, trains: init.trains })
-  if (backend === 'webgpu' && !init.protection && !init.plan) return await deviceReplica(backend, init.parameters, init)
+  const { expert } = init
+  if (backend === 'webgpu' && !init.protection && !init.plan && !expert)
+    return await deviceReplica(backend, init.parameters, init)
   const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection, quantization } =
     init
-  const compileFor = async (memory: TrainingMemory, count = 1) => {
+  const compileWhole = async (memory: TrainingMemory, count: number) => {
     const compileOn = (bound: TrainingMemory) =>
       compileGraph(model, bound, { ...init, backend, threads: count, clip: protection?.plan.clip })
     const open = () => (quantization ? quantizedGraph(model, quantization, memory, compileOn) : compileOn(memory))
@@ -83,6 +88,9 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
       : await open()
     return protection ? privateGraph(graph, memory, protection) : graph
   }
+  // The shared adapter's gradient depends on the expert, so clipping and noise must cover both.
+  const compileFor = (memory: TrainingMemory, count = 1) =>
+    expert ? expert.graph(memory, joined => compileWhole(joined, count)) : compileWhole(memory, count)
   const sharesCores = backend === 'cpu' && threads === undefined
   const compile = async (memory: TrainingMemory) =>
     sharesCores
@@ -95,7 +103,7 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
   const memory = { layout, parameters, gradients: arena.floats(layout.length), trains, feedback: init.feedback }
   const graph = await compile(memory)
   return new HostReplica(
-    { graph, compile, optimizer: createOptimizer(init.optimizer), memory, arena },
+    { graph, compile, optimizer: createOptimizer(init.optimizer), memory, arena, expert },
     {
       microBatches: protection || init.packing ? 1 : microBatches,
       gradientClip,

@@ -38,6 +38,7 @@ export interface AssembleTrainerComponents {
   plan?: TrainerDescription['memory']
   stage?: LocalTrainerComponents['stage']
   slice?: LocalTrainerComponents['slice']
+  expert?: LocalTrainerComponents['expert']
 }
 
 /**
@@ -45,7 +46,7 @@ export interface AssembleTrainerComponents {
  * @param stream distinguishes peers that share a partition
  */
 export function assembleTrainer(
-  { config, model, data, replica, arena, clock, position, protection, plan, stage, slice }: AssembleTrainerComponents,
+  { config, model, data, replica, arena, clock, position, protection, plan, ...parts }: AssembleTrainerComponents,
   stream: string | number,
 ): Trainer {
   const description = data.describe()
@@ -59,8 +60,9 @@ export function assembleTrainer(
       clock,
       replica,
       arena,
-      stage,
-      slice,
+      stage: parts.stage,
+      slice: parts.slice,
+      expert: parts.expert,
       batches: data.train,
       validation: experts ? batchesOf(experts.hosted, data.validation) : data.validation,
       answers: data.answers,

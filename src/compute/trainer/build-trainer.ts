@@ -17,6 +17,7 @@ import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
 import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
 import { requireTrainingMemory } from './estimate-memory.ts'
+import { openExpert, withExpertRank } from './open-expert.ts'
 import { type OpenRun, openRun } from './open-run.ts'
 import { partTrainer, requirePlainCompute } from './part-trainer.ts'
 import { planBase } from './plan-base.ts'
@@ -45,7 +46,8 @@ export interface BuildTrainerInit {
  * @throws MurmurError `CORPUS_MISSING`, `CORPUS_TOO_SMALL`, `TOKENIZER_INVALID`, `SPECIFICATION_INVALID`,
  *   `MODEL_MISSING`, `MODEL_MISMATCH`, `MODEL_INVALID`, `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`
  */
-export async function buildTrainer(config: TrainerConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
+export async function buildTrainer(given: TrainerConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
+  const config = withExpertRank(given)
   if (!config.division) requireDivisible(config.batch, config.own.compute.microBatches ?? 1)
   else requirePlainCompute(config.division, config.own.compute)
   const { signal, onTokenising, model } = init
@@ -66,7 +68,7 @@ async function buildOn(
   init: BuildTrainerInit,
   pytorch?: PytorchChoice,
 ): Promise<Trainer> {
-  const { model, layout, stage, slice } = run
+  const { model, stage, slice } = run
   const { data, protection } = protectedData(run.data, model, config, new SecretRandom())
   const { compute } = config.own
   const { arena = createArena() } = init
@@ -75,6 +77,8 @@ async function buildOn(
   const order = slice ? undefined : await backendsFor(backend, pytorch, { threads, signal: init.signal })
   const isOnGpu = ['cuda', 'webgpu', 'tensorflow', 'pytorch'].includes(order?.names[0] ?? 'cpu')
   await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly && !isBlockwise(model))
+  const expert = openExpert(run, config, arena)
+  const { layout } = expert ?? run
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (stage || !order) {
     const cores = threads ?? (await threadShare())
@@ -104,9 +108,10 @@ async function buildOn(
     feedback,
     threads,
     protection,
-    packing: packingOf(data, arena, layout.length),
+    expert,
+    packing: packingOf(data, arena, run.layout.length),
   }
-  const components = { config, model, data, arena, protection, clock: systemClock }
+  const components = { config, model, data, arena, protection, expert, clock: systemClock }
   const { path, plan } = await onFirstBackend(order, { strict, onNotice: init.onNotice }, async name => {
     if (name === 'pytorch') {
       const { replica, plan } = await pytorchReplica(config, replicaInit, { ...init, ...pytorch })

@@ -24,6 +24,7 @@ import { SteadyParameters } from './steady-parameters.ts'
 import type {
   EvaluateInit,
   Evaluation,
+  ExpertAccess,
   ScoreInit,
   StepReport,
   Trainer,
@@ -64,6 +65,7 @@ export class LocalTrainer implements Trainer {
   readonly steady: SteadyParameters | undefined
   readonly stage: StageHost | undefined
   readonly slice: SliceHost | undefined
+  readonly expert: ExpertAccess | undefined
   readonly #c: LocalTrainerComponents
   readonly #init: LocalTrainerInit
   readonly #boundary = new BoundaryTasks()
@@ -93,6 +95,11 @@ export class LocalTrainer implements Trainer {
     this.description = init.description
     this.stage = components.stage
     this.slice = components.slice
+    const { expert } = components
+    this.expert = expert && {
+      read: moment => this.#atBoundary(() => expert.read(moment)),
+      write: state => this.#atBoundary(() => expert.write(state)),
+    }
     const { parameters } = components.replica
     // A part of a model changes while it waits for other peers, in the middle of a step.
     if (parameters && !this.stage && !this.slice) this.steady = SteadyParameters.of(parameters)
@@ -308,6 +315,7 @@ export class LocalTrainer implements Trainer {
   score(parameters: Float32Array, { captures }: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined> {
     return this.#atBoundary(async () => {
       const { replica } = this.#c
+      this.#c.expert?.keep('scored')
       if (!replica.write) return undefined
       const own = captures ? parameters : new Float32Array(parameters.length)
       await replica.read(0, own)
@@ -333,6 +341,7 @@ export class LocalTrainer implements Trainer {
         ),
       }
       await replica.save(this.#saved)
+      this.#c.expert?.keep('saved')
       return { ...this.#saved, step: this.#step, optimizerAge: this.#optimizerAge, batches: batches.save() }
     })
   }

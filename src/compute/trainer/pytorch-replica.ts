@@ -3,7 +3,7 @@ import { conflictsOf, requireCombinable } from '../../core/combinations/conflict
 import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import { exampleBatch } from '../data/examples/example-batch.ts'
-import type { Batch } from '../engine/engine.ts'
+import type { Batch, TrainingGraph, TrainingMemory } from '../engine/engine.ts'
 import type { FallbackInit } from '../engine/fallback.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { AdaptedModel, AdapterSettings } from '../models/adapter.ts'
@@ -57,7 +57,7 @@ export async function pytorchFor(
  */
 export async function pytorchReplica(
   config: TrainerConfig,
-  { model, layout, parameters, arena, packing, protection, ...init }: OpenReplicaInit,
+  { model, layout, parameters, arena, packing, protection, expert, ...init }: OpenReplicaInit,
   { why, signal, onNotice, evaluatesOnly }: Pick<PytorchChoice, 'why'> & PytorchInit,
 ): Promise<{ replica: Replica; plan: Plan }> {
   const { context } = config.model as AdapterSettings
@@ -75,29 +75,28 @@ export async function pytorchReplica(
     signal,
   })
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
-  const graph = pytorchGraph(worker, memory, {
-    context,
-    threads,
-    clip: protection?.plan.clip,
-    onNotice(message, changed) {
-      summary = changed ?? summary
-      onWarning(message)
-    },
-  })
-  // A device may load a model and yet lack its kernels, or memory for a long example. Now another backend can still take over.
-  const batch = packing ? largestExample(packing) : zeroBatch(model.inputs(1))
-  const rehearsal: Promise<unknown> = evaluatesOnly ? graph.evaluate(batch) : graph.lossAndGradients(batch)
-  await (signal ? abortable(rehearsal, signal) : rehearsal).catch(async (error: unknown) => {
-    await graph.release()
-    throw error
-  })
+  const compile = async (bound: TrainingMemory): Promise<TrainingGraph> => {
+    const graph = pytorchGraph(worker, bound, {
+      context,
+      threads,
+      clip: protection?.plan.clip,
+      onNotice(message, changed) {
+        summary = changed ?? summary
+        onWarning(message)
+      },
+    })
+    // A device may load a model and yet lack its kernels, or memory for a long example. Now another backend can still take over.
+    const batch = packing ? largestExample(packing) : zeroBatch(model.inputs(1))
+    const rehearsal: Promise<unknown> = evaluatesOnly ? graph.evaluate(batch) : graph.lossAndGradients(batch)
+    await (signal ? abortable(rehearsal, signal) : rehearsal).catch(async (error: unknown) => {
+      await graph.release()
+      throw error
+    })
+    return protection ? privateGraph(graph, bound, protection) : graph
+  }
+  const graph = await (expert ? expert.graph(memory, compile) : compile(memory))
   const replica = new HostReplica(
-    {
-      graph: protection ? privateGraph(graph, memory, protection) : graph,
-      optimizer: createOptimizer(init.optimizer),
-      memory,
-      arena,
-    },
+    { graph, optimizer: createOptimizer(init.optimizer), memory, arena, expert },
     { microBatches: 1, gradientClip: init.gradientClip },
   )
   return { replica, plan: { summary: why ? `${why} ${summary}` : summary, deviceBytes } }

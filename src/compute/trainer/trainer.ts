@@ -10,6 +10,7 @@ import type { DetailCount } from '../data/personal/detail-counts.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
 import type { ReplicaVectors } from '../replica/replica.ts'
+import type { ExpertMoment, ExpertState } from '../replica/site-expert.ts'
 import type { ForeignLabels } from './foreign-labels.ts'
 import type { SteadyParameters } from './steady-parameters.ts'
 
@@ -152,8 +153,16 @@ export const trainsExperts = (trainer: PeerTrainer): trainer is PeerTrainer & Ex
 export interface Trainer extends Omit<PeerTrainer, keyof BuiltIn>, BuiltIn {
   /** Lets another thread copy parameters during a step. Absent where they may change at any time, or are out of reach. */
   readonly steady?: SteadyParameters | undefined
+  /** Present with `adapter.expert`. It is no part of `PeerTrainer`, through which all that travels is read. */
+  readonly expert?: ExpertAccess | undefined
   /** Frees the native sessions and ends the worker. Idempotent. */
   close(): Promise<void>
+}
+
+/** The only way to a site's pinned expert. Both calls take effect between two steps. */
+export interface ExpertAccess {
+  read(moment: ExpertMoment): Promise<ExpertState>
+  write(state: ExpertState): Promise<void>
 }
 
 type BuiltIn = Scheduling & Evaluating & ExpertTraining

@@ -7,6 +7,7 @@ import { exampleBatch, examplesIn, trainedTokens } from '../data/examples/exampl
 import type { Batch } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import type { Replica } from '../replica/replica.ts'
+import type { SiteExpert } from '../replica/site-expert.ts'
 import type { LabelCheck, PredictedAnswer } from './foreign-labels.ts'
 import type { EvaluateInit, Evaluation } from './trainer.ts'
 
@@ -17,6 +18,8 @@ export interface ValidationSetComponents {
   /** Validation examples with answers, each as a batch. Those of `validation` come first. */
   answers?: readonly Batch[] | undefined
   checkLabels?: LabelCheck | undefined
+  /** The expert that `replica` computes with. */
+  expert?: SiteExpert | undefined
 }
 
 /** Measures a replica. The curve and the report both ask about the first and the last model, and share the work. */
@@ -31,8 +34,9 @@ export class ValidationSet {
   }
 
   async evaluate(init: EvaluateInit, signal?: AbortSignal): Promise<Omit<Evaluation, 'step'>> {
-    const { replica, validation, answers, checkLabels } = this.#c
-    const model = answers && replica.parameters ? sha256Of(rawBytes(replica.parameters)) : ''
+    const { replica, validation, answers, checkLabels, expert } = this.#c
+    const vectors = answers && replica.parameters ? [replica.parameters, expert?.parameters] : []
+    const model = vectors.map(values => values && sha256Of(rawBytes(values))).join('')
     if (!model || model !== this.#known.model) this.#known = { model, batches: new WeakMap() }
     const asked = init.answers ? answers?.slice(0, init.answers) : undefined
     const batches =

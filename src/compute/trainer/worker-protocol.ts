@@ -7,6 +7,7 @@ import type { StageHost, StagePace } from '../../core/stage-host.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
 import type { Tokenising } from '../data/tokenise.ts'
 import type { BackendNotice } from '../engine/fallback.ts'
+import type { ExpertMoment, ExpertState } from '../replica/site-expert.ts'
 import type { FrozenViews } from './frozen-views.ts'
 import type { HandedOver, HandOver, HandOverCancelled, PartCall } from './part-port.ts'
 import type { SharedParameters } from './steady-parameters.ts'
@@ -43,6 +44,8 @@ export interface TrainerCalls {
   save: { request: null; reply: TrainerState }
   restore: { request: TrainerState; reply: null }
   adopt: { request: { parameters: Float32Array; step: number }; reply: null }
+  readExpert: { request: ExpertMoment; reply: ExpertState }
+  writeExpert: { request: ExpertState; reply: null }
   train: { request: { shards: readonly string[] }; reply: null }
   takeFeedback: { request: { expert: string; into: VectorLocation }; reply: null }
   applyFeedback: { request: { expert: string; feedback: VectorLocation; weight: number }; reply: null }
@@ -86,6 +89,7 @@ export type TrainerMessage =
       layout: ParameterLayout
       description: TrainerDescription
       place: PartPlace
+      hasExpert: boolean
       steady: (Pick<SharedParameters, 'state'> & { values: VectorLocation }) | undefined
     }
   | HandOver

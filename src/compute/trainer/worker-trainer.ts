@@ -15,6 +15,7 @@ import { SteadyParameters } from './steady-parameters.ts'
 import type {
   EvaluateInit,
   Evaluation,
+  ExpertAccess,
   ScoreInit,
   StepReport,
   Trainer,
@@ -155,6 +156,7 @@ class WorkerTrainer implements Trainer {
   readonly steady: SteadyParameters | undefined
   readonly stage: StageHost | undefined
   readonly slice: SliceHost | undefined
+  readonly expert: ExpertAccess | undefined
   readonly #worker: TrainerThread
   readonly #calls: WorkerCalls
   readonly #arena: Arena
@@ -169,7 +171,7 @@ class WorkerTrainer implements Trainer {
 
   constructor(
     { worker, calls, arena, answers }: WorkerComponents,
-    { layout, description, place, steady }: Extract<TrainerMessage, { type: 'ready' }>,
+    { layout, description, place, hasExpert, steady }: Extract<TrainerMessage, { type: 'ready' }>,
   ) {
     this.#worker = worker
     this.#calls = calls
@@ -191,6 +193,11 @@ class WorkerTrainer implements Trainer {
     }
     this.stage = place.stage && { ...place.stage, ...link(), pace }
     this.slice = place.slice && { ...place.slice, ...link() }
+    if (hasExpert)
+      this.expert = {
+        read: moment => calls.call('readExpert', moment),
+        write: async state => void (await calls.call('writeExpert', state)),
+      }
   }
 
   async run(

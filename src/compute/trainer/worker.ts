@@ -80,7 +80,14 @@ async function serveTrainer(port: StarterPort, { config, memory, views }: Traine
   })
   const { layout, description, steady } = trainer
   const shared = steady && { ...steady.shared, values: arena.locate(steady.shared.values) }
-  post({ type: 'ready', layout, description, place: placeOf(trainer), steady: shared })
+  post({
+    type: 'ready',
+    layout,
+    description,
+    place: placeOf(trainer),
+    hasExpert: Boolean(trainer.expert),
+    steady: shared,
+  })
 }
 
 /** Without what cannot be sent. */
@@ -150,6 +157,11 @@ function responder(trainer: Trainer, arena: Arena, { onStep, reduceGradient }: S
         return null
       case 'adopt':
         await trainer.adopt(request.parameters, request.step)
+        return null
+      case 'readExpert':
+        return await trainer.expert!.read(request)
+      case 'writeExpert':
+        await trainer.expert!.write(request)
         return null
       case 'train':
         await trainer.train(request.shards)

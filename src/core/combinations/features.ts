@@ -5,6 +5,7 @@
 export const FEATURES = {
   lora: { name: 'LoRA', by: '`base` with `adapter`' },
   promptTuning: { name: 'Prompt tuning', by: '`adapter.virtualTokens`' },
+  siteExperts: { name: 'An expert at each site', by: '`adapter.expert`' },
   examples: { name: 'Examples and conversations', by: 'JSONL, JSON or CSV files with prompts and answers' },
   teacher: { name: 'Distillation', by: '`teacher`' },
   quantization: { name: 'Quantization-aware training', by: '`quantization`' },

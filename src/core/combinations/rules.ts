@@ -72,6 +72,14 @@ export const RULES: readonly Rule[] = [
     message: () => 'left out, as prompt tuning needs the whole base on each peer',
   },
   {
+    any: ['siteExperts'],
+    with: ['stages', 'promptTuning'],
+    reason: "A site's expert is a LoRA in all blocks, which only that site may compute.",
+    key: () => 'model.expert',
+    message: (_, other) =>
+      `left out with ${FEATURES[other].by}, as a site's expert needs LoRA on the whole base at that site`,
+  },
+  {
     any: ['external'],
     with: ['promptTuning'],
     reason: "Of PEFT's adapters, only LoRA is matched with the built-in one.",

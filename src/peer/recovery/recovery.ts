@@ -274,8 +274,9 @@ export class Recovery {
     progress.onRejoined()
     life.enter(life.hasFinished ? 'lingering' : 'training', hasAdopted ? { detail: 'rejoined the other sites' } : {})
     if (!hasAdopted) return false
-    checkpoint.start()
+    // The checkpoint must wait for the site's own state of that time.
     if (history.rollbacks > rollbacks) this.#c.onRollback()
+    checkpoint.start()
     return true
   }
 

@@ -12,6 +12,7 @@ import { askOn, inTime, longRequest } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import { inheritExpert } from '../../run/checkpoint/expert-file.ts'
 import {
   type FinishedRound,
   hasFinished,
@@ -164,7 +165,7 @@ async function fetchRound(announcer: Announcer, init: FetchInit, signal: AbortSi
     await rm(draft.root, { recursive: true, force: true })
     await copySiteFiles(paths.root, draft.root)
     await writeFile(draft.specification, storedYaml(specification), { flush: true })
-    // The site's own files and system message belong to this model too.
+    // The site's own files, system message and expert belong to this model too.
     const [record, baseline] = [
       await readDataRecord(like.directory, like.run),
       await readBaseline(like.directory, like.run),
@@ -181,7 +182,12 @@ async function fetchRound(announcer: Announcer, init: FetchInit, signal: AbortSi
     }
     const untrained = { optimizer: {}, optimizerAge: 0, tokens: 0, step: specification.steps ?? 0, batches }
     const named = { runId: run, specification: adopted.specification, progress: { sites: [], done: 1, result } }
-    await writeCheckpoint(draft.checkpoints, { tensors, parameters, ...untrained, ...named }, { keep: 1 })
+    const written = await writeCheckpoint(
+      draft.checkpoints,
+      { tensors, parameters, ...untrained, ...named },
+      { keep: 1 },
+    )
+    await inheritExpert(like.checkpoint!, written.path)
     await archiveRound(paths.root, draft.root)
     return specification.round ?? 1
   } finally {

@@ -3,6 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { inheritRevocations } from '../../run/access/run-key.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import { inheritExpert } from '../../run/checkpoint/expert-file.ts'
 import { currentRound, type KeptRound, readRound } from '../../run/checkpoint/kept-rounds.ts'
 import {
   changesOf,
@@ -85,7 +86,7 @@ export async function beginRound(
   await using locks = new AsyncDisposableStack()
   for (const each of new Set([paths.root, last.directory])) locks.adopt(await openRunDirectory(each), it => it.close())
   const source = runPaths(last.directory)
-  const { state } = (await latestPaged(runPaths(start.directory).checkpoints, { runId: start.run }))!
+  const { state, path: checkpoint } = (await latestPaged(runPaths(start.directory).checkpoints, { runId: start.run }))!
   const changes = changesOf(start.specification, asked)
   if (!isMoved) requireContinuable(start, changes)
   await openPrivacy(source, init.privacy)
@@ -102,8 +103,11 @@ export async function beginRound(
   const archive = await replaceRun(paths, specification, async next => {
     await inheritSite({ paths: source, state }, next)
     await inheritRevocations([paths, source], next, runId(specification), init.announced?.removed)
-    if (!isMoved)
-      await writeCheckpoint(next.checkpoints, stateFor(state, start.specification, specification), { keep: 1 })
+    if (isMoved) return
+    const first = await writeCheckpoint(next.checkpoints, stateFor(state, start.specification, specification), {
+      keep: 1,
+    })
+    await inheritExpert(checkpoint, first.path)
   })
   const earlier = source.root === paths.root ? archive : source.root
   const from = start.directory === last.directory ? undefined : start.round

@@ -1,5 +1,8 @@
 import { type OpenGeneratorInit, requireContext } from '../../compute/decoder/open-generator.ts'
+import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
+import { isSoftPrompt } from '../../compute/models/adapter-kinds.ts'
 import type { TransformersModel } from '../../compute/models/frozen-model.ts'
+import { AdapterSet } from '../../compute/pytorch/adapter-set.ts'
 import { choosePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { loadBase } from '../../compute/pytorch/load-base.ts'
 import { PytorchGenerator } from '../../compute/pytorch/pytorch-generator.ts'
@@ -20,9 +23,10 @@ type OpenPytorchInit = OpenGeneratorInit & FetchInit & { offload?: unknown }
 export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): Promise<PytorchGenerator | undefined> {
   const { base, lora, tokenizer } = model
   const { backend, threads = 1, sequences = 1, context = model.model.context, weights, signal } = init
+  const named = [...(init.adapters ?? [])]
+  const loras = named.filter((entry): entry is [string, AdapterChanges] => !isSoftPrompt(entry[1]))
   const [unsupported] = [
-    model.softPrompt && 'prompt tuning',
-    init.adapters && '--adapter',
+    (model.softPrompt || loras.length < named.length) && 'prompt tuning',
     init.offload && '--borrow',
     weights === 'int8' && '--weights int8',
     isSplit(base.path) && 'a split GGUF file',
@@ -33,33 +37,23 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
     throw new MurmurError({ code: 'USAGE', message: `The PyTorch backend does not support ${unsupported}` })
   requireContext(context, model.model.context)
   init.onProgress?.({ task: `${choice.why ?? ''} Loading ${model.name} into PyTorch`.trim() })
+  const adapters = new AdapterSet(lora, new Map(loras))
   try {
     const loaded = await loadBase(await filesOf(base), {
-      lora: loraOf(model),
+      lora: adapters.lora,
+      switchesAdapters: adapters.hasSeveral,
       threads,
       weights: weights as Exclude<typeof weights, 'int8'>,
       signal,
       onWarning: init.onWarning,
     })
     init.onProgress?.({ task: loaded.summary })
-    return new PytorchGenerator(loaded, lora, { context, sequences, symbols: tokenizer.vocabulary })
+    return new PytorchGenerator(loaded, adapters, { context, sequences, symbols: tokenizer.vocabulary })
   } catch (error) {
     if (choice.isRequired || init.strict || !isErrorCode(error, 'BACKEND_UNAVAILABLE')) throw error
     init.onWarning?.(`${error.message}; cpu is used instead`)
     return undefined
   }
-}
-
-/** B has been scaled already, so alpha equals the rank. */
-function loraOf({ lora }: StreamedModel): { rank: number; alpha: number; layers: string[] } | undefined {
-  const [first] = lora?.values() ?? []
-  return (
-    first && {
-      rank: first.rank,
-      alpha: first.rank,
-      layers: Array.from(lora!.keys(), name => name.replace(/\.weight$/, '')),
-    }
-  )
 }
 
 async function filesOf({ path, outlined }: DescribedModel): Promise<TransformersModel | undefined> {

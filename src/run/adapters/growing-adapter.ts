@@ -1,19 +1,27 @@
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import { type AdapterChanges, adapterChanges } from '../../compute/models/adapter-changes.ts'
+import { joinAdapters, joinedSettings, scaleRanks } from '../../compute/models/joined-adapter.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
-import type { Trainer } from '../../compute/trainer/trainer.ts'
+import type { ExpertAccess, Trainer } from '../../compute/trainer/trainer.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 
-/** A copy of a LoRA adapter that is being trained, in memory that threads share. Calls of `read` must not overlap. */
+/**
+ * A copy of a LoRA adapter that is being trained, in memory that threads share. Calls of `read` must not overlap.
+ * @param expert the site's, which becomes part of the copy
+ */
 export function growingAdapter(
   base: Pick<Model, 'parameters'>,
   settings: AdapterSettings,
   trainer: Pick<Trainer, 'snapshot' | 'layout'>,
+  expert?: Pick<ExpertAccess, 'read'>,
 ): { lora: AdapterChanges; read(): Promise<void> } {
   const { tensors, length } = trainer.layout
-  const values = sharedFloats(length)
-  const current = (): AdapterChanges => adapterChanges(base, settings, tensorValues({ tensors, values }))
+  const shared = sharedFloats(length)
+  const whole = expert
+    ? { settings: joinedSettings(settings), tensors: scaleRanks(tensors, 2), values: sharedFloats(2 * length) }
+    : { settings, tensors, values: shared }
+  const current = (): AdapterChanges => adapterChanges(base, whole.settings, tensorValues(whole))
   // A is a view of the snapshot, but B is a scaled copy.
   const lora = new Map(
     Array.from(current(), ([name, change]) => [name, { ...change, b: sharedFloats(change.b.length) }]),
@@ -21,7 +29,9 @@ export function growingAdapter(
   return {
     lora,
     async read() {
-      await trainer.snapshot(0, values)
+      const own = await expert?.read('now')
+      await trainer.snapshot(0, shared)
+      if (own) joinAdapters(tensors, shared, own.parameters, whole.values)
       for (const [name, { b }] of current()) lora.get(name)!.b.set(b)
     },
   }

@@ -1,11 +1,16 @@
+import { basename, dirname, resolve } from 'node:path'
+import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import { adapterChanges } from '../../compute/models/adapter-changes.ts'
 import type { Adapter } from '../../compute/models/adapter-kinds.ts'
+import { joinAdapters, joinedSettings, scaleRanks } from '../../compute/models/joined-adapter.ts'
 import type { Model } from '../../compute/models/model.ts'
 import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/layout.ts'
+import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
 import { type OpenedCheckpoint, openCheckpoint, requireParameters } from '../checkpoint/open-checkpoint.ts'
+import { ROUNDS } from '../checkpoint/run-directory.ts'
 
 /** The base that is open, to which an adapter is to be added. */
 export interface AdapterBase {
@@ -19,7 +24,7 @@ export interface AdapterBase {
 
 /** An adapter that was trained here. */
 export interface OpenedAdapter extends Pick<OpenedCheckpoint, 'specification'> {
-  /** That of its run. */
+  /** That of its run. All sites share that, so an adapter with a site's expert has the name of its run directory. */
   name: string
   /** The checkpoint's file. */
   path: string
@@ -31,19 +36,28 @@ export interface OpenedAdapter extends Pick<OpenedCheckpoint, 'specification'> {
 /**
  * Opens the adapter of a run directory or a checkpoint, for a base that is open.
  * @param onProblem called for each damaged checkpoint that was passed over
+ * @param choice see `openCheckpoint`
  * @throws MurmurError `MODEL_MISMATCH` if it belongs to another base, `USAGE` if it is no adapter; see `openCheckpoint`
  */
 export async function openAdapter(
   path: string,
   base: AdapterBase,
   onProblem: (problem: MurmurError) => void,
+  choice?: Parameters<typeof openCheckpoint>[2],
 ): Promise<OpenedAdapter> {
-  const opened = await openCheckpoint(path, onProblem)
+  const opened = await openCheckpoint(path, onProblem, choice)
   const { specification, state } = opened
   const sha256 = (specification.base && (await base.hashOf?.(specification.base.sha256))) ?? base.sha256
   requireBase(opened, { ...base, sha256 })
   const changes = changesIn(opened, base.model)
-  return { name: specification.name, path: opened.path, step: state.step, specification, changes }
+  const name = opened.expert ? siteDirectoryName(opened.path) : specification.name
+  return { name, path: opened.path, step: state.step, specification, changes }
+}
+
+/** A checkpoint lies in a folder of a run directory, or of one of its earlier rounds. */
+function siteDirectoryName(checkpoint: string): string {
+  const directory = resolve(checkpoint, '../..')
+  return basename(basename(dirname(directory)) === ROUNDS ? resolve(directory, '../..') : directory)
 }
 
 /** @throws MurmurError `MODEL_MISMATCH` if the adapter in a checkpoint belongs to another base */
@@ -59,6 +73,19 @@ export function requireBase(
   })
 }
 
+/** The adapter in a checkpoint. With the site's expert, it is one LoRA of twice the rank. */
+export function withExpert(
+  { state: { tensors, parameters }, expert }: OpenedCheckpoint,
+  settings: AdapterSettings,
+): Pick<CheckpointState, 'tensors' | 'parameters'> & { settings: AdapterSettings } {
+  if (!expert) return { settings, tensors, parameters }
+  return {
+    settings: joinedSettings(settings),
+    tensors: scaleRanks(tensors, 2),
+    parameters: joinAdapters(tensors, parameters, expert),
+  }
+}
+
 /** @throws MurmurError `USAGE` if the checkpoint is of no adapter, `MODEL_MISMATCH` if its sizes do not fit */
 export function changesIn(opened: OpenedCheckpoint, base: Pick<Model, 'parameters'>): Adapter {
   const { path, specification, state } = opened
@@ -70,7 +97,8 @@ export function changesIn(opened: OpenedCheckpoint, base: Pick<Model, 'parameter
     return prompt
   }
   if (model.kind === 'adapter') {
-    return adapterChanges(base, model, tensorValues({ tensors: state.tensors, values: state.parameters }))
+    const { settings, tensors, parameters } = withExpert(opened, model)
+    return adapterChanges(base, settings, tensorValues({ tensors, values: parameters }))
   }
   const message = `Expected the checkpoint of an adapter, got that of a ${model.kind}: ${path}`
   throw new MurmurError({ code: 'USAGE', message, details: { path, kind: model.kind } })

@@ -31,11 +31,12 @@ export async function openAdapters(
   base: Base,
   onProblem: OnProblem,
   signal: AbortSignal,
+  choice?: Parameters<typeof openAdapter>[3],
 ): Promise<ReadonlyMap<string, ServedAdapter>> {
   const current = await modelHash(base.path, signal)
   const openRun = async (place: string): Promise<ServedAdapter> => {
     const hashOf = (pinned: string): Promise<string> => modelHash(base.path, signal, pinned)
-    const { name, changes, ...run } = await openAdapter(place, { ...base, sha256: current, hashOf }, onProblem)
+    const { name, changes, ...run } = await openAdapter(place, { ...base, sha256: current, hashOf }, onProblem, choice)
     // An earlier release may have read other tokens from the same folder.
     const pinned = run.specification.base
     const own = pinned && pinned.sha256 !== current ? await describeBase(pinned) : base

@@ -15,8 +15,8 @@ import type { FetchShards } from './shard-source.ts'
 
 /** Which expert of a checkpoint to use, and where the experts are that it lacks. */
 export interface ExpertChoice {
-  /** `expert-2`. @default the one that the router chooses for the prompt */
-  expert?: string
+  /** `expert-2`, or false to leave out a site's pinned expert. @default the site's, or the one that the router chooses for the prompt */
+  expert?: string | boolean
   /** A text of the kind that the expert is for. */
   prompt?: string
   /** Where missing experts are: other peers' run directories or checkpoints, or an invitation to the running swarm. */
@@ -42,7 +42,7 @@ export async function onePath(
   const { specification } = opened
   const { model, shards } = specification
   if (model.kind !== 'gpt' || expertsOf(model) === undefined) {
-    if (choice.expert !== undefined) namedExperts([choice.expert], undefined, '--expert') // says that there are none
+    if (typeof choice.expert === 'string') namedExperts([choice.expert], undefined, '--expert') // says that there are none
     return opened
   }
   const name = expertName(await chosenExpert(opened, choice))
@@ -122,7 +122,7 @@ const heldExperts = ({ state }: OpenedCheckpoint): string[] => expertsIn(state.t
 
 async function chosenExpert(opened: OpenedCheckpoint, { expert, prompt }: ExpertChoice): Promise<number> {
   const { state, tokenizer: config, specification } = opened
-  if (expert !== undefined) return namedExperts([expert], expertsOf(specification.model), '--expert')[0]!
+  if (typeof expert === 'string') return namedExperts([expert], expertsOf(specification.model), '--expert')[0]!
   if (prompt === undefined || !state.router) {
     const held = heldExperts(opened).join(', ')
     const message = `Expected --expert, as this model has several; the checkpoint holds ${held}`

@@ -18,7 +18,7 @@ interface PeerProgress {
   replacesNewer?: boolean
 }
 
-/** Keeps a loop's own state with its models. */
+/** Keeps a loop's own state, or a site's expert, with its models. */
 export interface KeptSiteState {
   /** Has the loop save its state before its next step, beside the checkpoint that is about to be written. */
   saveFor?(step: number): Promise<void>
@@ -43,7 +43,8 @@ export interface StoreOf<State> {
   readonly isPaged?: boolean
   /** The best common model, and the one that the organizer has ordered the sites back to. @default neither is kept */
   readonly kept?: {
-    writeBest(state: ModelState & PeerProgress): Promise<unknown>
+    /** @param isFinal whether this is the trainer's present model, and not the candidate that it scored last */
+    writeBest(state: ModelState & PeerProgress, isFinal?: boolean): Promise<unknown>
     read(which: 'best' | 'rollback'): Promise<(ModelState & Pick<PeerProgress, 'progress'>) | undefined>
     readonly siteState?: KeptSiteState | undefined
     /** Whether an organizer of announced rounds signs the final model, so that the best one cannot replace it. @default false */

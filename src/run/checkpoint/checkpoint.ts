@@ -160,7 +160,7 @@ export function checkpointName(step: number): string {
   return `checkpoint-${String(step).padStart(10, '0')}.safetensors`
 }
 
-/** Where a site's local tensors and declared state lie beside a checkpoint. */
+/** Where a site's expert, local tensors and declared state lie beside a checkpoint. */
 export const stateFolderOf = (checkpoint: string): string => `${checkpoint.replace(/\.safetensors$/, '')}.local`
 
 /** Newest first. A folder that is not there has none. */

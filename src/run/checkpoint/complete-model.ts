@@ -26,7 +26,7 @@ export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint)
 /** Opens the checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */
 export async function openFromRun(place: string, run: string): Promise<OpenedCheckpoint> {
   const kept = (await isDirectory(place)) ? (await keptRounds(place)).findLast(each => each.run === run) : undefined
-  const opened = await openCheckpoint(kept?.checkpoint ? dirname(kept.checkpoint) : place, () => {})
+  const opened = await openCheckpoint(kept?.checkpoint ? dirname(kept.checkpoint) : place, () => {}, { expert: false })
   const { runId } = opened.state
   if (runId === run) return opened
   const message = `Expected a checkpoint of run ${run} at ${place}, got one of run ${runId}`

@@ -1,13 +1,15 @@
 import { join } from 'node:path'
-import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import type { ExpertMoment } from '../../compute/replica/site-expert.ts'
+import type { PeerTrainer, SiteState, Trainer } from '../../compute/trainer/trainer.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { latestCheckpoint, latestPaged, writeCheckpoint } from './checkpoint.ts'
+import { latestCheckpoint, latestPaged, stateFolderOf, writeCheckpoint } from './checkpoint.ts'
 import type { StoreOf } from './checkpoint-store.ts'
+import { readExpert, writeExpert } from './expert-file.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
-import { SiteStateFolders } from './site-state.ts'
+import { clearFor, SiteStateFolders } from './site-state.ts'
 
 interface StoreInit {
   directory: RunDirectory
@@ -18,7 +20,7 @@ interface StoreInit {
 
 /** A peer's checkpoints in its run directory. */
 export function checkpointStore(
-  trainer: PeerTrainer,
+  trainer: PeerTrainer & Pick<Trainer, 'expert'>,
   { directory, specification, experts, isFinalSigned }: StoreInit,
   telemetry: Telemetry,
 ): StoreOf<ModelState> {
@@ -30,13 +32,31 @@ export function checkpointStore(
     router: experts?.router,
   }
   const outerFolder = join(directory.paths.root, 'outer')
-  const siteState = trainer.siteState && new SiteStateFolders(trainer.siteState, directory.paths.root, telemetry)
+  const foldersOf = (state?: SiteState) => state && new SiteStateFolders(state, directory.paths.root, telemetry)
+  const siteState = foldersOf(trainer.siteState)
+  const { expert } = trainer
+  const expertState: SiteState | undefined = expert && {
+    save: async folder => await writeExpert(folder, await expert.read('now'), { ...constant, step: 0 }),
+    async load(folder) {
+      const stored = await readExpert(folder, constant.tensors)
+      // A rollback resets the shared adapter's optimizer too.
+      if (stored) await expert.write({ ...stored, optimizerAge: 0 })
+    },
+  }
+  /** The expert is written first, so that no crash leaves a checkpoint without it. */
+  const keepExpert = async (name: string, step: number, moment: ExpertMoment): Promise<void> => {
+    if (!expert) return
+    const state = await expert.read(moment)
+    const checkpoint = await clearFor(join(directory.paths.root, name), step)
+    await writeExpert(stateFolderOf(checkpoint), state, { ...constant, step })
+  }
   return {
     isPaged: true,
     kept: {
-      siteState,
+      siteState: siteState ?? foldersOf(expertState),
       isFinalSigned,
-      async writeBest(state) {
+      async writeBest(state, isFinal) {
+        await keepExpert('best', state.step, isFinal ? 'now' : 'scored')
         const { path } = await writeCheckpoint(
           join(directory.paths.root, 'best'),
           { ...constant, ...state, ...bareState(state.step) },
@@ -77,6 +97,7 @@ export function checkpointStore(
       },
     },
     async writeAside(state, folder) {
+      await keepExpert(folder, state.step, 'now')
       const written = await writeCheckpoint(
         join(directory.paths.root, folder),
         { ...constant, tokens: 0, ...state },
@@ -86,6 +107,7 @@ export function checkpointStore(
       return written
     },
     async write({ replacesNewer, ...state }) {
+      await keepExpert('checkpoints', state.step, 'saved')
       const { problems, ...written } = await writeCheckpoint(
         directory.paths.checkpoints,
         { ...constant, ...state },

@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
+import { hasSiteExperts } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { storageError } from '../../core/storage.ts'
@@ -8,8 +9,9 @@ import { runTokenizer } from '../model/run-tokenizer.ts'
 import { shardNotes } from '../records/result-text.ts'
 import { parseCanonical } from '../specification/canonical.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { type FoundCheckpoint, readCheckpoint } from './checkpoint.ts'
+import { type FoundCheckpoint, readCheckpoint, stateFolderOf } from './checkpoint.ts'
 import { deliveredModel } from './delivered-model.ts'
+import { readExpert } from './expert-file.ts'
 import { currentRound, earlierRoundNames, readRound } from './kept-rounds.ts'
 import { runPaths } from './run-directory.ts'
 
@@ -17,18 +19,22 @@ export interface OpenedCheckpoint extends FoundCheckpoint {
   specification: RunSpecification
   /** Of a model of text: with its file where the run directory keeps it, if it does. */
   tokenizer: TokenizerConfig | undefined
+  /** The parameters of the site's pinned expert, which are no part of `state`. */
+  expert?: Float32Array | undefined
 }
 
 /**
  * Reads a checkpoint with its run's specification: a file, or the newest good one of a run directory or a folder of
  * checkpoints. A directory with earlier rounds gives its current model, also while the next round trains. A run directory gives
  * the model in best/ instead if its run ended with that choice.
- * @param onProblem called for each damaged checkpoint that was passed over, if another model than the newest is chosen, and if the run ended without a shard or had one reset
+ * @param onProblem called for each damaged checkpoint that was passed over, if another model than the newest is chosen, if the run ended without a shard or had one reset, and if the site's expert is missing
+ * @param choice `expert: false` leaves out the site's expert
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `MESSAGE_INVALID` for one of a later version of murmur
  */
 export async function openCheckpoint(
   path: string,
   onProblem: (problem: MurmurError) => void,
+  choice: { expert?: string | boolean | undefined } = {},
 ): Promise<OpenedCheckpoint> {
   const root = (await offeredInstead(path, onProblem)) ?? path
   const { checkpoints } = runPaths(root)
@@ -42,7 +48,12 @@ export async function openCheckpoint(
   // Checkpoints lie in a folder of the run directory.
   const directory = runPaths(dirname(dirname(resolve(found.path))))
   const tokenizer = await runTokenizer(directory, specification)
-  return { ...found, specification, tokenizer }
+  const opened = { ...found, specification, tokenizer }
+  if (!hasSiteExperts(specification.model) || choice.expert === false) return opened
+  const folder = stateFolderOf(found.path)
+  const expert = await readExpert(folder, found.state.tensors)
+  if (!expert) onNotice(`Using the shared adapter alone, as there is no site's expert in ${folder}`)
+  return { ...opened, expert: expert?.parameters }
 }
 
 async function offeredInstead(path: string, onProblem: (problem: MurmurError) => void): Promise<string | undefined> {

@@ -12,6 +12,7 @@ import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.t
 import { latestPaged, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { PagedCheckpoint } from './checkpoint-file.ts'
 import { inheritSites } from './earlier-sites.ts'
+import { inheritExpert } from './expert-file.ts'
 import { isDirectory } from './open-checkpoint.ts'
 import { inheritPrivacy } from './privacy-file.ts'
 import { openRunDirectory, type RunPaths, readRunSpecification, runPaths } from './run-directory.ts'
@@ -101,7 +102,7 @@ async function continueRun(
   requireContinuable(last, changes)
   const source = await openRunDirectory(last.directory)
   try {
-    const { state } = (await latestPaged(source.paths.checkpoints, { runId: run }))!
+    const { state, path } = (await latestPaged(source.paths.checkpoints, { runId: run }))!
     requireUnfinished(last, state, asked)
     const { round, origin: before } = last.specification
     const origin = isUnique && { origin: { attempt: newAttempt(), ...(before?.trial && { trial: before.trial }) } }
@@ -109,6 +110,7 @@ async function continueRun(
     await writeStart(directory, specification, stateFor(state, last.specification, specification), {
       paths: source.paths,
       state,
+      checkpoint: path,
     })
     return { directory, specification, continues: { run, step: state.step, changes } }
   } finally {
@@ -127,14 +129,15 @@ async function writeStart(
   path: string,
   specification: RunSpecification,
   state: PagedCheckpoint,
-  source: Source,
+  source: Source & { checkpoint: string },
 ): Promise<void> {
   const directory = await openRunDirectory(path)
   try {
     await inheritSite(source, directory.paths)
     if (existsSync(source.paths.runKey)) await copyFile(source.paths.runKey, directory.paths.runKey)
     await inheritRevocations([source.paths], directory.paths, runId(specification))
-    await writeCheckpoint(directory.paths.checkpoints, state, { keep: 1 })
+    const first = await writeCheckpoint(directory.paths.checkpoints, state, { keep: 1 })
+    await inheritExpert(source.checkpoint, first.path)
     await directory.claim(specification)
   } finally {
     await directory.close()
@@ -213,12 +216,16 @@ const FIXED = [
   'data.color',
 ]
 
+/** The shared adapter has the same tensors with and without the sites' experts. */
+const OF_EXPERTS = ['model.expert', 'model.expertRate']
+
 /** An adapter is of no use on another base, so a round that moves there begins with a new one. */
 export const hasOtherBase = ({ base: before }: RunSpecification, { base: after }: RunSpecification): boolean =>
   before !== undefined && after !== undefined && before.sha256 !== after.sha256
 
 export function requireContinuable({ directory, specification }: PlacedRun, changes: readonly Change[]): void {
-  const fixed = changes.filter(({ key }) => FIXED.some(each => key === each || key.startsWith(`${each}.`)))
+  const isFixed = (key: string): boolean => FIXED.some(each => key === each || key.startsWith(`${each}.`))
+  const fixed = changes.filter(({ key }) => isFixed(key) && !OF_EXPERTS.includes(key))
   if (fixed.length === 0) return
   throw new MurmurError({
     code: 'RUN_MISMATCH',

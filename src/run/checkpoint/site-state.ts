@@ -9,7 +9,8 @@ import { readProgress } from './checkpoint-file.ts'
 import type { KeptSiteState } from './checkpoint-store.ts'
 import { nearestTo } from './rollback-target.ts'
 
-// What a user's loop keeps to itself, such as a personal head, lies in a folder beside each kept model. The loop writes and reads the files.
+// What a site keeps to itself, such as its pinned expert or a loop's personal head, lies in a folder beside each kept model.
+// A loop writes and reads its files itself.
 
 const remove = (folder: string): Promise<void> => rm(folder, { recursive: true, force: true, maxRetries: 3 })
 
@@ -30,6 +31,15 @@ export async function copySiteState(from: string, to: string): Promise<void> {
   }
 }
 
+/** Removes the folders of checkpoints that were never completed. @returns the path of this step's checkpoint, whose folder stays */
+export async function clearFor(checkpoints: string, step: number): Promise<string> {
+  const names = await filesIn(checkpoints)
+  const wanted = [...names, checkpointName(step)].map(stateFolderOf)
+  for (const name of names)
+    if (/^checkpoint-\d+\.local$/.test(name) && !wanted.includes(name)) await remove(join(checkpoints, name))
+  return join(checkpoints, checkpointName(step))
+}
+
 export class SiteStateFolders implements KeptSiteState {
   readonly #state: SiteState
   readonly #root: string
@@ -46,13 +56,7 @@ export class SiteStateFolders implements KeptSiteState {
   }
 
   async saveFor(step: number): Promise<void> {
-    const checkpoints = join(this.#root, 'checkpoints')
-    const names = await filesIn(checkpoints)
-    const wanted = [...names, checkpointName(step)].map(stateFolderOf)
-    // A checkpoint that was never completed has left its folder behind.
-    for (const name of names)
-      if (/^checkpoint-\d+\.local$/.test(name) && !wanted.includes(name)) await remove(join(checkpoints, name))
-    await this.saveBeside(join(checkpoints, checkpointName(step)))
+    await this.saveBeside(await clearFor(join(this.#root, 'checkpoints'), step))
   }
 
   /** Does not wait for the loop, which may be paused or leaving. */
@@ -90,7 +94,7 @@ export class SiteStateFolders implements KeptSiteState {
   async restore(): Promise<void> {
     if ((await filesIn(this.#reserved)).length > 0) return await this.#state.load(this.#reserved)
     const message =
-      'This site has kept no local tensors or declared state for the model of the rollback, so its present ones stay'
+      'This site has kept no expert, local tensors or declared state for the model of the rollback, so its present ones stay'
     warn(this.#telemetry, 'local-state-missing', message)
   }
 

@@ -27,7 +27,7 @@ export async function openCheckpointModel(
   places: CheckpointPlaces,
   signal: AbortSignal,
 ): Promise<AnyModel & { path: string; step: number; run: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'> }> {
-  const found = await openCheckpoint(path, onProblem)
+  const found = await openCheckpoint(path, onProblem, places)
   const whole = await allParts({ fetchShards }, found, places.from, signal)
   const opened = await onePath({ fetchShards }, whole, places, signal)
   const { path: from, specification, state, tokenizer } = opened

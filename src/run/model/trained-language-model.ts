@@ -5,7 +5,7 @@ import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { isSequenceModel } from '../../compute/models/sequence-model.ts'
 import { emptySoftPrompt } from '../../compute/models/soft-prompt.ts'
-import type { Trainer } from '../../compute/trainer/trainer.ts'
+import type { ExpertAccess, Trainer } from '../../compute/trainer/trainer.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { type GeneratorInit, generatorOf } from '../../pretrained/open-model.ts'
@@ -21,7 +21,7 @@ export interface TrainedModelInit {
   specification: RunSpecification
   /** With its file where this machine keeps it. @default as the specification names it */
   tokenizer?: TokenizerConfig
-  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage' | 'systemMessage' | 'promptTraits'>
+  trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage' | 'systemMessage' | 'promptTraits' | 'expert'>
 }
 
 export type TrainedLanguageModel = AnyModel & {
@@ -31,10 +31,13 @@ export type TrainedLanguageModel = AnyModel & {
 
 /**
  * The language model that a peer trains, with room for its parameters: see `NewestParameters`.
- * @param site only for a model that stays at this site
+ * @param site its prompt and its expert, only for a model that stays at this site
  * @throws MurmurError `USAGE` if it is no language model, or the peer holds only a part of it
  */
-export async function trainedLanguageModel(init: TrainedModelInit, site?: SitePrompt): Promise<TrainedLanguageModel> {
+export async function trainedLanguageModel(
+  init: TrainedModelInit,
+  site?: SitePrompt & { expert?: Pick<ExpertAccess, 'read'> | undefined },
+): Promise<TrainedLanguageModel> {
   const { specification, trainer } = init
   const { data } = specification
   const config = init.tokenizer ?? (data.kind === 'text' ? data.tokenizer : undefined)
@@ -51,7 +54,7 @@ export async function trainedLanguageModel(init: TrainedModelInit, site?: SitePr
       const prompt = emptySoftPrompt(base.model, specification.model.virtualTokens)
       return { ...promptedModel(base, prompt), read: () => trainer.snapshot(0, prompt.values) }
     }
-    return { ...base, ...growingAdapter(base.model, specification.model, trainer) }
+    return { ...base, ...growingAdapter(base.model, specification.model, trainer, site?.expert) }
   }
   const notText = () => usage(`--serve needs a language model, such as gpt, but this run's model is of kind ${kind}`)
   if (!config) throw notText()

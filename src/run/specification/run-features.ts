@@ -1,4 +1,4 @@
-import { dataKindOf, expertsOf, type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
+import { dataKindOf, expertsOf, hasSiteExperts, type ModelConfig, mixtureOf } from '../../compute/models/registry.ts'
 import { type AlgorithmName, traitsOf } from '../../core/combinations/algorithms.ts'
 import type { Features } from '../../core/combinations/features.ts'
 
@@ -28,6 +28,7 @@ export function runFeatures({
   return {
     lora: model.kind === 'adapter' && model.virtualTokens === undefined,
     promptTuning: model.kind === 'adapter' && model.virtualTokens !== undefined,
+    siteExperts: hasSiteExperts(model),
     module: model.kind === 'module',
     external: model.kind === 'external',
     classifier: dataKindOf(model.kind) === 'images',

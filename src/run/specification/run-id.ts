@@ -25,6 +25,7 @@ export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
   if (isMapping(value.sites) && value.sites.leastSteps !== undefined) return { ...value, version: 7 }
   if (value.staleness !== undefined || value.activations === 'int6') return { ...value, version: 7 }
+  if (isMapping(value.model) && value.model.expert !== undefined) return { ...value, version: 7 }
   const { algorithm, every, secondMoment } = isMapping(value.averaging) ? value.averaging : {}
   if (algorithm === 'fragments' && secondMoment !== undefined) return { ...value, version: 7 }
   if (secondMoment !== undefined || (algorithm === 'fragments' && every === 'auto')) return { ...value, version: 6 }

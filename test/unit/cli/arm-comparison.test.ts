@@ -2,12 +2,13 @@ import test from 'ava'
 import { ARMS, armTables, compareArms } from '../../../src/cli/compare/arm-comparison.ts'
 
 /** Right answers of base, alone, together and personal. */
-function verdict(right: number[], losses = [1, 1, 1, 1], examples = 40): string {
+function verdict(right: number[], losses = [1, 1, 1, 1], examples = 40, hasExpert = false): string {
   const scores = ARMS.map((arm, i) => {
     const each = Array.from({ length: examples }, (_, n) => ({ loss: losses[i], isExact: n < right[i]! }))
     return [arm, { each, examples, tokens: examples, answers: [] }]
   })
-  const { recommended, advice } = compareArms(Object.fromEntries(scores), { site: 'a', skipped: 0, notes: [] })
+  const about = { site: 'a', skipped: 0, notes: [], hasExpert }
+  const { recommended, advice } = compareArms(Object.fromEntries(scores), about)
   return `${recommended}: ${advice}`
 }
 
@@ -21,6 +22,13 @@ test('the advice follows clear differences in the answers, and only then the los
   t.regex(verdict([0, 31, 30, 30], [9, 2, 1, 1]), /no clear gain/)
   t.regex(verdict([0, 40, 40, 40], [9, 0.002, 0.001, 0.001]), /no clear gain/)
   t.regex(verdict([0, 0, 9, 9], undefined, 9), /^null: Too few/)
+})
+
+test('the advice names `adapter.expert` where the joint model is clearly worse than alone, and the run lacks experts', t => {
+  for (const personal of [20, 36, 40]) t.regex(verdict([0, 36, 2, personal]), /--set adapter\.expert=true/)
+  t.notRegex(verdict([0, 36, 2, 20], undefined, 40, true), /adapter\.expert/)
+  t.notRegex(verdict([0, 31, 30, 30]), /adapter\.expert/)
+  t.notRegex(verdict([0, 9, 0, 0], undefined, 9), /adapter\.expert/)
 })
 
 test('documents have no exact match', t => {

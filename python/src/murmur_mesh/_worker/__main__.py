@@ -20,7 +20,7 @@ PROTOCOL = 1
 REVISION = 5
 """Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`.
 4: `load` takes `stage`, and devices report their `freeBytes`.
-5: a stage's passes are packed, and may read `predicted` weights."""
+5: a stage's passes are packed, and may read `predicted` weights. A request may name its `adapter`."""
 LENGTHS = struct.Struct("<II")
 
 
@@ -87,7 +87,9 @@ class Worker:
                 return {**found, "problem": problem}
             case "set_adapter" | "forward" | "backward" | "head" | "collect":  # of a stage
                 return getattr(self.model, task)(values, **request) or {}
-        if values:
+        if "adapter" in request:
+            self.model.choose_adapter(request.pop("adapter"), values)
+        elif values:
             self.model.set_adapter(values)
         with suppress(Float16Overflow):
             return dict(getattr(self.model, task)(**request))
@@ -100,11 +102,13 @@ class Worker:
         from .loading import load
 
         adapter, device = self.model.parameters.cpu(), self.model.plan.device
+        adapters, chosen = self.model.adapters, self.model.chosen
         del self.model
         device.release_memory()
         self._loaded["float16"] = False
         self.model = load(**self._loaded)
         self.model.parameters.copy_(adapter)
+        self.model.adapters, self.model.chosen = adapters, chosen
 
 
 def main() -> None:

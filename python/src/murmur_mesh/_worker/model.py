@@ -23,7 +23,9 @@ class AdaptedModel:
     def __init__(self, base: Any, plan: Plan, lora: Json | None) -> None:
         self.base, self.plan = base, plan
         self._device = plan.device.kind
-        self._caches: dict[tuple[int, ...], Any] = {}
+        self._caches: dict[tuple[str | int | None, ...], Any] = {}
+        self.adapters: dict[str, torch.Tensor] = {}
+        self.chosen: str | None = None
         self.loss_scale = LossScale() if plan.dtype == torch.float16 else None
         self.parameters = torch.zeros(0)
         # transformers' own checkpointing needs training mode, whose dropout would change the loss.
@@ -65,6 +67,15 @@ class AdaptedModel:
     def set_adapter(self, values: memoryview) -> None:
         self.parameters.copy_(torch.frombuffer(values, dtype=torch.float32))
         self._caches.clear()
+
+    def choose_adapter(self, name: str, values: memoryview) -> None:
+        """Switches among several adapters, which stay on the device. Only an adapter's first request has `values`."""
+        if values:
+            self.adapters[name] = torch.frombuffer(values, dtype=torch.float32).to(self._device, copy=True)
+            self._caches = {key: cache for key, cache in self._caches.items() if key[0] != name}
+        if values or name != self.chosen:
+            self.parameters.copy_(self.adapters[name])
+            self.chosen = name
 
     def gradients(self, examples: list[Json], clip: float | None = None) -> Json:
         """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped ones, for DP-SGD."""
@@ -118,13 +129,13 @@ class AdaptedModel:
     @torch.no_grad()
     def next_logits(self, tokens: list[int], sequences: int) -> Json:
         """Keeps the KV caches of the latest `sequences`. Each is only extended, as recurrent layers cannot go back."""
-        cache = self._caches.pop(tuple(tokens[:-1]), {})
+        cache = self._caches.pop((self.chosen, *tokens[:-1]), {})
         inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
         wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
         logits, output = self._forward(inputs, wanted, use_cache=True, **cache)
         # transformers is moving to the first of these names.
         key = next((key for key in ("cache", "past_key_values", "cache_params") if key in output), None)
-        self._caches[tuple(tokens)] = {key: output[key]} if key else {}
+        self._caches[(self.chosen, *tokens)] = {key: output[key]} if key else {}
         if len(self._caches) > sequences:
             del self._caches[next(iter(self._caches))]
         return {"values": logits}

@@ -49,6 +49,8 @@ export interface Candidate {
   version: ModelVersion
   /** What this site measured for them, if it has validation data. */
   evaluation?: Evaluation | undefined
+  /** Whether they are the model that the run has ended with. @default false */
+  isFinal?: boolean
 }
 
 interface ScoringComponents extends SwarmMemberComponents {

@@ -197,7 +197,7 @@ export class RestorePoints implements SiteService {
     try {
       const model = progress.result?.model ?? (await hashLong(parameters, clock))
       const [{ version }, evaluation] = [progress.history, this.#c.scorecard.latest]
-      await this.#saveInTime({ parameters, model, step, version, evaluation }, standing)
+      await this.#saveInTime({ parameters, model, step, version, evaluation, isFinal: true }, standing)
     } finally {
       release(parameters)
     }
@@ -212,7 +212,7 @@ export class RestorePoints implements SiteService {
   }
 
   async #save(
-    { parameters, model, step, version, evaluation }: Candidate,
+    { parameters, model, step, version, evaluation, isFinal }: Candidate,
     { losses, presumed }: Standing,
   ): Promise<void> {
     const { checkpoints, member, transport, scorecard } = this.#c
@@ -220,7 +220,7 @@ export class RestorePoints implements SiteService {
     // People pass this file on, so a loss that the site withholds is kept apart.
     const shared = (all: Standing['losses']): Standing['losses'] =>
       Object.fromEntries(Object.entries(all).filter(([peer]) => sharesScore || peer !== transport.id))
-    await checkpoints.kept?.writeBest({
+    const best = {
       ...bareState(step),
       parameters,
       tokens: member.progress.tokens,
@@ -232,7 +232,8 @@ export class RestorePoints implements SiteService {
         validation: shared(losses),
         scored: { model, presumed: shared(presumed) },
       },
-    })
+    }
+    await checkpoints.kept?.writeBest(best, isFinal)
     this.#best.current = { step, losses, presumed }
     const loss = losses[transport.id] ?? null
     scorecard.kept = { model, step, loss, accuracy: this.#accuracyOf(evaluation), rollbacks: version.rollbacks }

@@ -1,4 +1,6 @@
-import { createModel, type ModelConfig } from '../../../compute/models/registry.ts'
+import { createModel, hasSiteExperts, type ModelConfig } from '../../../compute/models/registry.ts'
+import { tensorValues } from '../../../compute/replica/named-tensors.ts'
+import type { StateVector } from '../../../compute/replica/replica.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
 import { differingSettings } from '../../../pretrained/architectures/compare-settings.ts'
 import { isGguf } from '../../../pretrained/gguf/is-gguf.ts'
@@ -18,6 +20,8 @@ export interface FirstWeights {
   readonly path: string
   /** Reasons why they may not suit the run. */
   readonly warnings?: readonly string[]
+  /** The site's pinned expert that belongs to them. `read` never gives it, because what that gives will travel. */
+  readonly expert?: StateVector | undefined
   /** Fills `into` with the values of the layout's tensors. @throws MurmurError if they do not fit */
   read(layout: ParameterLayout, into: Float32Array): Promise<void>
 }
@@ -45,10 +49,18 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
   const opened = await openCheckpoint(path, () => {})
   requireBase(opened, { path: base.file, sha256: base.sha256 })
   const { model: before } = opened.specification
-  return before.kind === 'adapter' && model.kind === 'adapter'
-    ? withScaledB(weights, before.alpha / model.alpha)
-    : weights
+  if (before.kind !== 'adapter' || model.kind !== 'adapter') return weights
+  const factor = before.alpha / model.alpha
+  const scaled = withScaledB(weights, factor)
+  if (!opened.expert) return scaled
+  if (!hasSiteExperts(model))
+    return { ...scaled, warnings: [`The site's expert in ${path} is left out, as this run has no adapter.expert`] }
+  const expert = { tensors: opened.state.tensors, values: opened.expert }
+  for (const [name, values] of tensorValues(expert)) if (isB({ name })) values.set(values.map(value => value * factor))
+  return { ...scaled, expert }
 }
+
+const isB = ({ name }: { name: string }): boolean => name.endsWith('.lora_B.weight')
 
 /** Makes up for another LoRA alpha, so that the run begins with the same function. */
 function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
@@ -56,7 +68,7 @@ function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
     path: weights.path,
     async read(layout, into) {
       await weights.read(layout, into)
-      for (const { offset, length } of layout.tensors.filter(({ name }) => name.endsWith('.lora_B.weight')))
+      for (const { offset, length } of layout.tensors.filter(isB))
         for (let i = offset; i < offset + length; i++) into[i]! *= factor
     },
   }

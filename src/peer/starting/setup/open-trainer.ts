@@ -44,10 +44,11 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
   return Object.assign(trainer, { judgeAnswers: answerJudge(config, trainer, systemClock) })
 }
 
-function describe({ description, layout }: Trainer, shards: readonly string[]): string {
+function describe({ description, layout, expert }: Trainer, shards: readonly string[]): string {
   const { backend, threads, data, privacy } = description
   const cores = navigator.hardwareConcurrency
   const parts = shards.filter(name => isExpert(name) || partOf(name) !== undefined)
+  if (expert) parts.push('as many in an expert that stays at this site')
   const hosted = parts.length > 0 ? ` with ${parts.join(', ')}` : ''
   const noise = privacy
     ? `; noise ${privacy.noise.toPrecision(3)} for epsilon ${privacy.epsilon} on ${privacy.examples} examples`

@@ -12,6 +12,7 @@ import type { SwarmMemberInit } from '../../swarm-member.ts'
 import type { ExternalTrainer } from '../external/external-trainer.ts'
 import { openExternal, serveAdapterList } from '../external/open-external.ts'
 import { openRunModels } from '../model-transfer/run-models.ts'
+import { restoreExpert } from './first-expert.ts'
 import { loadWeights, resume } from './first-state.ts'
 import { openTrainer } from './open-trainer.ts'
 import { claimPartition } from './run-partition.ts'
@@ -45,6 +46,7 @@ export async function startBuiltIn(
   const resumed = await resume(trainer, directory, runId(specification), telemetry)
   await keepFormerParts(directory.paths, specification, trainer, resumed?.hosts)
   if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
+  await restoreExpert(trainer, peer, resumed, telemetry)
   signal.throwIfAborted()
   const { dataShare, details } = trainer.description
   const hasTrained = Boolean(resumed?.step || peer.continues)

@@ -22,7 +22,7 @@ interface WriterComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   scorecard: Scorecard
-  /** Resolves when a loop has been given the state that belongs to a rollback. */
+  /** Resolves when the trainer has been given the site's own state that belongs to a rollback. */
   restoring(): Promise<void> | undefined
 }
 
@@ -71,6 +71,8 @@ export class CheckpointWriter {
     const [{ trainer, progress }, first] = [this.#c, this.#first]
     this.#first = undefined
     if (first === 'postponed') return this.markDue()
+    const restoring = !trainer.paged && this.#c.restoring()
+    if (restoring) await restoring
     const loop = !first && trainer.paged?.hold ? await trainer.paged.hold() : undefined
     try {
       await progress.common.saveWith(() => this.#write(first?.model ?? taken, loop))

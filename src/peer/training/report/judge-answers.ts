@@ -26,7 +26,7 @@ const SEQUENCES = 8
 /** A trainer cannot generate, so this opens the base beside it, as `--serve` does. */
 export function answerJudge(
   config: TrainerConfig,
-  { layout, description }: Trainer,
+  { layout, description, expert }: Trainer,
   clock: Pick<Clock, 'sleep'>,
 ): JudgeAnswers {
   const backend = description.backend === 'pytorch' ? 'pytorch' : 'cpu'
@@ -44,7 +44,9 @@ export function answerJudge(
       into.set(current)
       return { step: 0, waitedMs: 0 }
     }
-    const model = await trainedLanguageModel({ specification, trainer: { layout, snapshot } })
+    // The first adapter is the final one, and any other is the starting one.
+    const site = expert && { expert: { read: () => expert.read(current === adapters[0] ? 'now' : 'first') } }
+    const model = await trainedLanguageModel({ specification, trainer: { layout, snapshot } }, site)
     if (!fits(model.memory.layout.length)) return
     const data = await openPartition(config, 0, { signal })
     data.train.close()

@@ -5,6 +5,7 @@ import { sha256Of } from '../../../core/sha256.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { Baseline, ReportStore } from '../../../run/records/report-files.ts'
 import { METRIC_NAME, MOST_METRICS, MOST_POINTS, measured, scoreSchema } from '../../../run/records/report-schema.ts'
+import { runFeatures } from '../../../run/specification/run-features.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 import { type FinishInit, lingerMs } from '../../ending/finish.ts'
 import type { FinishedStep, SiteService } from '../../life/services.ts'
@@ -212,8 +213,13 @@ export class Scorecard implements SiteService {
     const cause = found.areRespelled
       ? 'Another site seems to spell them differently'
       : 'Another site may name the same classes differently'
-    const message = `The model answers ${Math.ceil(100 * found.share)}% of this site's validation prompts with labels that its data never uses. ${cause}: read the answers with \`murmur evaluate --show\`, and agree on one list`
+    const message = `The model answers ${Math.ceil(100 * found.share)}% of this site's validation prompts with labels that its data never uses. ${cause}: read the answers with \`murmur evaluate --show\`, and agree on one list${this.#lacksExpert ? ', or train with `--set adapter.expert=true`' : ''}`
     warn(this.#c.telemetry, 'foreign-labels', message)
+  }
+
+  get #lacksExpert(): boolean {
+    const { lora, siteExperts, stages } = runFeatures(this.#init.specification)
+    return Boolean(lora && !siteExperts && !stages)
   }
 
   get #lacksBefore(): boolean {

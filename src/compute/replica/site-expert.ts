@@ -1,0 +1,139 @@
+import type { Arena } from '../../core/arena.ts'
+import { layoutParameters, type ParameterLayout } from '../../core/layout.ts'
+import { random } from '../../core/random.ts'
+import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
+import type { AdapterSettings } from '../models/adapter.ts'
+import { joinAdapters, scaleRanks, splitGradient } from '../models/joined-adapter.ts'
+import type { Model } from '../models/model.ts'
+import { clipping } from '../optim/clip.ts'
+import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
+import type { ReplicaVectors } from './replica.ts'
+import { TrainedRanges } from './trained-ranges.ts'
+
+/** An expert's share of the run's learning rate. docs/internals/decisions/measured-defaults.md has the measurements. */
+const EXPERT_RATE = 0.5
+
+/** An expert has the tensors of the shared adapter. An optimizer of age 0 needs no state. */
+export interface ExpertState extends ReplicaVectors {
+  optimizerAge: number
+}
+
+/** The present, the time before the trainer's first step, or its last call of `save` or `score`. Only `saved` has the optimizer's state. */
+export type ExpertMoment = 'now' | 'first' | 'saved' | 'scored'
+
+interface SiteExpertComponents {
+  /** The model and the layout have the ranks of the shared adapter and the expert side by side. */
+  model: Pick<Model, 'parameters'>
+  layout: ParameterLayout
+  arena: Arena
+}
+
+interface SiteExpertInit extends Pick<AdapterSettings, 'expertRate'> {
+  optimizer: OptimizerConfig
+  gradientClip: number
+  seed: number
+  shards: number | 'auto'
+}
+
+/**
+ * A site's pinned expert: a second LoRA with an optimizer of its own. Only the graph sees it beside the shared adapter. The replica's
+ * parameters, gradients and optimizer state, which are all that other peers can ask for, have no room for it.
+ */
+export class SiteExpert {
+  /** The layout of the shared adapter, and of the expert. */
+  readonly layout: ParameterLayout
+  readonly parameters: Float32Array<SharedArrayBuffer>
+  readonly #init: SiteExpertInit
+  readonly #joined: TrainingMemory
+  /** The sum over the micro-batches of a step. */
+  readonly #gradients: Float32Array<SharedArrayBuffer>
+  readonly #trained: TrainedRanges
+  readonly #kept: Partial<Record<ExpertMoment, ExpertState>> = {}
+  #age = 0
+
+  constructor({ model, layout: joined, arena }: SiteExpertComponents, init: SiteExpertInit) {
+    const layout = layoutParameters(scaleRanks(model.parameters, 1 / 2), init.shards)
+    this.layout = layout
+    this.parameters = arena.floats(layout.length)
+    this.#init = init
+    this.#joined = { layout: joined, parameters: arena.floats(joined.length), gradients: arena.floats(joined.length) }
+    this.#gradients = arena.floats(layout.length)
+    const optimizer = createOptimizer(init.optimizer)
+    // No tensor of an adapter has `matrices`, so nothing is orthogonalized.
+    this.#trained = new TrainedRanges({ layout, optimizer, arena, orthogonalize: async () => {} }, undefined)
+    const stream = random(init.seed).fork('expert')
+    const initializers = new Map(model.parameters.map(({ name, initialize }) => [name, initialize]))
+    for (const { name, offset, length } of layout.tensors)
+      initializers.get(name)!(this.parameters.subarray(offset, offset + length), stream.fork(name))
+  }
+
+  /** A graph over the shared adapter's memory, which computes with both adapters. @param compile gets the memory of the joined one */
+  async graph(
+    shared: TrainingMemory,
+    compile: (joined: TrainingMemory) => Promise<TrainingGraph>,
+  ): Promise<TrainingGraph> {
+    const [{ tensors }, joined] = [this.layout, this.#joined]
+    const graph = await compile(joined)
+    // Exchanges and restored checkpoints change the parameters too, so they are joined before every pass.
+    const join = () => joinAdapters(tensors, shared.parameters, this.parameters, joined.parameters)
+    return {
+      backend: graph.backend,
+      threads: graph.threads,
+      activationBytes: graph.activationBytes,
+      lossAndGradients: async (batch, init) => {
+        join()
+        const loss = await graph.lossAndGradients(batch, init)
+        splitGradient(tensors, joined.gradients, shared.gradients, this.#gradients)
+        return loss
+      },
+      evaluate(batch) {
+        join()
+        return graph.evaluate(batch)
+      },
+      orthogonalize: (vector, layout = this.layout) => graph.orthogonalize(vector, layout),
+      release: () => graph.release(),
+    }
+  }
+
+  clearGradient(): void {
+    this.#gradients.fill(0)
+  }
+
+  /** Follows this site's own gradient, clipped by itself. @param learningRate that of the shared adapter in this step */
+  async update(learningRate: number, microBatches: number): Promise<void> {
+    const { gradientClip, expertRate = EXPERT_RATE } = this.#init
+    const { norm, scale } = clipping(this.#gradients, gradientClip * microBatches)
+    if (!Number.isFinite(norm)) return
+    if (!this.#kept.first) this.keep('first')
+    await this.#trained.update(
+      { parameters: this.parameters, gradients: this.#gradients },
+      { learningRate: expertRate * learningRate, age: this.#age++, scale: scale / microBatches },
+    )
+  }
+
+  /** Remembers the present state. Steps go on while the model of this moment is judged and written to the disk. */
+  keep(moment: Exclude<ExpertMoment, 'now'>): void {
+    this.#kept[moment] = this.#copy(moment)
+  }
+
+  read(moment: ExpertMoment): ExpertState {
+    return this.#kept[moment] ?? this.#copy(moment)
+  }
+
+  write({ parameters, optimizer, optimizerAge }: ExpertState): void {
+    this.parameters.set(parameters)
+    this.#trained.restore(optimizerAge > 0 ? optimizer : undefined)
+    this.#age = optimizerAge
+  }
+
+  #copy(moment: ExpertMoment): ExpertState {
+    const parameters = this.parameters.slice()
+    if (moment !== 'saved') return { parameters, optimizer: {}, optimizerAge: 0 }
+    const vectors = Object.entries(this.#trained.state).map(
+      ([name, { tensors, length }]) => [name, { tensors, values: new Float32Array(length) }] as const,
+    )
+    const optimizer = Object.fromEntries(vectors)
+    this.#trained.save(optimizer)
+    return { parameters, optimizer, optimizerAge: this.#age }
+  }
+}

@@ -1,0 +1,16 @@
+import type { Arena } from '../../core/arena.ts'
+import { joinedSettings } from '../models/joined-adapter.ts'
+import { hasSiteExperts } from '../models/registry.ts'
+import { SiteExpert } from '../replica/site-expert.ts'
+import type { OpenRun } from './open-run.ts'
+import type { TrainerConfig } from './trainer-config.ts'
+
+/** What a backend is to compute: with an expert, one LoRA that has the ranks of both adapters. */
+export const withExpertRank = (config: TrainerConfig): TrainerConfig =>
+  hasSiteExperts(config.model) ? { ...config, model: joinedSettings(config.model) } : config
+
+/** A new expert, if the run gives each site one. @param run opened `withExpertRank` */
+export function openExpert({ model, layout }: OpenRun, config: TrainerConfig, arena: Arena): SiteExpert | undefined {
+  if (!hasSiteExperts(config.model)) return undefined
+  return new SiteExpert({ model, layout, arena }, { ...config, expertRate: config.model.expertRate })
+}

@@ -1,0 +1,59 @@
+import { join } from 'node:path'
+import { copyTensors } from '../../../compute/replica/named-tensors.ts'
+import type { Trainer } from '../../../compute/trainer/trainer.ts'
+import { isErrorCode } from '../../../core/errors.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { listCheckpoints, stateFolderOf } from '../../../run/checkpoint/checkpoint.ts'
+import { readExpert } from '../../../run/checkpoint/expert-file.ts'
+import { keptRounds } from '../../../run/checkpoint/kept-rounds.ts'
+import { hasOtherBase } from '../../../run/checkpoint/place-run.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import type { RunRole } from '../../run-role.ts'
+import type { SwarmMemberInit } from '../../swarm-member.ts'
+
+type Place = Pick<RunRole, 'specification' | 'directory' | 'weights' | 'continues'>
+
+/**
+ * Gives the trainer the site's pinned expert: that of the checkpoint which it resumes, of `--weights`, or of an earlier round.
+ * A site that has none, such as a late joiner, keeps the trainer's new one.
+ */
+export async function restoreExpert(
+  { expert, layout: { tensors } }: Pick<Trainer, 'expert' | 'layout'>,
+  place: Place,
+  resumed: SwarmMemberInit['resumed'],
+  telemetry: Telemetry,
+): Promise<void> {
+  if (!expert) return
+  const { specification, weights, continues } = place
+  if (weights?.expert && !resumed) {
+    const state = await expert.read('now')
+    copyTensors(weights.expert, { tensors, values: state.parameters })
+    return await expert.write(state)
+  }
+  const passOver = (error: unknown): undefined => {
+    if (!isErrorCode(error, 'CHECKPOINT_INVALID')) throw error
+    warn(telemetry, 'checkpoint-damaged', error)
+  }
+  for await (const checkpoint of earlierCheckpoints(place, resumed?.step)) {
+    const stored = await readExpert(stateFolderOf(checkpoint), tensors).catch(passOver)
+    if (!stored) continue
+    // Another run may have another optimizer, and a new round resets the shared adapter's too.
+    return await expert.write(stored.runId === runId(specification) ? stored : { ...stored, optimizerAge: 0 })
+  }
+  // A snapshot names no hosts, and the run that this one continues may have had no experts.
+  if (resumed?.hosts && resumed.step > 0 && !continues)
+    warn(telemetry, 'local-state-missing', "No expert lies beside this site's checkpoints, so it begins a new one")
+}
+
+/** The checkpoints whose expert would suit the model that the site starts from, the best first. */
+async function* earlierCheckpoints({ specification, directory }: Place, resumedStep = -1): AsyncGenerator<string> {
+  const { root, checkpoints } = directory.paths
+  for (const { name, step } of await listCheckpoints(checkpoints))
+    if (step <= resumedStep) yield join(checkpoints, name)
+  const earlier = (await keptRounds(root))
+    .filter(kept => kept.directory !== root && !hasOtherBase(kept.specification, specification))
+    .reverse()
+  const start = earlier.filter(({ model }) => model !== undefined && model === specification.origin?.model)
+  for (const { checkpoint } of new Set([...start, ...earlier.filter(kept => !kept.specification.origin?.trial)]))
+    if (checkpoint) yield checkpoint
+}
