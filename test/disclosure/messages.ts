@@ -41,8 +41,8 @@ export const FIELDS: Record<string, Classified> = {
     model: 'bounds bounds.second bounds.first bounds.step',
   },
   'exchange/pipeline/protocol': {
-    protocol: 'type run id owner stage trains',
-    activations: 'values loss share packing packing.prefix packing.sizes packing.spans',
+    protocol: 'type run id owner stage trains packing',
+    activations: 'values loss share prefix sizes spans',
     timing: 'busyMs',
   },
   'exchange/power-sgd/summing-averager': {

@@ -3,7 +3,8 @@
     python experiments/pytorch/wan/stage_speed.py <SmolLM2 folder> <RNNLG> <other checkout>
 
 Each checkout runs a site and a host as real processes, with its default settings, in network namespaces. Both train at
-the same time. SmolLM2 is cut to two blocks and 4,096 tokens, so that a CPU outruns the link. Needs root and iproute2.
+the same time. SmolLM2 is cut to two thin blocks and 4,096 tokens, so that a CPU outruns the link.
+Needs root and iproute2.
 """
 
 import argparse
@@ -17,19 +18,22 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import slow_network
 from safetensors import deserialize
 from slow_network import Host
 
 Json = dict[str, Any]
-BLOCKS, VOCABULARY, ROUND_TRIP_MS = 2, 4096, 50
+BLOCKS, UNITS, VOCABULARY, ROUND_TRIP_MS = 2, 128, 4096, 50
 UNMEASURED_STEPS = 4
 slow_network.QUEUE_SECONDS = 1  # the usual queue would hold only a few packets at this rate
 
 
 def cut_model(source: Path, folder: Path) -> None:
     shutil.copytree(source, folder, ignore=shutil.ignore_patterns("*.safetensors", ".*", "vocab.json", "merges.txt"))
-    config = json.loads((source / "config.json").read_text()) | {"num_hidden_layers": BLOCKS, "vocab_size": VOCABULARY}
+    config = json.loads((source / "config.json").read_text())
+    sizes = {config["vocab_size"]: VOCABULARY, config["intermediate_size"]: UNITS}
+    config |= {"num_hidden_layers": BLOCKS, "vocab_size": VOCABULARY, "intermediate_size": UNITS}
     (folder / "config.json").write_text(json.dumps(config))
     tokenizer = json.loads((source / "tokenizer.json").read_text())
     pieces = tokenizer["model"]
@@ -40,11 +44,9 @@ def cut_model(source: Path, folder: Path) -> None:
     for name, tensor in deserialize((source / "model.safetensors").read_bytes()):
         if ".layers." in name and int(name.split(".")[2]) >= BLOCKS:
             continue
-        (rows, *rest), values = tensor["shape"], tensor["data"]
-        kept = VOCABULARY if "embed_tokens" in name else rows
-        values = values[: len(values) // rows * kept]
-        offsets = [len(data), len(data) + len(values)]
-        header[name] = {"dtype": tensor["dtype"], "shape": [kept, *rest], "data_offsets": offsets}
+        shape = [sizes.get(size, size) for size in tensor["shape"]]
+        values = np.frombuffer(tensor["data"], np.uint16).reshape(tensor["shape"])[tuple(map(slice, shape))].tobytes()
+        header[name] = {"dtype": tensor["dtype"], "shape": shape, "data_offsets": [len(data), len(data) + len(values)]}
         data += values
     text = json.dumps(header).encode()
     (folder / "model.safetensors").write_bytes(len(text).to_bytes(8, "little") + text + data)
@@ -58,7 +60,8 @@ async def measure(name: str, checkout: Path, hosts: list[Host], args: argparse.N
         # Both share a cache, so that the blocks need not cross the link.
         env = os.environ | {"XDG_CACHE_HOME": str(Path(f"{name}-cache").resolve())}
         output = subprocess.DEVNULL if index else subprocess.PIPE
-        return await asyncio.create_subprocess_exec(*murmur, *command, *flags, stdout=output, env=env, limit=2**24)
+        options: Json = {"stdout": output, "env": env, "limit": 2**24, "start_new_session": True}
+        return await asyncio.create_subprocess_exec(*murmur, *command, *flags, **options)
 
     run = ["--base", "./base", "--data", "train.jsonl", "--validation", "validation.jsonl", "--steps", "1000"]
     site = await peer(0, "start", *run, "--set", "stages=2", "--set", "heartbeat.timeout=120")
@@ -83,6 +86,7 @@ async def measure(name: str, checkout: Path, hosts: list[Host], args: argparse.N
     return {
         "tokensPerSecond": (last["tokens"] - first["tokens"]) / seconds,
         "shareOfLink": 8 * sent / seconds / (args.megabits * 1e6),
+        "computing": sum(each["stepMs"] for each in events["step"][UNMEASURED_STEPS:]) / 1000 / seconds,
         "pipeline": events["pipeline"],
         "warnings": [each["message"] for each in events["warning"]],
     }
@@ -101,8 +105,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     for name in "model", "data", "other":
         parser.add_argument(name, type=lambda text: Path(text).resolve())
-    parser.add_argument("--megabits", type=float, default=0.75)
-    parser.add_argument("--steps", type=int, default=10, help="that are measured")
+    parser.add_argument("--megabits", type=float, default=0.6)
+    parser.add_argument("--steps", type=int, default=8, help="that are measured")
     args = parser.parse_args()
     lines = (args.data / "restaurant-train.jsonl").read_text().splitlines()
     with tempfile.TemporaryDirectory() as folder:
