@@ -13,7 +13,7 @@ import torch
 from murmur_mesh._worker import Refusal
 from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.architecture import linear_layers, mixture_note, skeleton
-from murmur_mesh._worker.cut import FAMILIES, stage_skeleton
+from murmur_mesh._worker.cut import stage_skeleton
 from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
 from murmur_mesh._worker.loading import with_weights
 from murmur_mesh._worker.model import AdaptedModel
@@ -242,6 +242,9 @@ def test_other_models_are_refused(kind):
         skeleton({"model_type": kind})
 
 
+FAMILIES = ("gpt2", "gemma3_text", "llama", "mistral", "olmo2", "phi3", "qwen2", "qwen3", "smollm3")
+
+
 @pytest.mark.parametrize("kind", FAMILIES)
 def test_two_stages_have_the_gradient_of_unsplit_peft(kind):
     """Gemma's sixth block has no window, and SmolLM3's fourth no rotary embedding."""
@@ -259,14 +262,6 @@ def test_two_stages_have_the_gradient_of_unsplit_peft(kind):
     assert (pipeline_gradient(*stages, sequences) - expected).norm() < 1e-4 * expected.norm()
 
 
-def test_a_stage_has_only_its_own_weights_and_other_families_are_refused():
-    empty, zeros = stage_skeleton({"model_type": "llama", **SIZES, **HEADS}, [1])
-    others = {name: tensor.numel() for name, tensor in empty.named_parameters() if ".layers.1." not in name}
-    assert others == dict.fromkeys(zeros, SIZES["hidden_size"])
-    with pytest.raises(Refusal, match="granite cannot be split"):
-        stage_skeleton(GRANITE, [1])
-
-
 def test_a_missing_tensor_is_not_made_up():
     empty = skeleton(GRANITE)
     tensors = type(empty)(empty.config).state_dict()
@@ -278,6 +273,6 @@ def test_a_missing_tensor_is_not_made_up():
 def test_verification_tells_a_right_gradient_from_a_wrong_one(monkeypatch):
     trials = verify()["trials"]
     assert all(trials[name]["works"] for name in ("float32", "nf4", "float32 stage", "nf4 stage")), trials
-    monkeypatch.setattr("murmur_mesh._worker.cut.AbsentBlock.forward", lambda _, stream, **__: stream.roll(1, 2))
+    monkeypatch.setattr("murmur_mesh._worker.cut.with_stream", lambda stream, _, kwargs: ((stream.roll(1, 2),), kwargs))
     monkeypatch.setattr("murmur_mesh._worker.model.trained_tokens", lambda _: 50)
     assert not any(trial["works"] for trial in verify()["trials"].values())

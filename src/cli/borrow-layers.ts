@@ -1,5 +1,5 @@
 import { freeMemory } from '../core/free-memory.ts'
-import type { BorrowedBlocks } from '../exchange/lending/borrowed-blocks.ts'
+import type { BorrowedBlocks, Lender } from '../exchange/lending/borrowed-blocks.ts'
 import type { DivisibleModel } from '../pretrained/blocks/divisible-model.ts'
 import { neededMemory } from '../pretrained/blocks/needed-memory.ts'
 import type { Offload } from '../pretrained/open-model.ts'
@@ -10,6 +10,9 @@ export interface BorrowOptions {
   borrow?: string[]
   borrowAlways?: true
 }
+
+export const EXPOSURE =
+  'The hosts in --borrow get the activations of every prompt and answer, and can reconstruct the text from them'
 
 /** What `--borrow` asks for; undefined without it. */
 export function offloadOf(
@@ -40,18 +43,24 @@ async function borrowLayers(
   room: { sequences: number; context: number },
   resources: AsyncDisposableStack,
 ): Promise<BorrowedBlocks> {
+  const { borrowBlocks } = await import('../peer/answering/borrow-blocks.ts')
+  const borrowed = await borrowBlocks(model, await visitLenders(invitations, resources), room, signal)
+  resources.defer(() => borrowed.close())
+  const { first, count } = borrowed.range
+  output.line(`Offloading layers ${first}-${first + count - 1} of ${model.network.blocks.length}`)
+  output.warn(EXPOSURE)
+  return borrowed
+}
+
+/** Opens a transport for each invitation, until `resources` are disposed of. @throws MurmurError see `visit` */
+export async function visitLenders(invitations: readonly string[], resources: AsyncDisposableStack): Promise<Lender[]> {
   const { parseInvitation } = await import('../run/access/invitation.ts')
   const { visit } = await import('../peer/observe.ts')
-  const { borrowBlocks } = await import('../peer/answering/borrow-blocks.ts')
   const lenders = []
   for (const invitation of invitations.map(parseInvitation)) {
     const transport = await visit(invitation)
     resources.defer(() => transport.stop())
     lenders.push({ transport, address: invitation.address })
   }
-  const borrowed = await borrowBlocks(model, lenders, room, signal)
-  resources.defer(() => borrowed.close())
-  const { first, count } = borrowed.range
-  output.line(`Offloading layers ${first}-${first + count - 1} of ${model.network.blocks.length}`)
-  return borrowed
+  return lenders
 }

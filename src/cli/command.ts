@@ -45,7 +45,7 @@ export interface RunnerComponents {
 }
 
 /** Without the built-in engine these are refused at once, before they download a model or start peers. */
-const ENGINE_COMMANDS = ['chaos', 'demo', 'lend', 'shrink']
+const ENGINE_COMMANDS = ['chaos', 'demo', 'shrink']
 
 /** A missing Python is reported as early. */
 async function requireBackend(command: Command, signal: AbortSignal): Promise<void> {
@@ -53,7 +53,7 @@ async function requireBackend(command: Command, signal: AbortSignal): Promise<vo
   const name = command.name()
   if (ENGINE_COMMANDS.includes(name)) requireEngine(`\`${name}\``)
   if (web) requireEngine('--web')
-  if (!['evaluate', 'generate', 'join', 'serve', 'start', 'train'].includes(name)) return
+  if (!['evaluate', 'generate', 'join', 'lend', 'serve', 'start', 'train'].includes(name)) return
   if (['start', 'train'].includes(name) && !base && !set?.length && command.args.length === 0)
     requireEngine('Training without --base')
   if (backend !== 'pytorch' && !isWheel) return

@@ -109,7 +109,8 @@ export async function measureExamples(
   const context = Math.min(model.model.context, needed)
   const most = (options.weights ?? defaultWeights(model)) === 'int4' ? BATCH.int4 : BATCH.most
   const fitting = batchedSequences(model, context, Math.min(most, samples.length))
-  const sequences = fitting < BATCH.least ? 1 : fitting
+  // A host of --borrow has room for only a few sequences, which it shares with other sites.
+  const sequences = fitting < BATCH.least || options.borrow ? 1 : fitting
   const { generator, weights } = await openScorer(command, model, options, context, sequences)
   resources.defer(() => generator.close())
   const view = await output.taskProgress()

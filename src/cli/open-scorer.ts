@@ -1,13 +1,15 @@
 import { networkOf } from '../compute/decoder/network-of.ts'
 import type { WeightFormat } from '../compute/decoder/weight-format.ts'
 import type { TokenGenerator } from '../compute/generate/token-generator.ts'
+import { isStaged } from '../pretrained/blocks/staged-model.ts'
 import { type GeneratorInit, generatorOf } from '../pretrained/open-model.ts'
 import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
 import { openPytorch } from '../pretrained/transformers/open-pytorch.ts'
+import type { BorrowOptions } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import { showFetching } from './progress/fetching.ts'
 
-export type ScorerOptions = Pick<GeneratorInit, 'backend' | 'threads' | 'strict' | 'weights'>
+export type ScorerOptions = Pick<GeneratorInit, 'backend' | 'threads' | 'strict' | 'weights'> & BorrowOptions
 
 /** Parameters that take 1 GB as float32. The limit does not depend on the machine, so that sites can compare their scores. */
 const MOST_EXACT = 250e6
@@ -16,10 +18,15 @@ const MOST_EXACT = 250e6
 export async function openScorer(
   command: CommandContext,
   model: AnyModel,
-  { backend, threads, strict, weights: asked }: ScorerOptions,
+  { backend, threads, strict, weights: asked, borrow }: ScorerOptions,
   context: number,
   sequences = 1,
 ): Promise<{ generator: TokenGenerator; weights: string }> {
+  if (isStaged(model)) {
+    const { generateThroughHosts } = await import('./lend/through-hosts.ts')
+    const options = { backend, threads, strict, borrow, weights: asked, builtInWeights: defaultWeights(model) }
+    return await generateThroughHosts(command, model, options, { context, sequences })
+  }
   return await showFetching(command, async shown => {
     const init = { ...shown, backend, threads, strict, context, sequences, weights: asked }
     const pytorch = isStreamed(model) && (await openPytorch(model, init))

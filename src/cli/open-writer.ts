@@ -4,6 +4,7 @@ import { openGeneratingModel } from '../run/model/open-generating-model.ts'
 import { offloadOf } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import { fetchShards } from './fetch-shards.ts'
+import { adviseBorrowing, stagedCheckpoint } from './lend/staged-run.ts'
 import { openVariant } from './open-variant.ts'
 import { showFetching } from './progress/fetching.ts'
 import type { WriterOptions } from './writer-options.ts'
@@ -30,13 +31,21 @@ export async function openWriter(
   const { sequences = 1 } = own
   const tokensOf = (longest: number) => Math.min(tokens ?? Infinity, sequences * (own.context ?? longest))
   const path = await openVariant(context, place, { ...options, tokens: tokensOf })
+  const staged = options.borrow && (await stagedCheckpoint(output, path))
+  if (staged) {
+    const { generateThroughHosts, openSiteStage } = await import('./lend/through-hosts.ts')
+    const opened = await openSiteStage(context, path, staged)
+    const { generator } = await generateThroughHosts(context, opened, options, own)
+    resources.defer(() => generator.close())
+    return { opened, generator }
+  }
   const onNotice = ({ message }: { message: string }) => output.warn(message)
   const { backend, threads, strict, weights } = options
   const offload = offloadOf(context, options, resources)
   const init = { ...own, backend, threads, strict, weights, offload, signal, onNotice }
   const { opened, generator } = await showFetching(context, shown =>
     openGeneratingModel(path, { ...options, fetchShards }, { ...init, ...shown }),
-  )
+  ).catch(adviseBorrowing(path))
   resources.defer(() => generator.close())
   return { opened, generator }
 }

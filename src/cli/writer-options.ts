@@ -28,7 +28,7 @@ export function addWriterOptions(command: Command, standardThreads?: string): Co
     .option('--latency <ms>', 'Load the largest variant that meets this latency limit per token', number(0.001))
     .option(
       '--borrow <invitation>',
-      'If the model does not fit in memory, offload layers to the `murmur lend` that printed this invitation; repeatable',
+      "Compute a run's later stages, or layers that do not fit in memory, at the `murmur lend` that printed this invitation, which can reconstruct the text; repeatable",
       repeated,
     )
     .option('--borrow-always', 'Offload layers even if the whole model fits')

@@ -62,7 +62,10 @@ export async function createDescribed({ path, settings: values, vocabulary, toke
     throw invalidModel(path, `expected embeddings of all ${tokenizer.vocabulary} tokens, found ${vocabulary}`)
   }
   if (outlined)
-    return { settings: createModel.settings.parse({ kind: 'external' }), model: outlinedModel(outlined.outline) }
+    return {
+      settings: createModel.settings.parse({ kind: 'external' }),
+      model: outlinedModel(outlined.outline, outlined.model),
+    }
   const settings = readFields(createModel.settings, { path, values })
   const model = await createModel(settings)({ data: { kind: 'text', vocabulary }, seed: 0, file: '' })
   if (isSequenceModel(model)) return { settings, model }

@@ -32,7 +32,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'exchange/lending/protocol': {
     protocol: 'type model first count reason',
-    inference: 'sequences context lengths added',
+    inference: 'sequences context lengths added stage stage.trained stage.context',
   },
   'exchange/pairing/protocol': { protocol: 'draw type id', decisions: 'weight', timing: 'rest', model: 'precision' },
   'exchange/pairing/site-swap': {

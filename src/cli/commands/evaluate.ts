@@ -7,7 +7,7 @@ import { isExactMatchTelling } from '../../core/run-report.ts'
 import { storageError } from '../../core/storage.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
-import { integer } from '../arguments.ts'
+import { integer, repeated } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from '../compute-options.ts'
 import { fetchShards } from '../fetch-shards.ts'
@@ -31,6 +31,7 @@ interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   batches?: number
   weights?: WeightFormat
   from?: string[]
+  borrow?: string[]
   answers?: number
   show?: number | true
   html?: string | true
@@ -79,6 +80,14 @@ export function addEvaluate(program: Command, run: Runner): void {
     .addOption(modelOption())
     .addOption(noExpertOption())
     .addOption(fromOption())
+    .addOption(
+      new Option(
+        '--borrow <invitation>',
+        "Compute a run's later stages at the `murmur lend` that printed this invitation, which can reconstruct the text; repeatable",
+      )
+        .argParser(repeated)
+        .conflicts(['show', 'html', 'personalDetails', 'from']),
+    )
   addComputeOptions(command)
     .addOption(
       new Option(
@@ -89,10 +98,11 @@ export function addEvaluate(program: Command, run: Runner): void {
     .action(
       // The models keep the names that the user typed, also those from the Hub.
       run((context, options: EvaluateOptions, path: string, others: string[]) => {
+        if (options.borrow) return evaluateThroughHosts(context, options, [path, ...others])
         if (options.personalDetails) return countDetails(context, options, [path, ...others])
         const compares = others.length > 0 || options.show || options.html
         const measuring = compares ? compare(context, options, command.args) : evaluate(context, options, path)
-        return measuring.catch(refuseExperts)
+        return measuring.catch(refuseExperts).catch(error => explainStages(path, error))
       }),
     )
 }
@@ -102,6 +112,22 @@ async function countDetails(context: CommandContext, options: EvaluateOptions, p
   const { checkDetails, completedText } = await import('../data/check-details.ts')
   const completed = await checkDetails(context, paths[0]!, options)
   context.output.result({ completed }, () => completedText(completed))
+}
+
+async function evaluateThroughHosts(context: CommandContext, options: EvaluateOptions, paths: string[]): Promise<void> {
+  const { stagedCheckpoint } = await import('../lend/staged-run.ts')
+  const { openSiteStage } = await import('../lend/through-hosts.ts')
+  const held = paths.length === 1 && (await stagedCheckpoint(context.output, paths[0]!))
+  if (!held) throw new MurmurError({ code: 'USAGE', message: 'Expected one run with `stages` for `--borrow`' })
+  const model = await openSiteStage(context, paths[0]!, held)
+  if (await reportExamples(context, options, held, async () => model)) return
+  const { evaluateStagedText } = await import('../lend/evaluate-stages.ts')
+  const score = await evaluateStagedText(context, held, model, options)
+  report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
+}
+
+async function explainStages(path: string, error: unknown): Promise<never> {
+  return await (await import('../lend/staged-run.ts')).adviseBorrowing(path)(error)
 }
 
 /** Answers come from one expert, which other commands let the user choose. */
@@ -210,7 +236,7 @@ async function reportExamples(
 ): Promise<boolean> {
   const { examplesToEvaluate, heldOutExamples } = await import('../data/evaluation-data.ts')
   const named = await examplesToEvaluate(checkpoint, options)
-  const needsDecoder = (options.weights || options.answers) && !options.data && !options.validation
+  const needsDecoder = (options.weights || options.answers || options.borrow) && !options.data && !options.validation
   const examples = named ?? (checkpoint && needsDecoder ? await heldOutExamples(context, checkpoint) : undefined)
   if (!examples && options.answers) context.output.warn('--answers has no effect without examples')
   if (!examples) return false
@@ -221,7 +247,7 @@ async function reportExamples(
   const model = await open()
   const score = await evaluateExamples(context, model, { ...options, ...examples, show: 0 })
   report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
-  if (!options.weights && score.weights === 'float32' && options.backend !== 'pytorch')
+  if (!options.weights && !options.borrow && score.weights === 'float32' && options.backend !== 'pytorch')
     context.output.line(
       '`serve` rounds weights to int8 by default, which can change answers: --weights int8 scores those',
     )

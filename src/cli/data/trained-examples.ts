@@ -45,7 +45,7 @@ export async function splitOfRun(
   if (!own.data) return undefined
   const { specification, tokenizer } = checkpoint
   const config = specification.base
-    ? await dataConfig(specification, own)
+    ? await dataConfig(specification, own, specification.stages ? tokenizer : undefined)
     : trainerConfig({ specification, tokenizer, partition: 0 }, { ...own, compute: {} })
   const data = await showTokenising(output, onProgress => openPartition(config, 0, { signal, onProgress }))
   data.train.close()

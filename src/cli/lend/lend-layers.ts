@@ -2,20 +2,29 @@ import { once } from 'node:events'
 import { basename, join } from 'node:path'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { collectGarbage } from '../../core/collect-garbage.ts'
-import type { BlockRange } from '../../core/lent-blocks.ts'
+import { requireEngine } from '../../core/distribution.ts'
+import { MurmurError } from '../../core/errors.ts'
+import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
 import { BlockLender, type LendingOffer } from '../../exchange/lending/block-lender.ts'
 import { openLentBlocks } from '../../peer/answering/open-lent-blocks.ts'
 import { type AnsweringPeer, openAnsweringPeer } from '../../peer/answering-peer.ts'
 import { openGate } from '../../peer/starting/connection/open-gate.ts'
+import { openStageBlocks } from '../../pretrained/blocks/open-stage.ts'
+import { layersOf } from '../../pretrained/blocks/staged-model.ts'
 import { portableName } from '../../pretrained/locate-model.ts'
+import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { openHeldStage } from '../../run/model-files/held-stage.ts'
 import { type CommandContext, commandName } from '../command.ts'
 import { modelPath } from '../fetch-models.ts'
 import { fileName } from '../file-name.ts'
 import { shortPeer } from '../format.ts'
 import { type NetworkOptions, networkInit, type PlaceOptions } from '../network-options.ts'
+import { showFetching } from '../progress/fetching.ts'
 import { noteReach } from '../reach-note.ts'
+import { stagedCheckpoint } from './staged-run.ts'
 
 export interface LendOptions extends NetworkOptions, PlaceOptions {
+  backend: 'auto' | 'cpu' | 'pytorch'
   layers?: BlockRange
   parallel: number
   context?: number
@@ -23,17 +32,15 @@ export interface LendOptions extends NetworkOptions, PlaceOptions {
   threads?: number
 }
 
-/** Lends layers of a model until the signal fires. */
+/** Lends a run's stage, or layers of a pretrained model, until the signal fires. */
 export async function lendLayers(context: CommandContext, path: string, options: LendOptions): Promise<void> {
   const { output, clock, interrupt, signal } = context
   interrupt.describeStop('closing connections')
   await using resources = new AsyncDisposableStack()
-  const { weights = 'int8', parallel: sequences } = options
-  const { offer, blocks } = await openLentBlocks(
-    await modelPath(context, path),
-    { ...options, weights, sequences },
-    signal,
-  )
+  const staged = await stagedCheckpoint(output, path)
+  const { offer, blocks, stage } = await (staged
+    ? openStage(context, staged, options)
+    : openLayers(context, path, options))
   collectGarbage()
   resources.defer(() => blocks.close())
   const peer = await openPeer(path, options, resources, signal)
@@ -42,9 +49,41 @@ export async function lendLayers(context: CommandContext, path: string, options:
     output.line(`${shortPeer(peer)} ${borrows ? 'borrows' : 'has left'}`)
   }
   await new BlockLender({ transport: peer.transport, clock, blocks, onChange }, offer).start()
-  show(context, portableName(path), peer, offer)
+  show(context, stage ? '<its run directory>' : portableName(path), peer, { ...offer, stage })
   if (!signal.aborted) await once(signal, 'abort')
 }
+
+interface Lent {
+  offer: LendingOffer
+  blocks: LentBlocks & { close(): Promise<void> }
+  /** The name of the run's stage that the blocks are. */
+  stage?: string | undefined
+}
+
+async function openLayers(context: CommandContext, path: string, options: LendOptions): Promise<Lent> {
+  const { weights = 'int8', parallel: sequences, backend } = options
+  if (backend === 'pytorch') throw usage(`Expected a run with \`stages\` for --backend pytorch, got ${path}`)
+  requireEngine('Lending layers of a pretrained model')
+  return await openLentBlocks(await modelPath(context, path), { ...options, weights, sequences }, context.signal)
+}
+
+async function openStage(command: CommandContext, checkpoint: OpenedCheckpoint, options: LendOptions): Promise<Lent> {
+  const { layers, parallel: sequences } = options
+  const model = await openHeldStage(checkpoint)
+  const { name, range, id, trained } = model.own
+  if (model.own === model.stages[0])
+    throw usage(
+      'This run directory holds stage-0, which borrows the other stages: run `lend` on their hosts, and `generate`, `evaluate` or `serve` here with --borrow',
+    )
+  if (layers && layersOf(layers) !== layersOf(range))
+    throw usage(`Expected no --layers for a run, whose ${name} has the layers ${layersOf(range)}`)
+  const { blocks, context } = await showFetching(command, shown =>
+    openStageBlocks(model, { ...options, sequences, ...shown }),
+  )
+  return { blocks, stage: name, offer: { model: id, trained, ...range, width: model.width, sequences, context } }
+}
+
+const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
 
 async function openPeer(
   path: string,
@@ -58,14 +97,19 @@ async function openPeer(
   return await openAnsweringPeer(init, resources, signal)
 }
 
-function show({ output }: CommandContext, model: string, peer: AnsweringPeer, offer: LendingOffer): void {
+function show(
+  { output }: CommandContext,
+  model: string,
+  peer: AnsweringPeer,
+  offer: LendingOffer & Pick<Lent, 'stage'>,
+): void {
   const { name, directory, invitations, transport } = peer
-  const { first, count, context, sequences } = offer
-  const layers = `${first}-${first + count - 1}`
-  const lent = { type: 'lending', peer: transport.id, name, directory, invitations, layers, context, sequences }
+  const { context, sequences, stage } = offer
+  const layers = layersOf(offer)
+  const lent = { type: 'lending', peer: transport.id, name, directory, invitations, stage, layers, context, sequences }
   output.result(lent, () => invitations[0] ?? '')
   output.line(
-    `Hosting layers ${layers}. To use them from another machine:\n  ${commandName()} serve ${model} --borrow '<the line above>'`,
+    `Hosting ${stage ? `${stage}, ` : ''}layers ${layers}. To use them ${stage ? 'at a site' : 'from another machine'}:\n  ${commandName()} serve ${model} --borrow '<the line above>'`,
   )
   noteReach(output, invitations[0])
 }

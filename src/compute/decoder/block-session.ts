@@ -27,6 +27,8 @@ export interface BlockSessionInit {
   result: GraphResult
   /** The highest rank of the adapters that its sequences may have. @default 0, none */
   adapterRank?: number | undefined
+  /** LoRA that is not merged, with which all sequences begin. @default none */
+  lora?: AdapterChanges | undefined
 }
 
 /** Keys, values and adapters of some sequences. */
@@ -79,6 +81,7 @@ export class BlockSession implements LentBlocks {
       adapterRank > 0 ? new AdapterMemory(network, (file ?? memory).layout, sequences, adapterRank) : undefined
     const all = adapters ? new AdaptedWeights(weights, adapters) : weights
     const session = await ModelSession.open(decoderGraph(network, all, context, result), threads, file?.folder)
+    for (let sequence = 0; init.lora && sequence < sequences; sequence++) adapters?.set(sequence, init.lora)
     return new BlockSession(init, session, weights, adapters)
   }
 

@@ -12,6 +12,21 @@ import { promptedReader } from './prompted-reader.ts'
 /** Tokens of a prompt that are computed at once. A new request and an abort wait for up to two such pieces. */
 const PIECE = 64
 
+/** What a generator needs of a decoder. Only the built-in one has several adapters, and can copy between sequences. */
+export type StepDecoder = Pick<
+  Decoder,
+  | 'context'
+  | 'textContext'
+  | 'vocabulary'
+  | 'sequences'
+  | 'shortestPiece'
+  | 'canCopy'
+  | 'run'
+  | 'softPromptOf'
+  | 'close'
+> &
+  Partial<Pick<Decoder, 'adapt' | 'copy' | 'refresh'>>
+
 /** Room for one sequence in the decoder's memory. */
 interface Place {
   readonly index: number
@@ -41,7 +56,7 @@ interface Request {
  */
 export class CachedGenerator implements TokenGenerator {
   isOpen = true
-  readonly #decoder: Decoder
+  readonly #decoder: StepDecoder
   readonly #limits: GenerationLimits
   readonly #pairs: PairedPasses | undefined
   readonly #places: readonly Place[]
@@ -54,7 +69,7 @@ export class CachedGenerator implements TokenGenerator {
   #served = 0
 
   /** @param symbols see `GenerationLimits` @param pairs makes a sequence faster that repeats itself and is alone. @default not done */
-  constructor(decoder: Decoder, symbols: number, pairs?: PairedPasses) {
+  constructor(decoder: StepDecoder, symbols: number, pairs?: PairedPasses) {
     this.#pairs = pairs
     this.#decoder = decoder
     this.#limits = { context: decoder.textContext, symbols }
@@ -84,7 +99,7 @@ export class CachedGenerator implements TokenGenerator {
 
   forget(): void {
     this.#version++
-    this.#decoder.refresh()
+    this.#decoder.refresh?.()
   }
 
   /** Fails what is under way. */
@@ -140,7 +155,7 @@ export class CachedGenerator implements TokenGenerator {
       place.version = this.#version
       place.asked = request.reader.wanted + 1
       place.served = ++this.#served
-      if (place.adapter !== request.adapter) this.#decoder.adapt(place.index, request.adapter)
+      if (place.adapter !== request.adapter) this.#decoder.adapt?.(place.index, request.adapter)
       place.adapter = request.adapter
       place.user = request
       this.#waiting.delete(request)
@@ -169,7 +184,7 @@ export class CachedGenerator implements TokenGenerator {
     const source = this.#knowingMost(this.#places, user)!
     const end = this.#reusable(source, user)
     if (end <= kept.length || !this.#decoder.canCopy) return
-    this.#decoder.copy({ from: source.index, to: index, start: kept.length, end })
+    this.#decoder.copy?.({ from: source.index, to: index, start: kept.length, end })
     while (kept.length < end) kept.push(source.kept[kept.length]!)
   }
 

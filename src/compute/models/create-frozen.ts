@@ -15,7 +15,10 @@ export async function createFrozen({ settings, vocabulary }: Omit<FrozenModel, '
 
 export async function createBase(base: FrozenModel | StoredBase): Promise<BaseModel> {
   if (!base.memory && base.outline)
-    return { model: outlinedModel(base.outline), memory: { layout: layoutParameters([]), parameters: sharedFloats(0) } }
+    return {
+      model: outlinedModel(base.outline, base.transformers),
+      memory: { layout: layoutParameters([]), parameters: sharedFloats(0) },
+    }
   const model = await createFrozen(base)
   return { model, memory: base.memory ?? new BaseWeights(layoutParameters(model.parameters), base.tensors) }
 }

@@ -1,6 +1,7 @@
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
-import type { SequenceModel } from './model.ts'
+import type { ModelPart, SequenceModel } from './model.ts'
+import { type ModelFiles, storedBlocks, streamWidth } from './stored-blocks.ts'
 
 const size = z
   .int()
@@ -34,15 +35,18 @@ export const needsPytorch = (): MurmurError =>
       "The built-in engine lacks this model's architecture. With --backend pytorch it can be fine-tuned with LoRA, evaluated and served, and the run exported with --huggingface or --peft",
   })
 
-/** Enough of a model to lay out, initialize and export an adapter. */
-export function outlinedModel({ context, vocabulary, layers }: ModelOutline): SequenceModel {
+const refuse = (): never => {
+  throw needsPytorch()
+}
+
+/** Enough of a model to lay out, initialize and export an adapter, and to cut it into stages. Its parts list the stored tensors. */
+export function outlinedModel(outline: ModelOutline, files?: ModelFiles): SequenceModel {
+  const { context, vocabulary, layers } = outline
   const blocks = [...new Set(layers.map(({ block }) => block))]
-  const refuse = (): never => {
-    throw needsPytorch()
-  }
   return {
     context,
     vocabulary,
+    ...(files && { parts: storedParts(outline, files) }),
     parameters: layers.map(({ name, block, shape, inputsAxis }) => ({
       name: `${name}.weight`,
       part: `blocks-${blocks.indexOf(block)}`,
@@ -56,4 +60,21 @@ export function outlinedModel({ context, vocabulary, layers }: ModelOutline): Se
     evaluate: refuse,
     logits: refuse,
   }
+}
+
+/** The head has all tensors outside the blocks, since the first stage holds it together with the embedding. */
+function storedParts(outline: ModelOutline, files: ModelFiles): ModelPart[] {
+  const { blocks, ends } = storedBlocks(outline, files)
+  const width = streamWidth(outline, files)
+  const part = (name: string, names: string[]): ModelPart => ({
+    name,
+    parameters: names.map(name => ({ name, shape: files.tensors[name]!.shape, initialize: refuse })),
+    input: { shape: [outline.context, width], dtype: 'float32' },
+    run: refuse,
+  })
+  return [
+    { ...part('embedding', []), input: { shape: [outline.context], dtype: 'int32' } },
+    ...blocks.map((names, i) => part(`blocks-${i}`, names)),
+    part('head', ends),
+  ]
 }

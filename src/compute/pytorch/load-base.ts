@@ -7,7 +7,7 @@ import { INSTALL_PYTORCH, PythonWorker } from './python-worker.ts'
 export interface LoadBaseInit {
   /** Its parameters are A and B of each layer in turn. */
   lora?: { rank: number; alpha: number; layers: readonly string[]; frozen?: boolean } | undefined
-  /** Loads only these blocks, with room for `slots` micro-batches in flight. */
+  /** Loads only these blocks, with room for `slots` micro-batches in flight. Without `rows`, they generate. */
   stage?: { blocks: readonly number[]; slots: number }
   /** Whether requests will choose among several adapters. @default false */
   switchesAdapters?: boolean

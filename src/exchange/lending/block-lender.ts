@@ -19,8 +19,10 @@ import { SequencePlaces } from './sequence-places.ts'
 
 /** What a peer lends. */
 export interface LendingOffer {
-  /** SHA-256 of the model's file. */
+  /** The SHA-256 of the model's file, or the one that names a stage of a run. */
   model: string
+  /** The SHA-256 of a stage's trained parameters. */
+  trained?: string | undefined
   /** The first of the lent blocks, counted from 0. */
   first: number
   count: number
@@ -67,7 +69,7 @@ export class BlockLender {
   }
 
   async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
-    const { model, first, count, context } = this.#offer
+    const { model, first, count, context, trained } = this.#offer
     const asked = await this.#within(SENDING.ms, signal, inner => lendingMessages.receive(channel, ['open'], inner))
     if (asked.model !== model) return await this.#refuse(channel, 'model', signal)
     if (asked.context > context) return await this.#refuse(channel, 'context', signal)
@@ -82,7 +84,7 @@ export class BlockLender {
     this.#c.onChange?.({ ...change, borrows: true })
     try {
       const both = AbortSignal.any([signal, replaced.signal])
-      await this.#send(channel, { type: 'opened', first, count }, both)
+      await this.#send(channel, { type: 'opened', first, count, ...(trained && { stage: { trained, context } }) }, both)
       await this.#serve(channel, { place, known: Array<number>(asked.sequences).fill(0) }, both)
     } finally {
       if (this.#loans.get(channel.peer) === own) this.#loans.delete(channel.peer)

@@ -18,6 +18,15 @@ export interface BorrowedBlocksComponents {
   clock: Clock
   /** In the order in which they are asked. */
   lenders: readonly Lender[]
+  /** Called with the first loan, and with each that replaces it. */
+  onLoan?(loan: Loan): void
+}
+
+export interface BorrowedBlocksInit extends LoanInit {
+  /** The blocks that are needed. @default those of the first lender */
+  range?: BlockRange
+  /** Whether the first lender's shorter context is accepted instead of `context`. @default false */
+  takesLessContext?: boolean
 }
 
 /** Milliseconds to reach a lender. */
@@ -28,8 +37,10 @@ const DIALLING_MS = 10_000
  */
 export class BorrowedBlocks implements LentBlocks {
   readonly range: BlockRange
+  /** The longest sequence, in tokens. */
+  readonly context: number
   readonly #c: BorrowedBlocksComponents
-  readonly #init: LoanInit
+  readonly #init: BorrowedBlocksInit
   readonly #sent: SentStates
   readonly #closed = new AbortController()
   #loan: Loan | undefined
@@ -39,19 +50,21 @@ export class BorrowedBlocks implements LentBlocks {
   private constructor(components: BorrowedBlocksComponents, init: LoanInit, { loan, lender }: FoundLoan) {
     this.range = loan.blocks
     this.#c = components
-    this.#init = init
-    this.#sent = new SentStates(init)
+    this.context = Math.min(init.context, loan.context)
+    this.#init = { ...init, context: this.context, range: this.range }
+    this.#sent = new SentStates(init.width)
     this.#loan = loan
     this.#next = lender
   }
 
-  /** Asks the lenders one after the other. @throws MurmurError the last failure: see `Loan.open` */
+  /** Asks the lenders one after the other. @throws MurmurError see `Loan.open` */
   static async open(
     components: BorrowedBlocksComponents,
-    init: LoanInit,
+    init: BorrowedBlocksInit,
     signal: AbortSignal,
   ): Promise<BorrowedBlocks> {
-    return new BorrowedBlocks(components, init, await findLoan(components, init, 0, signal))
+    const asked = init.takesLessContext ? { ...init, context: 1 } : init
+    return new BorrowedBlocks(components, init, await findLoan(components, asked, 0, signal))
   }
 
   /** @throws MurmurError `VALUES_INVALID` if the states are not finite; `PEER_UNREACHABLE` if no lender is left */
@@ -68,9 +81,10 @@ export class BorrowedBlocks implements LentBlocks {
         return await this.#loan.run(step, signal)
       } catch (error) {
         signal.throwIfAborted()
+        const hasAskedAll = this.#loan === undefined
         this.#loan = undefined
         this.#next++
-        if (attempt === this.#c.lenders.length) throw this.#lost(error as Error)
+        if (hasAskedAll || attempt === this.#c.lenders.length) throw this.#lost(error as Error)
       }
     }
   }
@@ -81,7 +95,7 @@ export class BorrowedBlocks implements LentBlocks {
   }
 
   async #borrowAgain(signal: AbortSignal): Promise<Loan> {
-    const { loan, lender } = await findLoan(this.#c, this.#init, this.#next, signal, this.range)
+    const { loan, lender } = await findLoan(this.#c, this.#init, this.#next, signal)
     this.#next = lender
     return loan
   }
@@ -110,13 +124,12 @@ interface FoundLoan {
   lender: number
 }
 
-/** @param next index of the lender that is asked first @param range that is needed. @default any */
+/** @param next index of the lender that is asked first */
 async function findLoan(
-  { clock, lenders }: BorrowedBlocksComponents,
-  init: LoanInit,
+  { clock, lenders, onLoan }: BorrowedBlocksComponents,
+  { range, ...init }: BorrowedBlocksInit,
   next: number,
   signal: AbortSignal,
-  range?: BlockRange,
 ): Promise<FoundLoan> {
   let failure: unknown
   for (let i = 0; i < lenders.length; i++) {
@@ -127,12 +140,16 @@ async function findLoan(
         transport.dial(address, inner),
       )
       const loan = await Loan.open({ transport, clock }, peer, init, signal)
-      if (!range || (loan.blocks.first === range.first && loan.blocks.count === range.count)) return { loan, lender }
+      if (!range || (loan.blocks.first === range.first && loan.blocks.count === range.count)) {
+        onLoan?.(loan)
+        return { loan, lender }
+      }
       failure = new MurmurError({ code: 'MODEL_MISMATCH', message: `Peer ${peer} lends other layers` })
       await loan.close()
     } catch (error) {
       signal.throwIfAborted()
-      failure = error
+      // The lenders of other stages refuse too, which says less than the failure of the right one.
+      if (!failure || !(error instanceof MurmurError && error.details.reason === 'model')) failure = error
     }
   }
   throw failure

@@ -9,7 +9,7 @@ import { COMPUTING, LENDING_PROTOCOL, lendingMessages, type Refusal, SENDING, se
 
 /** What a borrower needs. */
 export interface LoanInit {
-  /** SHA-256 of the model's file. */
+  /** The SHA-256 of the model's file, or the one that names a stage of a run. */
   model: string
   sequences: number
   /** Longest sequence, in tokens. */
@@ -32,7 +32,12 @@ const REFUSALS: Record<Refusal, { code: ErrorCode; message: string }> = {
 
 /** A stream to a peer that computes some blocks of a model for this one. */
 export class Loan {
+  readonly peer: PeerId
   readonly blocks: BlockRange
+  /** The SHA-256 of the trained parameters, if the blocks are a stage of a run. */
+  readonly trained: string | undefined
+  /** The longest sequence that the lender is known to take. */
+  readonly context: number
   /** Tokens of each sequence whose keys and values the lender has. */
   readonly known: number[]
   readonly #c: LoanComponents
@@ -42,10 +47,13 @@ export class Loan {
   private constructor(
     components: LoanComponents,
     channel: Channel,
-    { sequences, width }: LoanInit,
-    blocks: BlockRange,
+    { sequences, width, context }: LoanInit,
+    { first, count, stage }: BlockRange & { stage?: { trained: string; context: number } | undefined },
   ) {
-    this.blocks = blocks
+    this.peer = channel.peer
+    this.blocks = { first, count }
+    this.trained = stage?.trained
+    this.context = stage?.context ?? context
     this.known = Array<number>(sequences).fill(0)
     this.#c = components
     this.#channel = channel
@@ -63,8 +71,7 @@ export class Loan {
         await lendingMessages.send(channel, { type: 'open', model, sequences, context }, inner)
         const answer = await lendingMessages.receive(channel, ['opened', 'refused'], inner)
         if (answer.type === 'refused') throw refusal(peer, answer.reason)
-        const { first, count } = answer
-        return new Loan(components, channel, init, { first, count })
+        return new Loan(components, channel, init, answer)
       } catch (error) {
         channel.abort(error as Error)
         throw error

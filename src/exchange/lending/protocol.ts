@@ -19,19 +19,33 @@ export const COMPUTING = { ms: 30_000, perToken: 500 }
 /** Milliseconds without a step after which a borrower has to begin anew: others may need the memory. */
 export const IDLE_MS = 600_000
 
+const hash = z.string().regex(/^[0-9a-f]{64}$/)
+
 const open = z.strictObject({
   type: z.literal('open'),
-  /** SHA-256 of the model's file. */
-  model: z.string().regex(/^[0-9a-f]{64}$/),
+  /** The SHA-256 of the model's file, or the one that names a stage of a run. */
+  model: hash,
   sequences: z.int().min(1).max(MOST_SEQUENCES),
   /** Longest sequence, in tokens. */
   context: z.int().min(1).max(LONGEST_CONTEXT),
 })
 
-const blocks = { first: z.int().min(1).max(1023), count: z.int().min(1).max(1023) }
+const blocks = { first: z.int().min(0).max(1023), count: z.int().min(1).max(1023) }
 
 /** Which blocks of the model are lent, counted from 0. */
-const opened = z.strictObject({ type: z.literal('opened'), ...blocks })
+const opened = z.strictObject({
+  type: z.literal('opened'),
+  ...blocks,
+  /** Only the lender of a stage says this, so borrowers of earlier releases never get it. */
+  stage: z
+    .strictObject({
+      /** The SHA-256 of the stage's trained parameters. */
+      trained: hash,
+      /** The longest sequence that the lender takes. */
+      context: z.int().min(2).max(LONGEST_CONTEXT),
+    })
+    .optional(),
+})
 
 const refused = z.strictObject({
   type: z.literal('refused'),

@@ -1,31 +1,33 @@
 import type { BlockStep } from '../../core/lent-blocks.ts'
-import { sharedFloats } from '../../core/parameters.ts'
 
-/** The hidden states that a lender got, so that another one can get them too. The system provides the memory as it is written. */
+/** Keeps the hidden states that a lender got, so that another one can get them too. The memory grows with each sequence. */
 export class SentStates {
   readonly #width: number
-  readonly #length: number
-  readonly #values: Float32Array
+  readonly #sequences: Float32Array[] = []
 
-  constructor({ sequences, context, width }: { sequences: number; context: number; width: number }) {
+  constructor(width: number) {
     this.#width = width
-    this.#length = context * width
-    this.#values = sharedFloats(sequences * this.#length)
   }
 
   keep({ first, lengths, states }: BlockStep): void {
     const each = states.length / lengths.length
     for (const [i, length] of lengths.entries()) {
-      this.#values.set(states.subarray(i * each, (i + 1) * each), this.#at(first + i, length))
+      const at = length * this.#width
+      this.#room(first + i, at + each).set(states.subarray(i * each, (i + 1) * each), at)
     }
   }
 
-  /** Those of some tokens of a sequence. */
+  /** The states of some tokens of a sequence. */
   of(sequence: number, from: number, to: number): Float32Array {
-    return this.#values.subarray(this.#at(sequence, from), this.#at(sequence, to))
+    return this.#room(sequence, to * this.#width).subarray(from * this.#width, to * this.#width)
   }
 
-  #at(sequence: number, token: number): number {
-    return sequence * this.#length + token * this.#width
+  #room(sequence: number, length: number): Float32Array {
+    const kept = this.#sequences[sequence]
+    if (kept && kept.length >= length) return kept
+    const grown = new Float32Array(Math.ceil(1.5 * length))
+    grown.set(kept ?? [])
+    this.#sequences[sequence] = grown
+    return grown
   }
 }

@@ -61,7 +61,8 @@ function estimate(base: SequenceModel, { memory, batch, context, blocks: given }
   return baseStages(base, memory.length, given).map((parts, i) => {
     const parameters = base.parameters.filter(({ part }) => parts.some(({ name }) => name === part))
     const layers = adaptedLayers({ parameters }, [])
-    const all = parameters.reduce((sum, { shape }) => sum + sizeOf(shape), 0)
+    // A part also lists the weights that get no adapter, such as experts.
+    const all = parts.flatMap(part => part.parameters).reduce((sum, { shape }) => sum + sizeOf(shape), 0)
     const linear = layers.reduce((sum, { inputs, outputs }) => sum + inputs * outputs, 0)
     const units = layers.reduce((sum, { inputs, outputs }) => sum + inputs + outputs, 0)
     const [blocks, logits] = i === 0 ? [parts.length - 2, 3 * base.vocabulary] : [parts.length, 0]

@@ -1,5 +1,6 @@
 import type { BlockSessionInit } from '../../compute/decoder/block-session.ts'
 import type { BlocksPart, OpenDecoder } from '../../compute/decoder/worker-protocol.ts'
+import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
 import type { ModelMemory } from '../../compute/models/model-memory.ts'
 import type { TensorSpec } from '../../core/layout.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
@@ -8,7 +9,10 @@ import type { DivisibleModel } from './divisible-model.ts'
 import { PART, parametersOf } from './needed-memory.ts'
 
 /** What is needed of a model to read it part by part. */
-type ReadModel = Pick<DivisibleModel, 'described' | 'network'>
+export interface ReadModel extends Pick<DivisibleModel, 'described' | 'network'> {
+  /** LoRA that stays beside the weights. @default none */
+  lora?: AdapterChanges | undefined
+}
 
 interface OpenPart {
   open: OpenDecoder
@@ -29,7 +33,11 @@ export async function* blockParts(
     const { memory } = await loadModel(described, tensor => isIn({ first, count }, tensor), buffer)
     buffer = spareOf(memory, init)
     const own = { ...network, blocks: network.blocks.slice(first, first + count) }
-    yield { blocks: { ...init, network: own, memory, result: 'states' } }
+    const lora = new Map(
+      [...(model.lora ?? [])].filter(([name]) => memory.layout.tensors.some(each => each.name === name)),
+    )
+    const adapterRank = Math.max(0, ...lora.values().map(({ rank }) => rank))
+    yield { blocks: { ...init, network: own, memory, result: 'states', lora, adapterRank } }
   }
 }
 

@@ -1,12 +1,11 @@
 import type { DecoderPart } from '../../compute/decoder/worker-protocol.ts'
 import { portTo } from '../../compute/lending/block-calls.ts'
 import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
-import { blockParts, decoderPart, type PartsInit, spareOf } from './block-parts.ts'
-import type { DivisibleModel } from './divisible-model.ts'
+import { blockParts, decoderPart, type PartsInit, type ReadModel, spareOf } from './block-parts.ts'
 
 /** Reads a model for a decoder. @param lent blocks that it does not compute itself. @default none */
 export async function* decoderParts(
-  model: DivisibleModel,
+  model: ReadModel,
   init: PartsInit,
   lent?: LentBlocks & { range: BlockRange },
 ): AsyncGenerator<DecoderPart> {

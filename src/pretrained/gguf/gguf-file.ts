@@ -1,17 +1,20 @@
 import { open, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { rememberedHash } from '../../core/remembered-hash.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
+import { packedWeights } from '../transformers/packed-folder.ts'
 import { type GgufFile, readGgufHeader } from './gguf-header.ts'
 import {
   cutShards,
   type GgufShard,
   INDEX_EXTENSION,
   parseIndex,
+  placeInShards,
   SHARD_EXTENSION,
   shardedGguf,
   shardIn,
@@ -46,6 +49,21 @@ export const readIndex = async (path: string): Promise<GgufShard[]> => parseInde
 export const shardPath = (index: string, { sha256 }: GgufShard): string =>
   join(dirname(index), sha256 + SHARD_EXTENSION)
 
+/** The same tensors in the files of their shards, if `path` is an index. @throws MurmurError `CHECKPOINT_INVALID` */
+export async function inShards(
+  path: string,
+  tensors: Readonly<Record<string, StoredTensor>>,
+): Promise<Readonly<Record<string, StoredTensor>>> {
+  if (!path.endsWith(INDEX_EXTENSION)) return tensors
+  const shards = await readIndex(path)
+  const placed = Object.entries(tensors).map(([name, tensor]) => {
+    const place = placeInShards(shards, tensor.offset)
+    if (!place) throw invalidModel(path, `no shard holds ${name}`)
+    return [name, { ...tensor, path: shardPath(path, place.shard), offset: place.offset }]
+  })
+  return Object.fromEntries(placed)
+}
+
 export async function* fileChunks(file: ReadableFile, path: string, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
   const { size } = await file.stat()
   for (let at = 0; at < size; at += CHUNK) {
@@ -72,7 +90,8 @@ export async function indexGguf(
 ): Promise<{ shards: GgufShard[]; content: Uint8Array }> {
   return await withGgufFile(path, async file => {
     const shards: GgufShard[] = []
-    for (const shard of cutShards(await readGgufHeader(file, path), (await file.stat()).size))
+    const [header, { size }] = [await readGgufHeader(file, path), await file.stat()]
+    for (const shard of cutShards(header, size, packedWeights(header, path, size)?.outlined))
       shards.push({ ...shard, sha256: await hashOf(shardIn(file, shard), path, signal) })
     return { shards, content: Buffer.from(JSON.stringify(shards)) }
   })

@@ -1,4 +1,7 @@
 import * as z from 'zod'
+import type { TransformersModel } from '../../compute/models/frozen-model.ts'
+import type { ModelOutline } from '../../compute/models/outline.ts'
+import { storedBlocks } from '../../compute/models/stored-blocks.ts'
 import { joinedFile } from '../../core/joined-file.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
@@ -33,13 +36,35 @@ export const shardBytes = ({ ranges }: GgufShard): number => ranges.reduce((sum,
 export const shardIn = (file: ReadableFile, { ranges }: Pick<GgufShard, 'ranges'>): ReadableFile =>
   joinedFile(ranges.map(range => ({ file, ...range })))
 
-/** Assigns every byte of a file to one shard. A block's tensors need not be adjacent. */
-export function cutShards({ tensors }: GgufHeader, size: number): Omit<GgufShard, 'sha256'>[] {
-  const starts = Array.from(tensors, ([tensor, { begin, shape }]) => {
+/** Where a tensor begins, and the name of its shard. */
+interface Start {
+  name: string
+  begin: number
+}
+
+const ggufStarts = ({ tensors }: GgufHeader): Start[] =>
+  Array.from(tensors, ([tensor, { begin, shape }]) => {
     const [, block] = /^blk\.(\d+)\./.exec(tensor) ?? []
     const outside = shape.length > 1 ? ENDS_SHARD : HEADER_SHARD
     return { name: block === undefined ? outside : `blocks-${block}`, begin }
   })
+
+function packedStarts({ outline, model }: Packed): Start[] {
+  const { blocks, ends } = storedBlocks(outline, model)
+  const startsOf = (names: string[], name: string): Start[] =>
+    names.map(tensor => ({ name, begin: model.tensors[tensor]!.offset }))
+  return [...startsOf(ends, ENDS_SHARD), ...blocks.flatMap((names, i) => startsOf(names, `blocks-${i}`))]
+}
+
+/** An architecture that only transformers knows, whose tensors follow the header without being listed in it. */
+interface Packed {
+  outline: ModelOutline
+  model: TransformersModel
+}
+
+/** Assigns every byte of a file to one shard. A block's tensors need not be adjacent. */
+export function cutShards(header: GgufHeader, size: number, packed?: Packed): Omit<GgufShard, 'sha256'>[] {
+  const starts = packed ? packedStarts(packed) : ggufStarts(header)
   const ranges = [{ name: HEADER_SHARD, begin: 0 }, ...starts.toSorted((a, b) => a.begin - b.begin)]
     .filter(({ name }, i, all) => name !== all[i - 1]?.name)
     .map(({ name, begin }, i, all) => ({ name, range: { begin, length: (all[i + 1]?.begin ?? size) - begin } }))

@@ -4,12 +4,10 @@ import type { StoredTensor } from '../../compute/weights/stored-tensor.ts'
 import { layoutParameters, type TensorSpec } from '../../core/layout.ts'
 import { isGain } from '../architectures/architecture.ts'
 import { architectureOf } from '../architectures/architectures.ts'
-import { invalidModel } from '../invalid-model.ts'
 import { createDescribed } from '../load-model.ts'
 import { tuningFormat } from '../tuning-format.ts'
 import { readStored } from './describe-gguf.ts'
-import { readIndex, shardPath, withGgufFile } from './gguf-file.ts'
-import { INDEX_EXTENSION, placeInShards } from './gguf-shards.ts'
+import { inShards, withGgufFile } from './gguf-file.ts'
 import { requireTensors } from './gguf-weights.ts'
 import { describeGguf } from './open-gguf.ts'
 
@@ -24,8 +22,7 @@ export async function storedBase(path: string): Promise<StoredBase> {
   const common = { settings, vocabulary: model.vocabulary, format: await tuningFormat(described) }
   const { outlined } = described
   if (outlined) return { ...common, tensors: {}, outline: outlined.outline, transformers: outlined.model }
-  const locate = await locateGgufTensors(path, model.parameters)
-  const tensors = Object.fromEntries(model.parameters.map(({ name }) => [name, locate(name)]))
+  const tensors = await locateGgufTensors(path, model.parameters)
   return { ...common, tensors, transformers: forTransformers({ ...common, tensors }) }
 }
 
@@ -50,16 +47,12 @@ function forTransformers({ settings, vocabulary, tensors }: StoredBase): Transfo
 async function locateGgufTensors(
   path: string,
   parameters: readonly TensorSpec[],
-): Promise<(parameter: string) => StoredTensor> {
+): Promise<Readonly<Record<string, StoredTensor>>> {
   const { tensors, stored } = await withGgufFile(path, file => readStored(file, path))
   requireTensors({ path, tensors, stored }, layoutParameters(parameters))
-  const shards = path.endsWith(INDEX_EXTENSION) ? await readIndex(path) : undefined
-  return parameter => {
-    const { begin, format, shape } = tensors.get(stored.nameOf(parameter))!
-    const tensor = { format: format.name, shape, order: stored.orderOf(parameter) }
-    if (!shards) return { ...tensor, path, offset: begin }
-    const place = placeInShards(shards, begin)
-    if (!place) throw invalidModel(path, `no shard holds ${parameter}`)
-    return { ...tensor, path: shardPath(path, place.shard), offset: place.offset }
-  }
+  const located = parameters.map(({ name }) => {
+    const { begin, format, shape } = tensors.get(stored.nameOf(name))!
+    return [name, { format: format.name, shape, order: stored.orderOf(name), path, offset: begin }]
+  })
+  return await inShards(path, Object.fromEntries(located))
 }

@@ -2,7 +2,7 @@ import { basename } from 'node:path'
 import type { LanguageModel } from '../language-model.ts'
 import { type DescribedModel, loadModel } from '../load-model.ts'
 import { describeGgufSource, readStored } from './describe-gguf.ts'
-import { withGgufFile } from './gguf-file.ts'
+import { inShards, withGgufFile } from './gguf-file.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { readGgufTensors } from './gguf-weights.ts'
 import { unsplitPath } from './split-gguf.ts'
@@ -17,11 +17,14 @@ export async function openGguf(path: string): Promise<LanguageModel & { path: st
 
 /** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED` */
 export async function describeGguf(path: string): Promise<DescribedModel> {
-  return await describeGgufSource({
+  const described = await describeGgufSource({
     name: basename(unsplitPath(path), '.gguf'),
     path,
     use: task => withGgufFile(path, task),
   })
+  if (!described.outlined) return described
+  const { outline, model } = described.outlined
+  return { ...described, outlined: { outline, model: { ...model, tensors: await inShards(path, model.tensors) } } }
 }
 
 /**

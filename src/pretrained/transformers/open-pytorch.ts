@@ -14,7 +14,7 @@ import type { DescribedModel } from '../load-model.ts'
 import type { FetchInit } from '../model-progress.ts'
 import type { StreamedModel } from '../streamed-model.ts'
 
-type OpenPytorchInit = OpenGeneratorInit & FetchInit & { offload?: unknown }
+export type OpenPytorchInit = OpenGeneratorInit & FetchInit & { offload?: unknown }
 
 /**
  * Opens a model for generation with PyTorch, if the options, its architecture or a GPU call for that.
@@ -56,7 +56,7 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
   }
 }
 
-async function filesOf({ path, outlined }: DescribedModel): Promise<TransformersModel | undefined> {
+export async function filesOf({ path, outlined }: DescribedModel): Promise<TransformersModel | undefined> {
   if (outlined) return outlined.model
   return (await isModelFolder(path)) ? await transformersFolder(path) : (await storedBase(path)).transformers
 }

@@ -1,5 +1,4 @@
 import { baseStages } from '../../compute/models/stages.ts'
-import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { indexGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { shardOfPart } from '../../pretrained/gguf/gguf-shards.ts'
@@ -26,12 +25,6 @@ export async function withIndex(
 
 /** The names of the shards that each stage needs. */
 export async function stageShards(path: string, stages: number, blocks?: readonly number[]): Promise<string[][]> {
-  const described = await describeGguf(path)
-  if (described.outlined) {
-    const name = JSON.stringify(described.outlined.model.config.model_type)
-    const message = `The architecture ${name} cannot be split: leave out \`stages\`, or choose a base of a built-in family (docs/reference/models.md)`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
-  const { model } = await createDescribed(described)
+  const { model } = await createDescribed(await describeGguf(path))
   return baseStages(model, stages, blocks).map(parts => parts.map(({ name }) => shardOfPart(name)))
 }

@@ -1,11 +1,14 @@
 import { stat } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
+import type { Division } from '../../core/part-layout.ts'
 import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { requireStages } from '../../pretrained/transformers/require-stages.ts'
+import { divisionOf } from '../specification/division.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { withIndex } from './base-index.ts'
@@ -27,29 +30,45 @@ export async function identifyModels(
   init: Omit<FetchInit, 'signal'> = {},
 ): Promise<RunSpecification> {
   const { base, teacher } = specification
-  const identify = (model: ModelFile) => keepModel(model, cache, { ...init, directory, signal })
+  const identify = (model: ModelFile, division?: Division) =>
+    keepModel(model, cache, { ...init, directory, signal, division })
   return {
     ...specification,
-    ...(base && { base: await withIndex({ ...base, ...(await identify(base)) }, specification, cache, signal) }),
+    ...(base && {
+      base: await withIndex(
+        { ...base, ...(await identify(base, divisionOf(specification))) },
+        specification,
+        cache,
+        signal,
+      ),
+    }),
     ...(teacher && { teacher: { ...teacher, ...(await identify(teacher)) } }),
   }
 }
 
+interface KeepModelInit extends FetchInit {
+  directory?: string
+  /** The hashes of runs that are continued: see `convertedFolder`. */
+  pinned?: readonly string[]
+  /** The stages into which the model will be cut. @default it stays whole */
+  division?: Division | undefined
+}
+
 /**
  * Brings a model into the cache, from its `source` or else from what its `file` names.
- * `pinned` are the hashes of runs that are continued: see `convertedFolder`.
  * @throws MurmurError see `identifyModels`
  */
 export async function keepModel(
   named: ModelFile & { source?: string },
   cache: ModelCache,
-  { directory = '.', pinned = [], ...init }: FetchInit & { directory?: string; pinned?: readonly string[] },
+  { directory = '.', pinned = [], division, ...init }: KeepModelInit,
 ): Promise<FileContent> {
   const { file, sha256: expected } = named
   const kept = expected === '' ? undefined : await cache.find(named, init.signal)
   if (kept) return { sha256: expected, bytes: (await stat(kept)).size }
   const { path, source } = await locateModel(named.source ?? file, init, directory)
   const folder = await modelFolderOf(path)
+  if (folder && division) await requireStages(folder, division, init)
   const content = folder
     ? await convertedFolder(folder, cache, init, expected ? [expected] : pinned)
     : await ggufContent(path, file, init.signal)

@@ -5,6 +5,7 @@ import { locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { withEarlierTokenizer } from '../model/run-tokenizer.ts'
+import { divisionOf } from '../specification/division.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { Override } from '../specification/overrides.ts'
@@ -50,7 +51,10 @@ export async function fetchOwnModels(
     const named = { ...file, source: located[key]?.file }
     const model = isOwn ? resumed(named, earlier[key]) : await vouchedFor(file, stored[key], cache, path!)
     const pinned = [before?.[key], key === 'base' ? continued : undefined].flatMap(each => each?.sha256 || [])
-    Object.assign(specification, { [key]: { ...file, ...(await keepModel(model, cache, { ...init, pinned })) } })
+    const division = key === 'base' ? divisionOf(given) : undefined
+    Object.assign(specification, {
+      [key]: { ...file, ...(await keepModel(model, cache, { ...init, pinned, division })) },
+    })
   }
   const { data } = located
   const tokenizer = data.kind === 'text' && data.tokenizer.kind === 'file' ? data.tokenizer.file : undefined

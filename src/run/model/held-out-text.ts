@@ -101,7 +101,7 @@ async function trainingText(config: TrainerConfig): Promise<Int32Array[]> {
 }
 
 /** The windows of a batch, each with the token that follows it; or its examples. */
-function rowsOf(batch: Batch, rows: number): Int32Array[] {
+export function rowsOf(batch: Batch, rows: number): Int32Array[] {
   const { inputs, targets } = batch
   if (!inputs) return examplesIn(batch).map(({ tokens }) => Int32Array.from(tokens))
   const length = inputs.length / rows

@@ -20,7 +20,8 @@ PROTOCOL = 1
 REVISION = 5
 """Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`.
 4: `load` takes `stage`, and devices report their `freeBytes`.
-5: a stage's passes are packed, and may read `predicted` weights. A request may name its `adapter`."""
+5: a stage's passes are packed, and may read `predicted` weights. A request may name its `adapter`.
+`trace`, and stages that generate."""
 LENGTHS = struct.Struct("<II")
 
 
@@ -74,6 +75,10 @@ class Worker:
                 from .architecture import outline
 
                 return outline(**request)
+            case "trace":
+                from .dataflow import trace_blocks
+
+                return {"width": trace_blocks(**request).width}
             case "verify":
                 from .verify import verify
 
@@ -85,7 +90,7 @@ class Worker:
                 plan = self.model.plan
                 found = {"summary": plan.summary(), "weights": plan.weights, "freeBytes": plan.device.free_bytes}
                 return {**found, "problem": problem}
-            case "set_adapter" | "forward" | "backward" | "head" | "collect":  # of a stage
+            case "set_adapter" | "forward" | "backward" | "head" | "collect" | "extend" | "logits":  # of a stage
                 return getattr(self.model, task)(values, **request) or {}
         if "adapter" in request:
             self.model.choose_adapter(request.pop("adapter"), values)

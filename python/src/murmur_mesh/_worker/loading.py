@@ -12,6 +12,7 @@ import transformers
 from . import Json, Refusal
 from .architecture import linear_layers, mixture_note, skeleton
 from .cut import stage_skeleton
+from .decoding import DecodingStage
 from .device import Plan, Sizes, find_device, make_plan
 from .model import AdaptedModel
 from .stage import AdaptedStage
@@ -80,7 +81,7 @@ def load(
     float16: bool = True,
     stage: Json | None = None,
 ) -> AdaptedModel:
-    """A `stage` names its `blocks`, and has `slots` for micro-batches in flight."""
+    """A `stage` names its `blocks`, and has `slots` for micro-batches in flight. Without `rows`, it generates."""
     torch.set_num_threads(threads)
     empty, zeros = stage_skeleton(config, stage["blocks"]) if stage else (skeleton(config), {})
     layers = linear_layers(empty)
@@ -104,7 +105,7 @@ def load(
         needed = f"The {'stage' if stage else 'base'} needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
         raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")
     base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()} | zeros, plan)
-    return (AdaptedStage if stage else AdaptedModel)(base, plan, lora)
+    return (AdaptedModel if not stage else AdaptedStage if rows else DecodingStage)(base, plan, lora)
 
 
 def with_weights(empty: Any, tensors: Json, plan: Plan) -> Any:

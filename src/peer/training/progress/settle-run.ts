@@ -1,6 +1,7 @@
 import { isFolder } from '../../../compute/data/images/find-images.ts'
 import { surveyImages } from '../../../compute/data/images/survey-images.ts'
 import { epochSteps } from '../../../compute/data/open-data.ts'
+import type { TokenizerConfig } from '../../../compute/data/open-tokenizer.ts'
 import { shippedText } from '../../../compute/data/shipped-text.ts'
 import { formatOfModel } from '../../../compute/data/text-format.ts'
 import { findTextFiles } from '../../../compute/data/text-input.ts'
@@ -14,7 +15,7 @@ import { tuningFormat } from '../../../pretrained/tuning-format.ts'
 import { weightScale } from '../../../pretrained/weight-scale.ts'
 import { findTokenizer } from '../../../run/model/run-tokenizer.ts'
 import { type TrainerMachine, trainerConfig } from '../../../run/model/trainer-settings.ts'
-import { keptModel } from '../../../run/model-files/kept-model.ts'
+import { describeBase, keptModel } from '../../../run/model-files/kept-model.ts'
 import { withReading } from '../../../run/own-data/site-data.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
 import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
@@ -76,17 +77,21 @@ async function withImageFormat(given: RunSpecification, own: OwnData): Promise<R
   return { ...given, data: { ...data, ...(await surveyImages(paths, '.', data, own.signal)) } }
 }
 
-/** Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read. */
+/**
+ * Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read.
+ * @param tokenizer as a run directory keeps it, for a machine that lacks the whole base
+ */
 export async function dataConfig(
   specification: RunSpecification,
   { data, validation, reading, tokenizerFolder = '.' }: OwnData,
+  tokenizer?: TokenizerConfig,
 ): Promise<TrainerConfig> {
   const { base, teacher, data: text } = specification
   const source = teacher?.template ? teacher : base
-  const described = source && (await describeGguf(await keptModel(source)))
-  const config = trainerConfig({ specification, partition: 0 }, { data, validation, reading, compute: {} })
+  const described = source && (await describeBase(source))
+  const config = trainerConfig({ specification, tokenizer, partition: 0 }, { data, validation, reading, compute: {} })
   const tokenizerContent =
-    text.kind === 'text' && text.tokenizer.kind === 'file'
+    !tokenizer && text.kind === 'text' && text.tokenizer.kind === 'file'
       ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
       : undefined
   const format = described && (source === base ? await tuningFormat(described) : formatOfModel(described))

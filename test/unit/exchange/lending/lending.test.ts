@@ -3,6 +3,7 @@ import { systemClock } from '../../../../src/core/clock.ts'
 import type { BlockStep, LentBlocks } from '../../../../src/core/lent-blocks.ts'
 import { BlockLender, type LendingOffer } from '../../../../src/exchange/lending/block-lender.ts'
 import { BorrowedBlocks } from '../../../../src/exchange/lending/borrowed-blocks.ts'
+import type { Loan } from '../../../../src/exchange/lending/loan.ts'
 import { LENDING_PROTOCOL, lendingMessages } from '../../../../src/exchange/lending/protocol.ts'
 import { type MemoryNetwork, memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Channel, Transport } from '../../../../src/network/transport.ts'
@@ -185,4 +186,20 @@ test('a borrower that comes again several times while its step is computed keeps
   over.resolve()
   await Promise.allSettled(later.map(channel => lendingMessages.receive(channel, ['opened'], never)))
   await t.notThrowsAsync(borrow(t, network, 'ada', ['lender'], { ...needed, sequences: 2 }))
+})
+
+test("a stage is found among the lenders of others, with its lender's context, and a lost one is named", async t => {
+  const network = memoryNetwork()
+  const trained = 'ef'.repeat(32)
+  await lend(t, network, 'own', { trained, context: 100 })
+  const others = await lend(t, network, 'other', { model: 'cd'.repeat(32) })
+  const transport = await started(t, network, 'ada')
+  const lenders = ['other', 'own', 'other'].map(lender => ({ transport, address: `/memory/${lender}` }))
+  const loans: unknown[] = []
+  const components = { clock: systemClock, lenders, onLoan: (loan: Loan) => loans.push([loan.peer, loan.trained]) }
+  const init = { ...needed, takesLessContext: true }
+  const borrowed = await BorrowedBlocks.open(components, init, never)
+  t.deepEqual([borrowed.context, loans, others], [100, [['own', trained]], []])
+  network.kill('own')
+  await t.throwsAsync(BorrowedBlocks.open(components, init, never), { code: 'PEER_UNREACHABLE' })
 })

@@ -1,0 +1,53 @@
+import { BlockRow } from '../../compute/lending/block-row.ts'
+import type { Clock } from '../../core/clock.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { BorrowedBlocks, type Lender } from '../../exchange/lending/borrowed-blocks.ts'
+import type { Loan } from '../../exchange/lending/loan.ts'
+import type { LaterStages } from '../../pretrained/blocks/open-stage.ts'
+import { layersOf, type ModelStage, type StagedModel } from '../../pretrained/blocks/staged-model.ts'
+
+export interface BorrowStagesComponents {
+  clock: Clock
+  /** Each lends one stage. They may come in any order, and several may lend the same stage. */
+  lenders: readonly Lender[]
+  /** Called when a host begins to compute a stage, also in place of a lost one. */
+  onHost(stage: ModelStage, loan: Pick<Loan, 'peer' | 'trained'>): void
+}
+
+/**
+ * Finds a host for each stage after the first, and borrows from them until `resources` are disposed of.
+ * @param room without a `context`, it is the longest that the model and all hosts take
+ * @throws MurmurError `USAGE` if no host lends a stage; see `BorrowedBlocks.open`
+ */
+export async function borrowStages(
+  { clock, lenders, onHost }: BorrowStagesComponents,
+  { stages, width, model }: StagedModel,
+  room: { sequences: number; context: number | undefined },
+  resources: AsyncDisposableStack,
+  signal: AbortSignal,
+): Promise<LaterStages> {
+  const row = new BlockRow()
+  let { context = model.context } = room
+  for (const stage of stages.slice(1)) {
+    const components = { clock, lenders, onLoan: (loan: Loan) => onHost(stage, loan) }
+    const needed = { model: stage.id, range: stage.range, sequences: room.sequences, context, width }
+    const init = { ...needed, takesLessContext: room.context === undefined }
+    const borrowed = await BorrowedBlocks.open(components, init, signal).catch((error: unknown) => {
+      throw error instanceof MurmurError && !signal.aborted ? lacking(stage, error) : error
+    })
+    resources.defer(() => borrowed.close())
+    context = borrowed.context
+    row.add(borrowed)
+  }
+  return { run: step => row.run(step), context }
+}
+
+function lacking({ name, range }: ModelStage, cause: MurmurError): MurmurError {
+  const stage = `${name} of this run (layers ${layersOf(range)})`
+  const remedy = `On a host of ${name}, run \`murmur lend <its run directory>\`, and add --borrow with the invitation that it prints`
+  const details = { ...cause.details, stage: name }
+  if (cause.details.reason === 'model')
+    return new MurmurError({ code: 'USAGE', message: `No host in --borrow lends ${stage}. ${remedy}`, details })
+  const message = `Cannot borrow ${stage}: ${cause.message}${cause.code === 'PEER_UNREACHABLE' ? `. ${remedy}` : ''}`
+  return new MurmurError({ code: cause.code, message, details, cause })
+}
