@@ -53,8 +53,8 @@ export async function planStages(
   const links = plannedLinks(described, swarm)
   const tokens = Math.round(exampleTokens ?? context)
   const size = {
-    width: model.parts.at(-1)!.input.shape.at(-1)!,
-    blocks: model.parts.length - 2,
+    width: model.parts!.at(-1)!.input.shape.at(-1)!,
+    blocks: model.parts!.length - 2,
     weights: model.parameters.reduce((sum, { shape }) => sum + sizeOf(shape), 0),
   }
   const pipeline = { ...stageSettings(run), stages: run.stages!, model: size, links }
