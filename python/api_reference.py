@@ -30,7 +30,7 @@ def exports() -> Iterator[tuple[str, str, Definition]]:
     """The name, module and definition of what `__init__` imports, and of what public modules define."""
     for node in ast.walk(parse("__init__")):
         if isinstance(node, ast.ImportFrom) and node.level and node.module:
-            for alias in node.names:
+            for alias in (each for each in node.names if not (each.asname or each.name).startswith("_")):
                 yield alias.name, node.module, definitions(node.module)[alias.name]
     for path in PACKAGE.glob("[a-z]*.py"):
         for name, definition in definitions(path.stem).items():
