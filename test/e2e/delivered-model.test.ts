@@ -108,7 +108,14 @@ test.serial("the card of a private run's best model has its guarantee, and not i
   const [run, folder] = [folderWith({}), join(folderWith({}), 'model')]
   // The model learns the letters first and then their order, which the validation data contradicts.
   // The loss must rise by far more than the noise moves it, since that has no seed. Long answers leave the choice to the loss.
-  const data = ['--data', examples('qxz'.repeat(15)), '--validation', examples('zxq'.repeat(15)), '--set', 'evaluation.every=2']
+  const data = [
+    '--data',
+    examples('qxz'.repeat(15)),
+    '--validation',
+    examples('zxq'.repeat(15)),
+    '--set',
+    'evaluation.every=2',
+  ]
   const training = ['--steps', '20', '--learning-rate', '0.02', '--privacy', 'epsilon=1000']
   await murmur('train', '--base', await tinyModelFolder(t, { headScale: 3 }), ...data, ...training, '-d', run, ...CPU)
   t.regex((await murmur('export', run, '--huggingface', folder)).stderr, USING)

@@ -13,7 +13,7 @@ import type { BackwardPass, ForwardPass, StageRow, StageSlot } from './stage-row
 
 type Values = Float32Array<SharedArrayBuffer>
 
-export interface SequencePass {
+interface SequencePass {
   inputs: Elements
   packing: PassPacking
   trains: boolean
