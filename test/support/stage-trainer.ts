@@ -8,7 +8,7 @@ import { createArena } from '../../src/core/arena.ts'
 /** The trainer of one stage or slice, in this thread, on any clock. */
 export async function stageTrainer(
   config: TrainerConfig,
-  init: Pick<PartTrainerInit, 'clock' | 'compute' | 'lockstep'>,
+  init: Pick<PartTrainerInit, 'clock' | 'compute'>,
 ): Promise<Trainer> {
   const run = await openRun(config)
   const arena = createArena()

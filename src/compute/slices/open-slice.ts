@@ -22,7 +22,7 @@ export const SLICED_MICRO_BATCHES = 2
  */
 export async function openSlice(
   slice: Slice & Pick<SliceHost, 'layouts'>,
-  init: OpenStageInit & { lockstep?: boolean },
+  init: OpenStageInit,
 ): Promise<{ replica: HostReplica; host: SliceHost }> {
   const { layout, parameters, arena, threads, clock, compute, index, count } = init
   const microBatches = microBatchesOf(init.batchSize, SLICED_MICRO_BATCHES)
@@ -49,7 +49,8 @@ export async function openSlice(
   // A pipeline of one stage, whose row other peers help to compute.
   const graph = new StageGraph({ ...components, row, head }, place)
   graph.connect(graph)
-  graph.pace({ staleness: init.lockstep ? 0 : 1, inFlight: 0 })
+  // Slices cannot predict their weights, and need links so fast that a stale step would only cost loss.
+  graph.pace({ staleness: 0, inFlight: 0 })
   const host: SliceHost = {
     ...place,
     layers: layers.length,

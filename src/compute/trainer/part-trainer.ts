@@ -29,8 +29,6 @@ export interface PartTrainerInit
   threads: number
   /** Wraps each computation. @default it runs as it is */
   compute?: Compute | undefined
-  /** Slices train exactly like a peer with the whole model, but idle at the end of each step. @default false */
-  lockstep?: boolean
   /** Cancels the loading of a base. */
   signal?: AbortSignal | undefined
 }

@@ -43,7 +43,7 @@ async function open(t: ExecutionContext, model: Model, index: number, count: num
   const slice = cutSlices(model, count)[index]!
   const layout = layoutParameters(slice.parameters)
   const parameters = initialParameters(slice, layout, 1, arena)
-  const place = { index, count, clock: systemClock, lockstep: true }
+  const place = { index, count, clock: systemClock }
   const { replica, host } = await openSlice({ ...slice, layouts: [] }, { ...trains, ...place, layout, parameters })
   t.teardown(() => replica.release())
   return { slice, layout, parameters, replica, host }
