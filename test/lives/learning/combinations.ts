@@ -19,7 +19,7 @@ export type Combination = { [Key in keyof typeof DIMENSIONS]: (typeof DIMENSIONS
 /** Features that change only what one peer computes or encodes. A test demands that every other feature is drawn. */
 export const NOT_DRAWN: readonly Feature[] = [
   ...(['lora', 'promptTuning', 'examples', 'teacher', 'quantization', 'module', 'statistics', 'feedback'] as const),
-  ...(['sgd', 'privacy', 'mixed', 'microBatches', 'cpuShare'] as const),
+  ...(['sgd', 'privacy', 'mixed', 'microBatches', 'cpuShare', 'siteExperts'] as const),
   ...(['browser', 'webgpu', 'cuda', 'tensorflow', 'javascript', 'pytorch'] as const),
 ]
 
