@@ -29,7 +29,7 @@ export interface OpenedCheckpoint extends FoundCheckpoint {
  * the model in best/ instead if its run ended with that choice.
  * @param onProblem called for each damaged checkpoint that was passed over, if another model than the newest is chosen, if the run ended without a shard or had one reset, and if the site's expert is missing
  * @param choice `expert: false` leaves out the site's expert
- * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `MESSAGE_INVALID` for one of a later version of murmur
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `FORMAT_TOO_NEW` for one of a later version of murmur
  */
 export async function openCheckpoint(
   path: string,
