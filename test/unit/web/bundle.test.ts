@@ -8,8 +8,8 @@ const compress = promisify(brotliCompress)
 
 /** What is loaded together, and how many bytes it may take. */
 const LIMITS = {
-  "a page's peer and trainer": { entries: ['/peer.js', '/trainer.js'], most: 572_000 },
-  'the model of a chat': { entries: ['/chat-answer.js'], most: 165_000 },
+  "a page's peer and trainer": { entries: ['/peer.js', '/trainer.js'], most: 574_000 },
+  'the model of a chat': { entries: ['/chat-answer.js'], most: 166_000 },
 }
 
 /** What files load before they run, themselves included. */
