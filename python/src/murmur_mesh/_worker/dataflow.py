@@ -163,7 +163,7 @@ class Sources(TorchDispatchMode):
     """Remembers for the memory of each tensor which marked tensors its values were computed from."""
 
     def __init__(self) -> None:
-        super().__init__()
+        super().__init__()  # type: ignore[no-untyped-call]
         self._known = WeakIdKeyDictionary()
 
     def of(self, tensor: torch.Tensor) -> frozenset[str]:

@@ -111,7 +111,7 @@ class DecodingStage(AdaptedModel):
             if isinstance(layer, CacheLayerMixin):
                 layer.update(torch.zeros(1, 1, added, 1), torch.zeros(1, 1, added, 1))
             if isinstance(layer, LinearAttentionCacheLayerMixin):
-                layer.update_conv_state(torch.zeros(1, 1, added), conv_kernel_size=1)
+                layer.update_conv_state(torch.zeros(1, 1, added), conv_kernel_size=1)  # type: ignore[call-arg]
         return output
 
     @torch.no_grad()
