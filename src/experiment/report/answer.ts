@@ -82,7 +82,9 @@ function ranking(specification: ReportSpecification, measure: Measure, arms: rea
   const other = best === reference ? next : reference
   const lead = minus(best, other)
   if (!lead) return `no seed has results of both ${best.name} and ${other.name}`
-  const rivals = lead.interval ? inOrder.filter(arm => arm !== best && !isBelow(minus(best, arm))) : []
+  const isBehind = (arm: ArmResult): boolean =>
+    lead.interval ? isBelow(minus(best, arm)) : minus(best, arm)?.mean !== 0
+  const rivals = inOrder.filter(arm => arm !== best && !isBehind(arm))
   if (rivals.length === 0) return `${best.name} has ${measure.best}${measure.lead(lead, other.name)}`
   if (arms.length === 2) return undecided(specification, measure, best === reference ? next : best, reference)
   // The table compares with the baseline, and can show differences there although the best arm is too noisy for any.

@@ -111,6 +111,10 @@ test('a single seed has no interval, and the answer says what that means', t => 
   )
 })
 
+test('an exact tie of a single seed has no winner', t => {
+  t.regex(say({ sync: { losses: [2] }, gossip: { losses: [2] } }), /^No difference in loss at equal tokens/)
+})
+
 test('an arm with failed runs is not called the best', t => {
   t.is(
     say({ sync: slow, other: near, gossip: [{ losses: [1.1, 1.1] }, { losses: [0, 0, 1.1], failed: true }] }),
