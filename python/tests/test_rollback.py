@@ -89,6 +89,9 @@ def test_one_order_returns_all_sites_to_the_best_model_with_their_own_state_and_
                     site.train(10, rate=0)
                     if kinds.count("rollback") > len(seen[site]):
                         seen[site].append((loss_of(site.model).item() < 1, site.mistakes()))
+                if order[0] == "stop":
+                    # A site that took the last rollback late would be named as missing if the run ended at once.
+                    site.train(300, rate=0)
                 if site is a:
                     assert murmur(*order).returncode == 0
             site.train(100_000, rate=0)

@@ -143,6 +143,8 @@ test.serial('a rollback takes each site back to the expert that it had then', as
   const hasLogged = (pattern: RegExp) => async () =>
     directories.every(each => globSync(join(each, 'events.jsonl')).some(log => pattern.test(readFileSync(log, 'utf8'))))
   await until(hasLogged(/"type":"step","step":40,/))
+  // The first checkpoint is written in the background.
+  await until(async () => directories.every(each => checkpointsIn(each).length > 0))
   await murmur('rollback', directories[0], '--to', checkpointsIn(directories[0])[0]!)
   await until(hasLogged(/"work-given-up".*"type":"checkpoint"/s))
   for (const directory of directories) {
