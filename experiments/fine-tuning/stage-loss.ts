@@ -21,7 +21,7 @@ import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 const [model, data, factor = '1', steps = '100', batch = '2'] = process.argv.slice(2) as [string, string, ...string[]]
-/** Of prompt and answer together. Longer examples are left out, to save time. */
+/** Examples whose prompt and answer have more characters together are left out, to save time. */
 const MOST_CHARACTERS = 130
 const TEST_EXAMPLES = 40
 const { signal } = new AbortController()

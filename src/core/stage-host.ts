@@ -19,7 +19,7 @@ export interface StageCall {
    * comes back.
    */
   trains: boolean
-  /** Its part of its batch's loss, in (0, 1]. @default that of one of the run's equal micro-batches */
+  /** This pass's share of its batch's loss, in (0, 1]. @default that of one of the run's equal micro-batches */
   share?: number | undefined
   /** In a fine-tuning, whose passes differ in size. */
   packing?: PassPacking | undefined

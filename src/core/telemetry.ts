@@ -65,7 +65,7 @@ export interface DeliveryEvent {
 export interface PipelineEvent {
   type: 'pipeline'
   staleness: 0 | 1
-  /** Of a pass's way through all stages and back: the links' share of its time, and the fewest milliseconds on them. */
+  /** The share of its time that a pass spends on links, through all stages and back, and its fewest milliseconds on them. */
   linkShare: number
   roundTripMs: number
 }

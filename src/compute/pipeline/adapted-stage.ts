@@ -36,7 +36,7 @@ export interface SequenceLoad {
   slots: number
   /** The most tokens that any site's pass may have. */
   capacity: number
-  /** Of the largest pass that this peer expects, and how many of them the loss counts. */
+  /** The tokens of the largest pass that this peer expects, and how many of them the loss counts. */
   tokens: number
   trained: number
 }

@@ -10,7 +10,7 @@ const ROUNDING = 1e-6
 /** Steps' worth of gradients after which a step no longer waits for a late micro-batch, which then counts for nothing. */
 const PATIENCE = 16
 
-/** Of micro-batches: the sum of their shares of a step, and of their losses by those shares. */
+/** The sum of some micro-batches' shares of a step, and the sum of their losses weighted by those shares. */
 interface Gathered {
   share: number
   loss: number

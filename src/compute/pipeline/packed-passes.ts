@@ -11,7 +11,7 @@ const PACKED = { least: 512, most: 1024 }
 export interface MicroBatch {
   /** `inputs`, and what the head needs. */
   batch: Batch
-  /** Of the batch's loss. */
+  /** This pass's share of the batch's loss. */
   share: number
   packing?: PassPacking
 }

@@ -17,7 +17,7 @@ export interface PartGraphComponents {
 }
 
 export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'activations' | 'layouts'> {
-  /** Of a step, where they are equal; else 1. The gradient of each is that of its own mean loss, times this and its share. */
+  /** A step's micro-batches if they are equal, else 1. Each one's gradient is that of its mean loss, times this and its share. */
   microBatches: number
   threads: number
   /** @default 'cpu' */

@@ -25,7 +25,7 @@ interface LinkWatchComponents {
 
 /** A micro-batch of the first stage, from sending its activations until their gradient was back. */
 export interface TimedPass {
-  /** Of its step. */
+  /** This pass's share of its step. */
   share: number
   values: number
   /** Milliseconds on links, and within stages, computing or queued. */
