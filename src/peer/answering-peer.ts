@@ -22,37 +22,38 @@ import { openRecords } from './training/recording/open-records.ts'
 import { StatusSamples } from './training/recording/status-samples.ts'
 
 export interface AnsweringPeerInit extends TransportInit {
-  /** For identity and records; made if missing. */
+  /** The directory for the peer's identity and records. It is created if it is missing. */
   directory: string
-  /** What others call it. @default the host's name */
+  /** The name under which other peers show this one. @default the host's name */
   name?: string
   network: NetworkInit
-  /** To peers of one mesh or run. @default begins a mesh of its own */
+  /** Invitations to peers that all belong to one mesh or run. @default begins a mesh of its own */
   invitations: readonly Invitation[]
-  /** Get every event, as the event log does. */
+  /** Sinks that get every event, as the event log does. */
   sinks: readonly RecordSink[]
   /** Called with every status that another peer published. */
   onStatus?(peer: PeerId, status: Status): void
 }
 
-/** A peer that answers the questions of others or asks them, and trains nothing. */
+/** A peer that serves inference requests of other peers or sends them its own, and trains nothing. */
 export interface AnsweringPeer {
   name: string
-  /** Absolute path. */
+  /** The absolute path of the peer's directory. */
   directory: string
-  /** One for each address, most useful first. */
+  /** The invitations to this peer: one for each of its addresses, the most useful first. */
   invitations: readonly string[]
-  /** Started. */
+  /** The peer's transport, already started. */
   transport: Transport
   telemetry: Telemetry
 }
 
-/** Milliseconds for an inviting peer to answer: it is tried again in the background. */
+/** The milliseconds that an inviting peer has to answer. After that, it is tried again in the background. */
 const INVITING_MS = 5000
 const LEAVE_MS = 300
 
 /**
- * Joins the mesh of some invitations, or begins one, until `resources` are disposed of. Peers find each other as those of a run do.
+ * Joins the mesh that the invitations lead to, or begins a new one, until `resources` are disposed of. Its peers find
+ * each other in the same way as those of a training run.
  * @throws MurmurError `USAGE`, `INVITATION_MALFORMED`, `NOT_ADMITTED`, `PORT_IN_USE`, `STORAGE_FAILED`
  */
 export async function openAnsweringPeer(
@@ -92,7 +93,7 @@ export async function openAnsweringPeer(
 
 interface OwnMesh {
   mesh: string
-  /** Shown to others; undefined in a public run. */
+  /** The ticket that goes into this peer's invitations. Undefined in a public run. */
   ticket: Ticket | undefined
   ticketOf(peer: PeerId): Ticket | undefined
 }
@@ -149,7 +150,7 @@ async function joinGroup(
   void recordMemory(telemetry, systemClock, stopped.signal)
 }
 
-/** Without an answer the peer goes on alone: the address is tried again and again. */
+/** Dials an inviting peer. If none answers, this peer warns and goes on alone while the address is retried. */
 async function greet(transport: Transport, address: string, telemetry: Telemetry, signal: AbortSignal): Promise<void> {
   try {
     await transport.dial(address, AbortSignal.any([signal, AbortSignal.timeout(INVITING_MS)]))

@@ -53,40 +53,50 @@ import { joinMachine, openDirectory, openOwnRun } from './starting/setup/own-run
 import { requireSecure } from './training/secure/boundary.ts'
 
 export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit, Pick<FounderInit, 'isStored'> {
-  /** The run directory; made if missing, continued if it holds the same run. */
+  /** The run directory. It is created if it is missing, and continued if it holds the same run. */
   directory: string
   network: NetworkInit
-  /** Which partition of the data to train on. @default 0 for the peer that starts a run, the least used for the others */
+  /**
+   * The partition of the data to train on.
+   * @default 0 for the peer that starts a run, the least used for the others
+   */
   partition?: number
-  /** Weights to begin with, instead of random ones: opened, or their path. */
+  /** The weights to begin with instead of random ones, either already opened or as a path. */
   weights?: string | FirstWeights
   /** This machine's file of the run's `averaging.module`. The specification's own path is never loaded. */
   rule?: string | undefined
-  /** What the path of the tokenizer is relative to. @default the working directory */
+  /** The folder that the tokenizer's path is relative to. @default the working directory */
   tokenizerFolder?: string | undefined
-  /** Options to store in the directory, whose stored ones have priority over the fields above. @default none */
+  /** Site options to store in the directory. Stored options have priority over the fields above. @default none */
   chosen?: SiteOptions | undefined
 }
 
 export interface StartInit extends LaunchInit, RoundRequest {
-  /** Earlier rounds that an organizer of announced rounds keeps. @default 13 */
+  /** The number of earlier rounds that the organizer of announced rounds retains on disk. @default 13 */
   keepRounds?: number | undefined
-  /** Everybody who knows the run's id may join. @default false: only with an invitation */
+  /** Whether everybody who knows the run's id may join. @default false: only with an invitation */
   public?: boolean
-  /** 32 bytes in base64. Peers that start with the same key and settings form one swarm. @default a key of its own */
+  /**
+   * The run's key, as 32 bytes in base64. Peers that start with the same key and settings form one swarm.
+   * @default a key of its own
+   */
   runKey?: string | undefined
 }
 
 export interface JoinInit extends LaunchInit, Pick<FindRunInit, 'onWaiting' | 'waitTimeout'> {
-  /** False: brings no data, and keeps the model for sites that are away, until the signal fires. @default true */
+  /**
+   * Whether the peer trains. If false, it brings no data, and keeps the model for sites that are away until the signal
+   * fires.
+   * @default true
+   */
   train?: boolean | undefined
-  /** Refuses a run without secure aggregation. @default false */
+  /** Whether to refuse a run without secure aggregation. @default false */
   secure?: boolean | undefined
   /** Called with the run and what it needs from this machine, before anything else happens. */
   onFound?(run: JoinerNeeds & { run: string; name: string }): void
 }
 
-/** Milliseconds to reach the inviting peer when this peer knows the run already. */
+/** The milliseconds in which to reach the inviting peer, when this peer knows the run already. */
 const KNOWN_RUN_MS = 3000
 
 /**
@@ -99,7 +109,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const paths = runPaths(init.directory)
   // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
   const isFirst = init.nextRound || (init.network.bootstrap.length === 0 && init.runKey === undefined)
-  // Enrolled sites hear a round's id, and need not compute it.
+  // // Such a run may get a random id: its joiners and enrolled sites are told the id, and need not compute it.
   const isUnique = init.nextRound || isEnrolled(paths) || (!init.public && init.runKey === undefined)
   const site = await bindSite(paths, init, resources)
   init = site.init
@@ -159,7 +169,10 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   await leadRound({ announcer: announcer()!, paths: directory.paths, key }, { ...init, lastEnd }, train, signal)
 }
 
-/** An enrolled site goes on passing announcements while it trains. */
+/**
+ * Returns the hooks with which an enrolled site (`join --stay`) goes on passing the organizer's announcements to other
+ * sites while it trains. For a site that is not enrolled, they do nothing.
+ */
 async function passAnnouncements(
   { paths }: RunDirectory,
   run: string | undefined,
@@ -187,7 +200,8 @@ async function passAnnouncements(
 
 /**
  * Gives a run its id and key without starting it, so that `invite` can sign for it.
- * @returns its directory @throws MurmurError see `startPeer`
+ * @returns the run's directory
+ * @throws MurmurError see `startPeer`
  */
 export async function createRun(
   given: RunSpecification,
@@ -280,12 +294,13 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     { ...init, ...files, onStatus, minSites },
     AbortSignal.any([signal, exclusion.signal]),
   )
-  exclusion.signal.throwIfAborted() // alone, it would go on as if nothing had happened
+  exclusion.signal.throwIfAborted() // A revoked peer must end with an error, not as after a normal stop.
 }
 
 /**
- * The run of an invitation, fetched under a passing identity: which one this site has depends on the answer.
- * @param init `identity` is the key file of the one peer that the invitation is for
+ * Fetches the specification of an invitation's run under a temporary identity, because the answer decides which
+ * directory, and so which identity, this site uses.
+ * @param init its `identity` is the key file to use if the invitation is for one peer only
  */
 export async function previewRun(
   invitation: Invitation,
@@ -313,7 +328,10 @@ export async function previewRun(
   return (await findRun(transport, invitation, signal, { bootstrap, waitTimeout, onWaiting })).specification
 }
 
-/** Dials the members of the last session. @returns `onStatus`, extended to remember those of this one */
+/**
+ * Dials the members that the last session knew, in the background.
+ * @returns `init.onStatus`, extended to store the addresses of this session's members
+ */
 async function followMembers(
   { directory, transport }: Pick<RunRole, 'directory' | 'transport'>,
   init: LaunchInit,
@@ -324,7 +342,7 @@ async function followMembers(
   resources.defer(() => over.abort())
   const until = AbortSignal.any([signal, over.signal])
   for (const address of await readKnownMembers(directory.paths))
-    redial({ transport, clock: systemClock }, address, until).catch(() => {}) // stopped
+    redial({ transport, clock: systemClock }, address, until).catch(() => {}) // rejects only when the peer stops
   const members = resources.use(new KnownMembers(systemClock, directory.paths))
   return (peer, status) => {
     members.receive(peer, status)
@@ -332,7 +350,10 @@ async function followMembers(
   }
 }
 
-/** A peer that was in the run before knows its specification, and can continue alone from its checkpoint. */
+/**
+ * Returns the invitation's run, and the peer that introduced it. A peer that was in the run before knows the
+ * specification, and can continue alone from its checkpoint if nobody answers.
+ */
 async function runOf(
   directory: RunDirectory,
   transport: Transport,
@@ -371,7 +392,8 @@ export async function trainAlone(
   const transport = memoryNetwork().transport('alone')
   await transport.start()
   resources.defer(() => transport.stop())
-  // Some models round differently with another number of threads: it stays the same, so that the run can be repeated.
+  // // Some models round differently with another number of threads. The number is fixed for the whole session, so that
+  // the run can be repeated.
   const compute = { ...init.compute, threads: init.compute.threads ?? (await threadShare()) }
   const partition = init.partition ?? 0
   const averager = rulesOf(given).needsRule ? noAveraging() : undefined

@@ -12,7 +12,7 @@ import { type ObservedStatus, withReports } from './ending/steering/observed-rep
 import { type FindRunInit, findRun } from './starting/joining/find-run.ts'
 
 export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
-  /** Where libp2p's own metrics go. */
+  /** The registry that gets libp2p's own metrics. */
   metrics?: Registry
   /** Called once, when the run is known. */
   onRun(run: { run: string; specification: RunSpecification }): void
@@ -21,7 +21,7 @@ export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
 
 /** A running observer. */
 export interface Observing {
-  /** Its connection to the swarm. */
+  /** The observer's connection to the swarm. */
   transport: Transport
   stop(): Promise<void>
 }

@@ -7,32 +7,38 @@ import type { PauseReason } from './training/limits/pauses.ts'
 import type { PrivacyBudget } from './training/progress/privacy-budget.ts'
 import type { ScorecardComponents, ScorecardInit } from './training/report/scorecard.ts'
 
+/** The objects that `createPeer` builds a peer from: transport, trainer, clock, stores and limits. */
 export interface PeerComponents extends CollectionComponents, ScorecardComponents {
   checkpoints: CheckpointStore
-  /** Set under differential privacy. The peer stops when the budget is spent. */
+  /** The privacy budget, set only under differential privacy. The peer stops when it is spent. */
   privacy?: PrivacyBudget | undefined
-  /** Asked every second. @default it never pauses */
+  /** Returns why training must pause, if it must. It is asked every second. @default it never pauses */
   pauseReason?: PauseReason | undefined
-  /** Runs each step. @default steps follow each other at once */
+  /** Runs each step, and may delay it to limit processor use. @default steps follow each other at once */
   throttle?: Throttle | undefined
 }
 
+/** The settings of a peer that `createPeer` builds. */
 export interface PeerInit extends ScorecardInit, FinishInit {
   /**
-   * Peers, this one included, that must hold the swarm's parameters before the first step. The wait ends after one minute, or after 30
-   * minutes in a run with a base or a user's loop. Must be >= 1. @default 1
+   * The number of peers, this one included, that must hold the swarm's parameters before the first step. The wait ends
+   * after one minute, or after 30 minutes in a run with a base or a user's loop. Must be >= 1.
+   * @default 1
    */
   quorum?: number
-  /** Replaces `quorum` during the wait, where an organizer learns that sites cannot come. */
+  /** Returns the number that replaces `quorum` during the wait, since an organizer may learn that sites cannot come. */
   currentQuorum?: (() => number) | undefined
-  /** Which optimizer moments it sends to partners, where sites train together. @default 'both' */
+  /** The optimizer moments that the peer sends to partners, where sites train together. @default 'both' */
   moments?: SharedMoments | undefined
-  /** Fewer peers do not begin the run, and fail with `TIMED_OUT`. @default 1 */
+  /** The least number of peers that begin the run. Fewer fail with `TIMED_OUT`. @default 1 */
   minSites?: number | undefined
-  /** Seconds to wait for the quorum instead. */
+  /** The seconds to wait for the quorum, instead of the limits that `quorum` describes. */
   waitTimeout?: number | undefined
-  /** Others are there already, as far as it knows: says so if it finds none. @default false */
+  /** Whether the peer expects others to be there already. It then warns if it finds none. @default false */
   joins?: boolean | undefined
-  /** Whether it has room for another part of the model, and may leave a crowded one for it. @default it stays */
+  /**
+   * Returns whether the peer has room for the stage or slice with this index, and so may leave a crowded one for it.
+   * @default it stays
+   */
   moves?: ((part: number) => boolean) | undefined
 }

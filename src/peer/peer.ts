@@ -15,14 +15,19 @@ export type { PeerComponents, PeerInit }
 
 export interface Peer {
   /**
-   * Joins, trains, averages, writes checkpoints; resolves when the run is over or the signal fired, after a polite
-   * leave. Resolves early with the index of the part that needs this peer more than its own, if it may move there.
+   * Joins, trains, averages and writes checkpoints. Resolves after a polite leave, when the run is over or the signal
+   * has fired. Resolves early with the index of a stage or slice that needs this peer more than its own does, if the
+   * peer may move there.
    * @throws MurmurError `STATE_UNAVAILABLE`, `PROTOCOL_MISMATCH`, `TRAINER_FAILED`, `VALUES_INVALID`, `STORAGE_FAILED`
    */
   run(signal: AbortSignal): Promise<number | undefined>
 }
 
-/** The same peer on a real mesh, in one process and in virtual time: the components decide. @throws MurmurError `USAGE`, `TOPOLOGY_IMPOSSIBLE` */
+/**
+ * Creates a training peer. The components decide whether it runs on a real mesh, within one process or in simulated
+ * time; the peer's code is the same.
+ * @throws MurmurError `USAGE`, `TOPOLOGY_IMPOSSIBLE`
+ */
 export function createPeer(components: PeerComponents, init: PeerInit): Peer & Pick<Recovery, 'rollBack'> {
   requireRoom(init.specification, init.quorum ?? 1)
   const transport = withSparseState(confined(components.transport, init.specification), init.specification)
@@ -30,7 +35,10 @@ export function createPeer(components: PeerComponents, init: PeerInit): Peer & P
   return { run: signal => live(site, signal), rollBack: (...order) => site.recovery.rollBack(...order) }
 }
 
-/** The whole life of a site that trains, under every algorithm and layout. `LifeCycle` lists the phases that it goes through. */
+/**
+ * Runs the whole life of a site that trains, under every algorithm and layout. `LifeCycle` lists the phases that it
+ * goes through.
+ */
 async function live(site: LocalSite, stop: AbortSignal): Promise<number | undefined> {
   const { life, common, progress, hosting, recovery, services, versions } = site
   const { telemetry, privacy, pauseReason } = site.components

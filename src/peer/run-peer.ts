@@ -54,8 +54,8 @@ import { ComputingSpeed } from './training/resources/computing-speed.ts'
 import { confined } from './training/secure/boundary.ts'
 
 /**
- * Runs a peer. If another part of the model needs it more than its own, it goes on there: as the same peer, in the same run directory, with
- * the parameters of that part's hosts.
+ * Runs a peer on a started transport. If another stage or slice of the model needs the peer more than its own does, it
+ * continues there: as the same peer, in the same run directory, with the parameters of the hosts there.
  */
 export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<void> {
   const ofRun = withSparseState(confined(peer.transport, peer.specification), peer.specification)
@@ -68,7 +68,7 @@ export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSig
 
 /**
  * Opens everything that a peer consists of, from its event log to its trainer's thread, runs it and closes it.
- * @returns the part that it moves to
+ * @returns the index of the stage or slice that the peer moves to; undefined if it has ended
  */
 async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<number | undefined> {
   const { specification, directory, transport } = peer
@@ -116,7 +116,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     invitations,
   })
   telemetry.record({ type: 'peer', name })
-  // Not sooner: a terminal shows events only from `onListening` on.
+  // // Network problems are watched only from here on, because a terminal shows no event before `onListening`.
   resources.defer(transport.watchProblems?.(problem => telemetry.record({ ...problem, type: 'warning' })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
   if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
@@ -124,7 +124,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   peer.onRecording?.(telemetry)
   let starting = true
   resources.defer(() => {
-    if (starting) telemetry.record({ type: 'state', state: 'stopped' }) // interrupted or failed: else it would count as lost
+    if (starting) telemetry.record({ type: 'state', state: 'stopped' }) // or the peer would count as lost
   })
 
   const sampling = new AbortController()
@@ -194,7 +194,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       specification,
       resumed,
       averager: peer.averager,
-      // A snapshot and a loop's own checkpoint name no hosts.
+      // // `resumed` lists no hosts if it comes from a snapshot of a swarm or from a loop's own checkpoint.
       isFounding: !joins && !reportStore.baseline && (peer.continues !== undefined || !resumed?.hosts),
       introducer,
       alone,
@@ -205,11 +205,11 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       moves,
     },
   )
-  starting = false // from here on it records its end itself
+  starting = false // From here on, the peer records its own end.
   return await training.run(over)
 }
 
-/** Which of some parts of the model fit into what a user allows. */
+/** Returns a test of whether a stage or slice is among `parts`, and can be trained within `memory` bytes. */
 function roomFor(
   { stage, slice }: PeerTrainer,
   { optimizer }: RunSpecification,
@@ -220,7 +220,10 @@ function roomFor(
   return (part: number): boolean => parts.includes(part) && trainingBytes(layouts[part]!, optimizer) <= memory
 }
 
-/** Tells joiners which expert to host, or to train; undefined for a model without, or whose peers all train all. */
+/**
+ * Returns the object that tells joiners which expert to host or train. Undefined if the model has no experts, or if
+ * every peer trains all of them.
+ */
 function assignmentsOf({ specification, transport, experts, trains, keeps }: RunRole): ExpertAssignments | undefined {
   const count = expertsOf(specification.model) ?? mixtureOf(specification.model)?.experts
   const names = trains ?? keeps

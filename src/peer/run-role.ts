@@ -21,48 +21,49 @@ import type { SwarmMemberInit } from './swarm-member.ts'
 import type { EnergyInit } from './training/cost/energy-meter.ts'
 import type { LimitsInit } from './training/limits/open-limits.ts'
 
-/** A peer's part in a run, found out before it starts. */
+/** A peer's role in a run, as it is worked out before the peer starts. */
 export interface RunRole
   extends Omit<TrainerRole, 'tokenizer' | 'models' | 'partition'>,
     Pick<SwarmMemberInit, 'keeps' | 'averager'> {
   directory: RunDirectory
-  /** @default the one that the fewest peers train on */
+  /** The partition of the data to train on. @default the one that the fewest peers train on */
   partition?: number | undefined
-  /** Started. */
+  /** The peer's transport, already started. */
   transport: Transport
-  /** What lets others into a private run. */
+  /** The ticket that goes into this peer's invitations, and lets others into a private run. */
   ticket?: Ticket
-  /** With the key of its identity. @default it has none */
+  /** Signs the audit log with the key of the peer's identity. @default it has no such key */
   sign?: AuditLogComponents['sign']
   tokenizerSource: TokenizerSource
   introducer?: PeerId
-  /** The address in the invitation that it came with. */
+  /** The address in the invitation with which this peer joined. */
   invitedAt?: string
-  /** Further addresses that lead to the swarm, for its invitations. */
+  /** Further addresses that lead to the swarm. They go into this peer's invitations. */
   introducers?: readonly string[]
   weights?: FirstWeights
-  /** For the user, if the site's data has changed since it began this run. */
+  /** A warning for the user, if the site's data has changed since it began this run. */
   dataWarning?: string | undefined
-  /** For the founder, if another setting has displaced the default algorithm. */
+  /** A warning for the founder, if another setting has displaced the default algorithm. */
   averagingWarning?: string | undefined
-  /** The earlier run that it continues for the first time. */
+  /** The earlier run that this one continues. Set only at the first start after the change. */
   continues?: Continuation
   /** The newest run that continues this one with other settings. */
   continuedBy?: Successor
-  /** No other peer can reach it. */
+  /** Whether the peer has no network, so that no other can reach it. */
   alone?: boolean
-  /** Others are there already, as far as it knows. */
+  /** Whether the peer expects others to be there already. */
   joins?: boolean
-  /** It keeps the model and trains nothing. @default false */
+  /** Whether the peer is a keeper, which holds the model for absent sites and trains nothing. @default false */
   isKeeper?: boolean
-  /** Parts of the model for which it may leave its own, where they need it more. @default none */
+  /** The stages or slices for which the peer may leave its own, if they need it more. @default none */
   movesTo?: readonly number[]
-  /** An enrolled site's other writer of the audit log. */
+  /** At an enrolled site, the second writer of the audit log, which records who fetches a finished round's model. */
   audit?: TransferAudit | undefined
   /** Called once the peer's events are recorded and shown. */
   onRecording?(telemetry: Telemetry): void
 }
 
+/** The options that a user gives for this machine's peer, as opposed to the settings that the whole run shares. */
 export interface RunPeerInit
   extends TrainerMachine,
     LimitsInit,
@@ -80,13 +81,16 @@ export interface RunPeerInit
       | 'moments'
       | 'shareMetrics'
     > {
-  /** What others call it: letters, digits, `.`, `_`, `-` and spaces, 64 at most. @default the host's name */
+  /**
+   * The name under which other peers show this one: at most 64 letters, digits, `.`, `_`, `-` and spaces.
+   * @default the host's name
+   */
   name?: string
   /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
   external?: ExternalTrainer | undefined
   /** A folder for TensorBoard's event file. @default none is written */
   tensorboard?: string | undefined
-  /** Get every event, as the event log does. */
+  /** Sinks that get every event, as the event log does. */
   sinks: readonly RecordSink[]
   /** Called with every status that another peer published. */
   onStatus?(peer: PeerId, status: Status): void
@@ -97,34 +101,34 @@ export interface RunPeerInit
 }
 
 export interface TrainingStart {
-  /** Index of the partition that the peer trains on. */
+  /** The index of the partition that the peer trains on. */
   partition: number
-  /** Fraction of all data in that partition. */
+  /** The fraction of all data that lies in that partition. */
   dataShare: number
-  /** Local steps in the checkpoint that the peer resumes from; undefined if it has none. */
+  /** The local steps in the checkpoint that the peer resumes from. Undefined if it has none. */
   resumedStep?: number
   trainer: Trainer
-  /** See `TrainerRole`. */
+  /** The run's tokenizer, with the path of its file on this machine. */
   tokenizer?: TokenizerConfig
-  /** For what the peer does besides. */
+  /** The peer's transport, for anything that the peer does beside training. */
   transport: Transport
   telemetry: Telemetry
 }
 
 export interface Listening {
   peer: PeerId
-  /** What others call it. */
+  /** The name under which other peers show this one. */
   name: string
   run: string
   specification: RunSpecification
   directory: string
-  /** The earlier run that it continues for the first time. */
+  /** The earlier run that this one continues. Set only at the first start after the change. */
   continues?: Continuation
   /** The newest run that continues this one with other settings. */
   continuedBy?: Successor
-  /** One for each address, most useful first. */
+  /** The invitations to this peer: one for each of its addresses, the most useful first. */
   invitations: string[]
-  /** At the organizer of announced rounds: the invitation with which sites enrol. */
+  /** The invitation with which sites enrol for all rounds. Set only at the organizer of announced rounds. */
   standing?: string | undefined
 }
 

@@ -31,16 +31,19 @@ import { serveWitness } from './starting/joining/witnesses.ts'
 import { SwarmTokens } from './training/progress/swarm-tokens.ts'
 
 export interface SwarmMemberComponents {
-  /** Started. The peer leaves it running: its owner stops it. */
+  /** A started transport. The peer leaves it running, and its owner stops it. */
   transport: Transport
-  /** Idle. The peer leaves it open: its owner closes it. */
+  /** An idle trainer. The peer leaves it open, and its owner closes it. */
   trainer: PeerTrainer
   clock: Clock
-  /** What `averaging.every: auto` charges for exchanges. @default exchanges take no processor time */
+  /**
+   * Returns the processor time used so far, from which `averaging.every: auto` computes what exchanges cost.
+   * @default exchanges take no processor time
+   */
   processorTime?: () => ProcessorTime
-  /** Bytes of the frozen base that joiners have fetched from this peer. @default 0 */
+  /** Returns the bytes of the frozen base that joiners have fetched from this peer. @default 0 */
   baseBytesSent?(): number
-  /** For other hosts' stages, slices or experts. @default memory */
+  /** The store for copies of other hosts' stages, slices or experts. @default memory */
   copies?: CopyStore | undefined
   random: Random
   telemetry: Telemetry
@@ -51,39 +54,50 @@ export interface SwarmMemberComponents {
 export interface SwarmMemberInit {
   specification: RunSpecification
   /**
-   * Names of the layout's shards that this peer hosts: it averages them, sends them to joiners and gets them from the swarm
-   * when it joins. The parameters of the others are its own alone. @default all
+   * The names of the layout's shards that this peer hosts: it averages them, sends them to joiners, and gets them from
+   * the swarm when it joins. Its values of all other shards stay local.
+   * @default all
    */
   hosts?: readonly string[]
-  /** Experts that it trains whatever others do, where peers hold all experts and share out which to train. @default none */
+  /**
+   * The experts that this peer trains whatever others do, in a run whose peers hold all experts and share out which to
+   * train.
+   * @default none
+   */
   keeps?: readonly string[]
-  /** Averages in place of the algorithm that the specification names. All peers of a run need the same. @default that algorithm */
+  /**
+   * An averager to use in place of the algorithm that the specification names. All peers of a run need the same.
+   * @default that algorithm
+   */
   averager?: AveragerFactory
-  /** What an earlier session finished, and the shards that it hosted; the trainer already holds its state. @default nothing */
+  /**
+   * The progress of an earlier session, and the shards that it hosted. The trainer already holds its state.
+   * @default nothing
+   */
   resumed?: Progress &
     Pick<SwarmMemberInit, 'hosts'> & { othersTokens?: TokenCounts | undefined; progress?: SavedProgress | undefined }
   /** Whether `resumed` comes from another run, and is what this one starts from. @default false */
   isFounding?: boolean
-  /** Gets the swarm's parameters before training, from this peer first. @default trains from its own */
+  /** The peer to ask first for the swarm's parameters before training. @default trains from its own parameters */
   introducer?: PeerId
-  /** No other peer can reach it, so it looks for none. @default false */
+  /** Whether no other peer can reach this one, so that it looks for none. @default false */
   alone?: boolean
-  /** Seconds that an exchange under way may still take when this peer leaves. Must be > 0. @default 1.2 */
+  /** The seconds that an exchange under way may still take when this peer leaves. Must be > 0. @default 1.2 */
   lastExchange?: number
-  /** What others call it. @default nothing: they show the end of its id */
+  /** The name under which other peers show this one. @default nothing: they show the end of its id */
   name?: string
   /** Where this peer is, for algorithms that average often inside a region and seldom between. @default unknown */
   region?: string
 }
 
 export interface Progress {
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step: number
-  /** Tokens trained on. */
+  /** The number of tokens trained on. */
   tokens: number
 }
 
-/** Milliseconds for the parts of a polite leave. */
+/** The milliseconds that a polite leave allows for announcing it, and for the exchange under way. */
 const LEAVE_MS = { announcement: 300, exchange: 1200 }
 
 const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serving'].includes(state)
@@ -91,7 +105,7 @@ const isAwaited = ({ state }: Status): boolean => !['lingering', 'paused', 'serv
 interface MemberComponents extends SwarmMemberComponents {
   life: LifeCycle
   site: AveragingSite
-  /** The hosting needs this member, so it exists only after the constructor. */
+  /** Returns the hosting. That needs this member, so do not call this before the constructor has returned. */
   hosting(): Hosting
   createAverager: AveragerFactory
 }
@@ -102,19 +116,19 @@ export class SwarmMember {
   readonly membership: Membership
   readonly averaging: HostedAveraging
   readonly nameOf: AveragingSite['nameOf']
-  /** Whether it also sends the experts of a mixture that it does not train, as the ending needs. */
+  /** Whether this peer also sends the experts of a mixture that it does not train, as the end of a run requires. */
   sendsCopies = false
-  /** What the other peers have proven to this one. */
+  /** This peer's record of how the other peers have behaved. */
   readonly reputation: Reputation
-  /** Kept up to date by the peer that trains. */
+  /** This peer's steps and tokens. The code that trains updates them. */
   progress: Progress
-  /** What the other peers have trained on. */
+  /** The number of tokens that each other peer has trained on. */
   readonly others: SwarmTokens
-  /** See `withdraw`. */
+  /** Whether this peer trains alone because `withdraw` was called. */
   isLeftOut = false
-  /** Whether its step has ever fallen in this session. */
+  /** Whether this peer's step has ever been set back in this session. */
   hasGoneBack = false
-  /** Steps before this session. */
+  /** The step from which this session's own work counts: the resumed one, or that of the last `moveTo`. */
   #firstStep: number
   readonly #c: MemberComponents
   readonly #init: SwarmMemberInit
@@ -175,12 +189,12 @@ export class SwarmMember {
     return this.shards.map(({ name }) => name)
   }
 
-  /** False for a peer that trains on the text of others alone. */
+  /** Whether this peer has training data. False for one that only computes on the text of other sites. */
   get hasText(): boolean {
     return !this.hosting.servedSites
   }
 
-  /** False in a run whose peers train alone. */
+  /** Whether the run averages at all. False if its peers train alone. */
   get averages(): boolean {
     return this.#init.averager !== undefined || rulesOf(this.#init.specification).averages
   }
@@ -222,34 +236,37 @@ export class SwarmMember {
     await this.membership.start(signal)
   }
 
-  /** Trains alone. It hosts nothing, so nobody averages with it or takes its parameters. */
+  /** Makes this peer train alone. It then hosts nothing, so nobody averages with it or takes its parameters. */
   withdraw(): void {
     this.isLeftOut = true
     this.membership.update({ shards: [] })
     void this.averaging.stop()
   }
 
-  /** From now on averages and sends these shards, and no others. */
+  /** Changes the hosted shards: from then on, the peer averages and sends these and no others. */
   async host(shards: readonly string[]): Promise<void> {
     this.#layout = hostedLayout(this.#c.trainer.layout, shards)
     await this.averaging.replace(this.shards)
     this.membership.update({ shards: this.hosts })
   }
 
-  /** Sets its step, without having trained. */
+  /** Sets this peer's step without training, as when it takes over another model. */
   moveTo(step: number): void {
     this.hasGoneBack ||= step < this.progress.step
     this.progress = { ...this.progress, step }
     this.#firstStep = step
   }
 
-  /** Called when local steps are finished, `step` in all. Starts what is due and returns at once. */
+  /** Starts the exchanges that are due, and returns at once. Call it after local steps, with their total as `step`. */
   onStep(step: number, learningRate = Number.NaN): void {
     this.#learningRate = learningRate
     this.averaging.averager.onStep(step)
   }
 
-  /** Hands experts, a stage or a slice over that no other peer hosts, announces that it leaves and lets the exchange under way end. Never rejects. */
+  /**
+   * Hands over any experts, stage or slice that no other peer hosts, announces that this peer leaves, and lets the
+   * exchange under way end. Never rejects.
+   */
   async leave(): Promise<void> {
     const { clock } = this.#c
     await this.averaging.drain()
@@ -263,7 +280,7 @@ export class SwarmMember {
     await this.averaging.stop()
   }
 
-  /** A paused site hosts nothing, so that the others go on as if it had left. */
+  /** Puts the phase into the heartbeat. A paused site lists no shards, so that the others go on as if it had left. */
   #announce(): void {
     const { heartbeat: state } = this.life
     if (!state) return
@@ -274,27 +291,27 @@ export class SwarmMember {
     })
   }
 
-  /** Number of live peers that have neither finished the run nor paused. */
+  /** Returns the number of live peers that have neither finished the run nor paused. */
   unfinished(): number {
     return this.membership.peers().filter(isAwaited).length
   }
 
-  /** This peer's shards by the peers that host them too. */
+  /** This peer's shards, grouped by the peers that host them too. */
   get shardGroups(): readonly ShardGroup[] {
     const groups = shardGroupsOf(this.shards, {
       peers: () => this.membership.peers().filter(({ peer }) => !this.#c.site.isApart(peer)),
     })
-    // Released peers expect the groups of built-in models whole.
+    // // Only a loop's groups are cut into pieces: earlier releases expect those of built-in models whole.
     return this.#init.specification.model.kind === 'external' ? groups.flatMap(inPieces) : groups
   }
 
-  /** Number of unfinished peers that have proven that they take part: nobody else is waited for. */
+  /** Returns the number of unfinished peers that have proven that they take part. Nobody else is waited for. */
   stragglers(): number {
     const { membership, reputation } = this
     return membership.peers().filter(member => isAwaited(member) && reputation.isProven(member.peer)).length
   }
 
-  /** Live peers that have the swarm's parameters. */
+  /** Returns the live peers that have the swarm's parameters. */
   established(): PeerId[] {
     return this.membership
       .peers()
@@ -312,7 +329,7 @@ export class SwarmMember {
       peer,
       delivered.map(({ partner }) => partner),
     )
-    // Not the difference of `progress.tokens`, which leaves out the text of others.
+    // // Computed from steps, because `progress.tokens` leaves out what this peer computes on other sites' text.
     const worked = (this.progress.step - this.#firstStep) * this.#c.trainer.description.tokensPerStep
     this.others.receive(peer, status.tokens, worked)
     this.#c.onStatus?.(peer, status)
