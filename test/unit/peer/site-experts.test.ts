@@ -52,7 +52,8 @@ async function trainTapped(t: ExecutionContext, averaging: object, count: number
   })
   const [network, clock, stop] = [memoryNetwork(), awakeClock(), new AbortController()]
   const [experts, shared, traffic] = [new Watched(), new Watched(), [] as Buffer[]]
-  const [isUnderWay, hasJoined] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const milestone = () => Promise.withResolvers<void>()
+  const [isListening, isUnderWay, hasJoined] = [milestone(), milestone(), milestone()]
   t.teardown(() => stop.abort())
 
   async function site(trainer: Trainer, index: number) {
@@ -87,7 +88,8 @@ async function trainTapped(t: ExecutionContext, averaging: object, count: number
     }
     await watch()
     await transport.start()
-    if (isLast) await isUnderWay.promise
+    if (index === 0) isListening.resolve()
+    await (isLast ? isUnderWay : isListening).promise
     if (index > 0) await transport.dial('/memory/site-0', stop.signal)
     const checkpoints = checkpointStore(trainer, { directory, specification }, telemetry)
     const components = { transport, trainer, checkpoints, clock, telemetry, random: random(id) }
