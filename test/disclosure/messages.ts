@@ -34,7 +34,12 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'type model first count reason',
     inference: 'sequences context lengths added stage stage.trained stage.context',
   },
-  'exchange/pairing/protocol': { protocol: 'draw type id', decisions: 'weight', timing: 'rest', model: 'precision' },
+  'exchange/pairing/protocol': {
+    protocol: 'draw type id',
+    decisions: 'weight reason',
+    timing: 'rest',
+    model: 'precision',
+  },
   'exchange/pairing/site-swap': {
     protocol: 'moments',
     amount: 'weight',

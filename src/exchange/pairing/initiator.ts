@@ -125,10 +125,11 @@ export class Initiator {
     report.staleness = Math.max(0, this.#init.step() - attempt.correction.step)
     const allowed = this.#init.policy(report.staleness)
     if (allowed === undefined || attempt.correction.weight === 0) {
-      await sendMessage(channel, { type: 'abort' }, signal)
-      // The stream only has to end, so a reset serves as well.
-      await channel.receive(signal).catch(() => {}) // until the partner ends the stream: ending it here would overtake the message
-      throw new ExchangeRefused(allowed === undefined ? 'too-stale' : 'too-far')
+      const reason = allowed === undefined ? undefined : 'too-far'
+      await sendMessage(channel, { type: 'abort', reason }, signal)
+      // Ending the stream here would overtake the message, so this waits until the partner ends or resets it.
+      await channel.receive(signal).catch(() => {})
+      throw new ExchangeRefused(reason ?? 'too-stale')
     }
     const weight = Math.min(allowed, attempt.correction.weight)
     signal.throwIfAborted() // the last moment at which nothing has happened yet

@@ -31,7 +31,8 @@ const message = z.discriminatedUnion('type', [
   waiting,
   refused,
   z.object({ type: z.literal('commit'), id: exchangeId, weight }),
-  z.object({ type: z.literal('abort') }),
+  // An abort without a reason is due to staleness, or comes from an earlier release.
+  z.object({ type: z.literal('abort'), reason: z.literal('too-far').optional() }),
   committed,
   z.object({ type: z.literal('unknown') }),
 ])

@@ -123,7 +123,7 @@ export class Responder {
     const next = await receiveMessage(channel, ['commit', 'abort'], signal)
     if (next.type === 'abort') {
       this.clear()
-      throw new ExchangeRefused('too-stale')
+      throw new ExchangeRefused(next.reason ?? 'too-stale')
     }
     if (next.id !== id) return await refuse(channel, 'invalid', signal)
     part.ends()

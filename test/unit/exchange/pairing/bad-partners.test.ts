@@ -174,6 +174,25 @@ test('a commit that crossed the refusal of implausible values is refused without
   await pair.stop()
 })
 
+for (const [reason, outcome] of [
+  [undefined, 'too-stale'],
+  ['too-far', 'too-far'],
+] as const)
+  test(`a responder counts an abort with the reason ${reason} as ${outcome}`, async t => {
+    const pair = await averagingSwarm({ peers: 2, groups: [LENGTH], factory: gossip() })
+    const [a, b] = pair.peers
+    const channel = await a!.transport.open(b!.id, AVERAGE_PROTOCOL.id, signal)
+    await say(channel, offer())
+    await hear(channel)
+    await swap(channel, raw(0))
+    await say(channel, { type: 'abort', reason })
+    // The responder ends or resets the stream once it has recorded the exchange.
+    await channel.receive(signal).catch(() => {})
+    await b!.averager.stop(signal)
+    t.like(b!.events.filter(({ type }) => type === 'exchange').at(-1), { role: 'responder', outcome })
+    await pair.stop()
+  })
+
 test('partners wait for their turn; further ones are refused as busy', async t => {
   const pair = await averagingSwarm({ peers: 7, groups: [LENGTH], factory: gossip() })
   const responder = pair.peers[0]!
