@@ -33,4 +33,7 @@ def record_start(directory: Path, tensors: Iterable["Tensor"], examples: int | N
         checksum.update(repr(own.detach().flatten()[:64].tolist()).encode())
         parameters += own.numel()
     start = {"parameters": parameters, "checksum": checksum.hexdigest()[:16], "examples": examples}
-    (directory / "start.json").write_text(json.dumps(start), encoding="utf-8")
+    # The experiment may kill this site at any moment, and refuses a file that is half written.
+    temporary = directory / f"start.json.{os.getpid()}"
+    temporary.write_text(json.dumps(start), encoding="utf-8")
+    temporary.replace(directory / "start.json")

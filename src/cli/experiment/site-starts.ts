@@ -1,7 +1,8 @@
 import { readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { makeDirectory, storageError } from '../../core/storage.ts'
+import { MurmurError } from '../../core/errors.ts'
+import { isErrno, makeDirectory, storageError } from '../../core/storage.ts'
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { loadIdentity, peerIdOf } from '../../network/libp2p/identity.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -30,12 +31,26 @@ const startSchema = z.object({
   examples: z.number().min(0).nullable(),
 })
 
-/** What the Python client has noted about each site's start. Other clients note nothing. */
+/** Reads what the Python client has noted about a site's start. Other clients note nothing. */
+async function readStart(directory: string): Promise<z.output<typeof startSchema> | undefined> {
+  const path = join(directory, 'start.json')
+  const text = await readFile(path, 'utf8').catch((error: unknown) => {
+    if (!isErrno(error, 'ENOENT')) throw storageError('read', path, error)
+  })
+  try {
+    return text === undefined ? undefined : startSchema.parse(JSON.parse(text))
+  } catch (cause) {
+    const message = `${path} is damaged, so the arms' initial weights cannot be compared: run the experiment again`
+    throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path }, cause })
+  }
+}
+
+/**
+ * Returns the model with which a cell's first site began, and each site's number of examples.
+ * @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED`
+ */
 export async function readStarts(directories: readonly string[]): Promise<Pick<CellOutcome, 'start' | 'data'>> {
-  const read = async (directory: string) =>
-    startSchema.parse(JSON.parse(await readFile(join(directory, 'start.json'), 'utf8')))
-  // Only the Python client writes this file, so it may be missing.
-  const starts = await Promise.all(directories.map(directory => read(directory).catch(() => undefined)))
+  const starts = await Promise.all(directories.map(readStart))
   const [first] = starts
   return {
     ...(first && { start: { parameters: first.parameters, checksum: first.checksum } }),
