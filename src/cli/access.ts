@@ -2,14 +2,16 @@ import { networkInterfaces } from 'node:os'
 import { MurmurError } from '../core/errors.ts'
 import { readSecret } from './secrets.ts'
 
-/** How others reach a server of a command. */
+/** Access to a command's HTTP server from elsewhere: its token, and its address for other machines. */
 
-/** Valid in a header, a cookie and an address, and too long to guess. */
+/** Matches a token that is valid in a header, a cookie and a URL, and too long to guess. */
 const TOKEN = /^[\w-]{32,128}$/
 
 /**
- * A token that outlives a restart, for scripts; not an argument, which every user of the machine can read.
- * @param variable of the environment @throws MurmurError `USAGE`
+ * Returns the access token that the user set in the environment, if any. Scripts need one that outlives a restart. It
+ * is not a command-line argument, because every user of the machine can read those.
+ * @param variable the name of the environment variable
+ * @throws MurmurError `USAGE`
  */
 export function ownToken(variable: string): string | undefined {
   const token = readSecret(variable)
@@ -21,8 +23,9 @@ export function ownToken(variable: string): string | undefined {
 }
 
 /**
- * The address for other machines, by this one's first IPv4 address in a network; undefined if it has none, or does not listen on all.
- * @param url for this machine
+ * Returns a server's URL for other machines, with this machine's first external IPv4 address. Returns undefined if
+ * there is none, or if the server does not listen on all interfaces.
+ * @param url the server's URL on this machine
  */
 export function remoteUrl(host: string, url: string): string | undefined {
   if (host !== '0.0.0.0' && host !== '::') return undefined

@@ -3,7 +3,10 @@ import { Option } from 'commander'
 import { fromUrl } from '../network/url-address.ts'
 import { address } from './arguments.ts'
 
-/** An option for a list of multiaddrs, URLs or `host:port` pairs. Commas separate them too, as a variable needs. */
+/**
+ * Returns an option for a list of multiaddrs, URLs or `host:port` pairs. Commas separate them too, so that one
+ * environment variable can hold several.
+ */
 export function addressOption(flags: string, description: string): Option {
   const option = new Option(flags, description)
   return option.argParser((text, before: string[] | undefined) => {
@@ -16,7 +19,7 @@ export function addressOption(flags: string, description: string): Option {
   })
 }
 
-/** Anything but a URL or `host:port` is left for the transport to check. */
+/** Converts a URL or `host:port` to a multiaddr. Anything else is left for the transport to check. */
 function toMultiaddr(text: string): string {
   if (!/^[^/]+:\d+$/.test(text)) return fromUrl(text)
   const { host = '', port } = address(text)

@@ -3,7 +3,7 @@ import { repeated } from './arguments.ts'
 import { addDashboardOption, type DashboardOption } from './dashboard-option.ts'
 import { addNetworkOptions, addPlaceOptions, type NetworkOptions, type PlaceOptions } from './network-options.ts'
 
-/** Options of a service that answers other peers, or asks them. */
+/** The options of a server that answers other peers' inference requests, or escalates its own to them. */
 export interface AnsweringOptions extends NetworkOptions, PlaceOptions, DashboardOption {
   share?: true
   larger?: string[]

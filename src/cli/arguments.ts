@@ -2,7 +2,10 @@ import { InvalidArgumentError } from 'commander'
 import type { PrivacyOptions } from '../compute/privacy/privacy-settings.ts'
 import { PEER_ID, PEER_NAME } from '../core/peer-name.ts'
 
-/** Parsers of option values. commander prefixes their messages with the option's name and the value. */
+/**
+ * Returns a parser of integers in a range. Like all parsers of option values in this file, it throws a message that
+ * commander prefixes with the option's name and the value.
+ */
 
 export function integer(least: number, greatest = Number.MAX_SAFE_INTEGER): (text: string) => number {
   return text => {
@@ -13,7 +16,7 @@ export function integer(least: number, greatest = Number.MAX_SAFE_INTEGER): (tex
   }
 }
 
-/** A short name: one to 64 letters, digits and `.`, `-`, `_`. */
+/** Parses a short name: one to 64 letters, digits and `.`, `-`, `_`. */
 export function label(text: string): string {
   if (/^[\p{L}\p{N}._-]{1,64}$/u.test(text)) return text
   throw new InvalidArgumentError('Expected one to 64 letters, digits, dots, hyphens or underscores.')
@@ -31,7 +34,7 @@ export function peerId(text: string): string {
 
 const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 }
 
-/** Seconds of "30m", "2h", "7d". */
+/** Parses a duration such as "30m", "2h" or "7d" into seconds. */
 export function duration(text: string): number {
   const [, value, unit] = /^(\d{1,6}) ?([smhd])$/.exec(text.trim()) ?? []
   const seconds = Number(value) * (SECONDS[unit ?? ''] ?? Number.NaN)
@@ -41,7 +44,7 @@ export function duration(text: string): number {
 
 const UNITS: Readonly<Record<string, number>> = { kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 }
 
-/** Bytes of "8GB", "500 MB". */
+/** Parses a size such as "8GB" or "500 MB" into bytes. */
 export function bytes(text: string): number {
   const [, value, unit] = /^(\d+(?:\.\d+)?) ?([kMGT]B)$/.exec(text.trim()) ?? []
   const size = Number(value) * (UNITS[unit ?? ''] ?? Number.NaN)
@@ -58,20 +61,20 @@ export function number(least: number, greatest = Number.POSITIVE_INFINITY): (tex
   }
 }
 
-/** Where to listen. */
+/** The host and port that a server listens on. */
 export interface Address {
   host?: string
   port?: number
 }
 
-/** "8080", "0.0.0.0:8080", "[::1]:8080" */
+/** Parses an address such as "8080", "0.0.0.0:8080" or "[::1]:8080". */
 export function address(text: string): Address {
   const [, host, port] = /^(?:([\w.-]+|\[[\da-f:.]+\]):)?(\d{1,5})$/i.exec(text.trim()) ?? []
   if (port !== undefined && Number(port) <= 65_535) return { host: host?.replace(/^\[|\]$/g, ''), port: Number(port) }
   throw new InvalidArgumentError('Expected a port such as 8080, or an address with one such as 0.0.0.0:8080.')
 }
 
-/** Layers of a model: "8-29", or "8" for one. */
+/** Parses a range of a model's layers, such as "8-29", or "8" for a single one. */
 export function layers(text: string): { first: number; count: number } {
   const [, first, last = first] = /^(\d{1,4})(?:-(\d{1,4}))?$/.exec(text.trim()) ?? []
   if (first !== undefined && Number(last) >= Number(first)) {
@@ -80,15 +83,18 @@ export function layers(text: string): { first: number; count: number } {
   throw new InvalidArgumentError('Expected the first and the last layer, such as 8-29.')
 }
 
-/** For options that can be given several times. */
+/** Collects the values of an option that can be given several times. */
 export const repeated = (text: string, before: readonly string[] = []): string[] => [...before, text]
 
-/** "1,1,0.5" */
+/** Returns a parser of lists of numbers, such as "1,1,0.5". */
 export function numbers(least: number, greatest: number): (text: string) => number[] {
   return text => text.split(',').map(number(least, greatest))
 }
 
-/** "epsilon=8,clip=0.1". Which names and values there may be is checked where they are used. */
+/**
+ * Parses settings of differential privacy, such as "epsilon=8,clip=0.1". Names and ranges are checked where they are
+ * used.
+ */
 export function privacy(text: string): PrivacyOptions {
   const pairs = text.split(',').map(pair => /^([a-z]+)=(\S+)$/.exec(pair.trim()) ?? [])
   const options = Object.fromEntries(pairs.map(([, name, value]) => [name, Number(value)]))
@@ -96,7 +102,10 @@ export function privacy(text: string): PrivacyOptions {
   throw new InvalidArgumentError('Expected settings such as epsilon=8 or epsilon=8,clip=0.1.')
 }
 
-/** commander would take a specification or an invitation after `--dashboard` for the optional port, as in `npm start -- run.yaml`. */
+/**
+ * Moves a specification or an invitation that directly follows `--dashboard`, `--web` or `--serve` to the end of the
+ * arguments. commander would otherwise take it for the optional port, as in `npm start -- run.yaml`.
+ */
 export function withOperandLast(args: readonly string[]): readonly string[] {
   const at = args.findIndex(
     (each, i) => /^--(dashboard|web|serve)$/.test(args[i - 1] ?? '') && /^(?!-)(\/.*|.*\.(ya?ml|json))$/i.test(each),

@@ -14,7 +14,10 @@ export interface BorrowOptions {
 export const EXPOSURE =
   'The hosts in --borrow get the activations of every prompt and answer, and can reconstruct the text from them'
 
-/** What `--borrow` asks for; undefined without it. */
+/**
+ * Returns the callback that offloads layers to the lenders of `--borrow` if the model does not fit in memory, or with
+ * `--borrow-always`. Returns undefined without `--borrow`. A lender is a machine that runs `murmur lend`.
+ */
 export function offloadOf(
   context: CommandContext,
   { borrow, borrowAlways }: BorrowOptions,
@@ -32,8 +35,8 @@ export function offloadOf(
 }
 
 /**
- * Reaches the peers of `--borrow`, until `resources` are disposed of.
- * @param room see `borrowBlocks`
+ * Borrows layers from one of the peers of `--borrow`, until `resources` are disposed of.
+ * @param room the number of sequences, and the tokens of each, that the lender must have room for
  * @throws MurmurError see `visit` and `borrowBlocks`
  */
 async function borrowLayers(

@@ -3,7 +3,7 @@ import type { Probes } from '../http/probes.ts'
 import { type Address, address, duration } from './arguments.ts'
 import type { Output } from './output.ts'
 
-/** Timers overflow after 24.8 days. */
+/** The longest --wait-timeout, in seconds. Timers overflow after 24.8 days. */
 const LONGEST_WAIT_S = 24 * 86_400
 
 export function healthOption(): Option {

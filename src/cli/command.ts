@@ -16,12 +16,12 @@ import { ROUND_VARIABLE } from './rounds/round-options.ts'
 export interface CommandContext {
   output: Output
   interrupt: Interrupt
-  /** Fires when the user asks the command to stop. */
+  /** The signal that fires when the user asks the command to stop. */
   signal: AbortSignal
   clock: Clock
   /** The options that the user has set, on the command line or in the environment. */
   given?: readonly Option[]
-  /** With --health. */
+  /** The health probes, to which a command adds what it runs. Present only with --health. */
   probes?: Pick<Probes, 'add'>
 }
 
@@ -44,10 +44,12 @@ export interface RunnerComponents {
   clock?: Clock
 }
 
-/** Without the built-in engine these are refused at once, before they download a model or start peers. */
+/**
+ * The commands that need the built-in engine. Without it they are refused before they download a model or start peers.
+ */
 const ENGINE_COMMANDS = ['chaos', 'demo', 'shrink']
 
-/** A missing Python is reported as early. */
+/** Fails before a command begins if it needs the built-in engine or Python, and that is missing. */
 async function requireBackend(command: Command, signal: AbortSignal): Promise<void> {
   const { backend, base, set, web } = command.opts()
   const name = command.name()
@@ -61,6 +63,7 @@ async function requireBackend(command: Command, signal: AbortSignal): Promise<vo
   await (await PythonWorker.start(signal)).close()
 }
 
+/** Returns the options that the user has set, on the command line or in the environment. */
 export function givenOptions(command: Command): Option[] {
   return command.options.filter(option => {
     const key = option.attributeName()
@@ -69,6 +72,10 @@ export function givenOptions(command: Command): Option[] {
   })
 }
 
+/**
+ * Returns the wrapper of all commands. Before a command's body runs, it listens for signals, checks the backend, serves
+ * --health, and downloads a model argument that names one on the Hub.
+ */
 export function runner({ output, interrupt: listen, clock = systemClock }: RunnerComponents): Runner {
   return run =>
     async (...received) => {
@@ -85,7 +92,7 @@ export function runner({ output, interrupt: listen, clock = systemClock }: Runne
           given: givenOptions(command),
         }
         const { health, stay } = command.opts()
-        // The process of a round has the arguments of `join --stay`, which serves the probes itself.
+        // `join --stay` starts a process with the same arguments for each round. Only the parent serves the probes.
         if (health && !(stay && process.env[ROUND_VARIABLE]))
           context.probes = await openProbes(context, health, resources)
         const args = [...command.processedArgs]
@@ -101,7 +108,7 @@ export function runner({ output, interrupt: listen, clock = systemClock }: Runne
 
 export interface CommandHelp {
   name: string
-  /** One line in the imperative: stands in the list of commands and on top of the command's own help. */
+  /** One line in the imperative, shown in the list of commands and at the top of the command's own help. */
   summary: string
   /** A paragraph that only `--help` shows. */
   description?: string
@@ -119,9 +126,9 @@ export function addCommand(parent: Command, { name, summary, description, exampl
 }
 
 /**
- * What to type instead of `murmur` in suggested commands, so that they run this program. The package `murmur` belongs to somebody
- * else, and npx fetches it where neither a clone nor an installed murmur-mesh has the command.
- * @param script the started file
+ * Returns what to type instead of `murmur` in suggested commands, so that they run this program. The package `murmur`
+ * belongs to somebody else, and npx fetches it where neither a clone nor an installed murmur-mesh has the command.
+ * @param script the file that this process was started with
  */
 export function commandName(environment: NodeJS.ProcessEnv = process.env, script = startedScript()): string {
   if (isWheel) return 'murmur'
@@ -131,7 +138,7 @@ export function commandName(environment: NodeJS.ProcessEnv = process.env, script
   return folders.some(folder => existsSync(join(folder, 'murmur'))) ? 'murmur' : `node ${relative('.', script)}`
 }
 
-/** Without links: in a clone, npx starts a link to it. */
+/** Returns the real path of the started script. In a clone, npx starts it through a symbolic link. */
 function startedScript(): string {
   return realpathSync(process.argv[1]!)
 }

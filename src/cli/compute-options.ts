@@ -5,7 +5,7 @@ import { type BackendChoice, backendChoices, type Precision, precisions } from '
 import type { ComputeInit } from '../compute/trainer/trainer-config.ts'
 import { bytes, integer } from './arguments.ts'
 
-/** Limit of --threads: with many more threads than cores, one step can take minutes. */
+/** The largest value of --threads. With many more threads than cores, one step can take minutes. */
 export const MOST_THREADS = 4 * availableParallelism()
 
 /** Options of every command that runs a model. */
@@ -15,7 +15,7 @@ export interface EngineOptions {
   strict?: boolean
 }
 
-/** Further options of commands that run its training graph. */
+/** The further options of commands that run a model's training graph. */
 export interface ComputeOptions extends EngineOptions {
   precision: Precision
   microBatches: number
@@ -36,7 +36,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
     .option('--strict', 'Fail instead of falling back to a slower backend when a model cannot be traced')
 }
 
-/** Option of every command that lets a model write. */
+/** Returns the --weights option of the commands that generate text. */
 export const weightsOption = () =>
   new Option(
     '--weights <format>',

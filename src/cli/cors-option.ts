@@ -5,7 +5,10 @@ export const corsOption = (): Option =>
     (text: string, before: readonly string[] = []) => [...before, originOf(text)],
   )
 
-/** As browsers send it. `URL.origin` would be "null" for the schemes of extensions and desktop apps. */
+/**
+ * Parses an origin into the form in which browsers send it. `URL.origin` would be "null" for the schemes of extensions
+ * and desktop apps.
+ */
 function originOf(text: string): string {
   if (text === '*') return text
   const url = URL.parse(text)

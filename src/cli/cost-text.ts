@@ -2,7 +2,10 @@ import type { DataUnit } from '../core/data-unit.ts'
 import type { Cost } from '../core/telemetry.ts'
 import { formatRough } from './format.ts'
 
-/** "per token: 0.120 ms of CPU, 78.1 bytes sent, 0.00360 J (rapl)". Totals where no token is its own, as on a later pipeline stage. */
+/**
+ * Formats a cost, such as "per token: 0.120 ms of CPU, 78.1 bytes sent, 0.00360 J (rapl)". A peer without tokens of its
+ * own, such as the host of a later pipeline stage, gets totals instead.
+ */
 export function costText(
   { cpuSeconds, cpuSecondsPerToken, bytesPerToken, energy }: Cost,
   unit: DataUnit = 'token',

@@ -6,7 +6,7 @@ import type { OwnDashboard } from './dashboard/own-dashboard.ts'
 
 /** Options of commands that can serve the dashboard while they train. */
 export interface DashboardOption {
-  /** A port; true for the default port. */
+  /** The dashboard's port, or true for the default port. */
   dashboard?: number | true
   dashboardHost: string
 }

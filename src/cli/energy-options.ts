@@ -15,7 +15,10 @@ export const wattsOption = (): Option =>
     "This machine's power draw under full load, to estimate energy where no sensor is readable",
   ).argParser(number(0.1, 100_000))
 
-/** For commands that train in their own process: another program's loop can be neither measured nor held back. */
+/**
+ * Adds the options that limit and measure energy use. They are only for commands that train in their own process,
+ * because another program's loop can be neither measured nor held back.
+ */
 export function addEnergyOptions(command: Command): Command {
   return command
     .option('--hours <ranges>', 'Pause outside these hours of local time, such as 22-7 or 12:30-13:30,18-24', hours)

@@ -3,7 +3,7 @@ import { type EscalationMode, escalationModes } from '../serve/escalation/escala
 import { number } from './arguments.ts'
 import { addRuleOptions, type RedactionOptions } from './redaction-options.ts'
 
-/** When a service with `--larger` asks other peers, and what they see. */
+/** The options that say when a server with `--larger` passes a request to a larger remote model, and what that sees. */
 export interface EscalationOptions extends RedactionOptions {
   /** @default 'auto' */
   escalate?: EscalationMode

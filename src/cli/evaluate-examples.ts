@@ -17,7 +17,10 @@ import { defaultWeights, openScorer, type ScorerOptions } from './open-scorer.ts
 import { timeLeft } from './progress/time-left.ts'
 import { showTokenising } from './progress/tokenising.ts'
 
-/** Answers in a batch. In 4 bits each needs its own copy of the adapter. Fewer than `least` are faster one by one. */
+/**
+ * The limits on the number of answers generated in one batch. With int4 weights each answer needs its own copy of the
+ * adapter. Fewer than `least` are faster one by one.
+ */
 const BATCH = { most: 64, int4: 8, least: 4 }
 
 export type Examples = Pick<ExampleSet, 'sizes' | 'at'>
@@ -25,14 +28,17 @@ export type Examples = Pick<ExampleSet, 'sizes' | 'at'>
 export interface ExampleFiles {
   found: TextFiles
   settings: TextInput['settings']
-  /** Of the examples to measure. @default all */
+  /** The hashes of the examples to measure. @default all */
   hashes?: number[]
 }
 
 export interface AnswerOptions extends ScorerOptions {
-  /** Most answers to generate for chrF. @default `MOST_GENERATED` if they are long, else none */
+  /**
+   * The largest number of answers to generate and score with chrF.
+   * @default `MOST_GENERATED` if they are long, else none
+   */
   answers?: number | undefined
-  /** Answers to generate in any case. @default 0 */
+  /** The number of answers to generate for display, whether or not they are scored. @default 0 */
   show?: number | undefined
 }
 
@@ -44,7 +50,7 @@ interface AnswerChoice {
 
 export interface MeasuredExamples extends ExampleScore {
   metrics: ExampleScore['metrics'] & ReturnType<typeof answerMetrics>
-  /** Answers behind `chrF` and `ended`. */
+  /** The number of generated answers on which the metrics `chrF` and `ended` are based. */
   generated: number | undefined
   weights: string
 }
@@ -67,7 +73,10 @@ export async function evaluateExamples(
   }
 }
 
-/** The caller closes them. @throws MurmurError see `ExampleSet.open` */
+/**
+ * Opens files of examples, tokenised for a model. The caller closes the set.
+ * @throws MurmurError see `ExampleSet.open`
+ */
 export async function openExamples(
   { output, signal }: CommandContext,
   model: AnyModel,
@@ -85,7 +94,10 @@ export async function openExamples(
   })
 }
 
-/** At random, because files are often sorted, but always the same ones. */
+/**
+ * Chooses the examples whose answers are generated: at random, because files are often sorted, but always the same
+ * ones.
+ */
 export function chooseAnswers(model: AnyModel, set: Examples, { answers, show = 0 }: AnswerOptions): AnswerChoice {
   const order = random(0).shuffle([...set.sizes.keys()])
   const isLong = hasLongAnswers(
@@ -96,7 +108,10 @@ export function chooseAnswers(model: AnyModel, set: Examples, { answers, show = 
   return { samples: order.slice(0, Math.max(scored, show)), isScored: scored > 0 }
 }
 
-/** @throws MurmurError see `openScorer` */
+/**
+ * Measures a model's loss and metrics on a set of examples, and shows the progress.
+ * @throws MurmurError see `openScorer`
+ */
 export async function measureExamples(
   command: CommandContext,
   model: AnyModel,
@@ -128,7 +143,10 @@ export async function measureExamples(
   return { ...score, metrics, generated: isScored ? samples.length : undefined, weights }
 }
 
-/** A model with a shorter context skips some examples, and drops the last turns of others. */
+/**
+ * Returns those of the `wanted` examples that every set holds with the same number of answers, and a view of them in
+ * each set. Sets differ because a model with a shorter context skips some examples, and drops the last turns of others.
+ */
 export function commonExamples(
   sets: readonly ExampleSet[],
   wanted: readonly number[],

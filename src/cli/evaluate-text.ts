@@ -17,11 +17,11 @@ interface EvaluateTextOptions extends ComputeOptions, Pick<ScorerOptions, 'weigh
 
 /** How well a model predicts a text. */
 interface TextEvaluation {
-  /** Mean, in nats per token. */
+  /** The mean loss, in nats per token. */
   loss: number
   tokens: number
   bytesPerToken: number
-  /** The format in which the model was held. */
+  /** The precision of the weights during the measurement. */
   weights: string
 }
 
@@ -39,7 +39,10 @@ export async function evaluatePretrained(
   return await textLoss(context, model, { ...options, threads })
 }
 
-/** Of any language model, held as `openScorer` holds it. @throws MurmurError see `heldOutText` */
+/**
+ * Measures any language model's loss on a text, at the precision that `openScorer` chooses.
+ * @throws MurmurError see `heldOutText`
+ */
 export async function textLoss(
   context: CommandContext,
   model: AnyModel & { path: string },
@@ -59,7 +62,7 @@ export async function textLoss(
   }
 }
 
-/** The same in float32. */
+/** Measures the loss on a text with a model that is wholly loaded in float32. */
 async function evaluateText(
   model: LanguageModel & { path: string },
   options: EvaluateTextOptions,
@@ -85,7 +88,10 @@ function sizesOf(
   return { tokens, bytesPerToken: bytes / tokens }
 }
 
-/** @throws MurmurError `USAGE` for options that concern the training graph: without one they would have no effect */
+/**
+ * Refuses the options that concern the training graph, which is not built for a pretrained model.
+ * @throws MurmurError `USAGE`
+ */
 function requireFollowed({ backend, precision, memory }: ComputeOptions): void {
   const refuse = (expected: string, got: string) => {
     const message = `Expected ${expected} for a pretrained model, got ${got}`

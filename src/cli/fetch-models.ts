@@ -2,14 +2,16 @@ import type { RunOrigin } from '../run/model-files/own-models.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import type { FetchingContext } from './progress/fetching.ts'
 
-/** `findModel` with its progress on the terminal. */
+/**
+ * Returns a model's local path, after downloading it if necessary. This is `findModel` with progress on the terminal.
+ */
 export async function modelPath(context: FetchingContext, model: string): Promise<string> {
   const { findModel } = await import('../run/model-files/find-model.ts')
   const { showFetching } = await import('./progress/fetching.ts')
   return await showFetching(context, init => findModel(model, init))
 }
 
-/** `fetchOwnModels` with its progress on the terminal. */
+/** Fetches the models that a specification names. This is `fetchOwnModels` with progress on the terminal. */
 export async function fetchModels(
   context: FetchingContext,
   given: RunSpecification,

@@ -1,6 +1,9 @@
 import type { FetchShards } from '../run/checkpoint/shard-source.ts'
 
-/** Reaches a swarm without joining it. Loads libp2p, which most commands that use a checkpoint do without. */
+/**
+ * Fetches the shards that a checkpoint lacks from a swarm, without joining it. libp2p is imported only then, because
+ * most commands that use a checkpoint do without it.
+ */
 export const fetchShards: FetchShards = async (invitation, wanted, signal) => {
   const [{ visit }, swarm] = await Promise.all([
     import('../peer/observe.ts'),

@@ -4,18 +4,16 @@ import { score } from '../browser/format.ts'
 import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { metricTitle } from '../dashboard/page/figures.ts'
 
-/** Values as text for people. */
-
 export function formatBytes(bytes: number): string {
   return prettyBytes(bytes)
 }
 
-/** The two greatest units: "1m 5s". */
+/** Formats a duration in its two largest units, such as "1m 5s". */
 export function formatDuration(ms: number): string {
   return prettyMilliseconds(Math.round(ms), { unitCount: 2, secondsDecimalDigits: ms < 10_000 ? 1 : 0 })
 }
 
-/** 950, 12.3k, 4.56M */
+/** Formats a count briefly, such as "950", "12.3k" or "4.56M". */
 export function formatCount(value: number): string {
   if (!Number.isFinite(value)) return String(value)
   if (Math.abs(value) < 1000) return String(Math.round(value))
@@ -24,7 +22,7 @@ export function formatCount(value: number): string {
   return `${scaled.toPrecision(3)}${unit}`
 }
 
-/** Three significant digits, and no exponent for large values: 0.0123, 1230 */
+/** Formats a number with three significant digits, and without an exponent for large values: "0.0123", "1230". */
 export function formatRough(value: number): string {
   return Math.abs(value) < 999.5 ? value.toPrecision(3) : String(Number(value.toPrecision(3)))
 }
@@ -33,7 +31,7 @@ export function formatLoss(loss: number): string {
   return loss.toFixed(4)
 }
 
-/** ", accuracy 0.9123": continues a loss; empty without metrics. */
+/** Formats metrics so that they can follow a loss, such as ", accuracy 0.9123". The text is empty without metrics. */
 export function formatMetrics(metrics: Readonly<Record<string, number>> = {}, ofTokens = false): string {
   return Object.entries(metrics)
     .map(([name, value]) => `, ${metricTitle(name, ofTokens)} ${score(value)}`)
@@ -44,17 +42,17 @@ export function formatPercent(fraction: number): string {
   return `${Math.round(fraction * 100)}%`
 }
 
-/** The end of a peer id; all Ed25519 ids begin alike. */
+/** Shortens a peer id to its end, because all Ed25519 ids begin alike. */
 export function shortPeer(peer: string): string {
   return peer.length > 12 ? `…${peer.slice(-6)}` : peer
 }
 
-/** A tokenizer in a few words, the same on every machine. */
+/** Describes a tokenizer in a few words that are the same on every machine. */
 export function describeTokenizer(tokenizer: TokenizerConfig): string {
   return tokenizer.kind === 'file' ? `${tokenizer.file}, SHA-256 ${tokenizer.sha256}` : tokenizer.kind
 }
 
-/** "12:51" in the reader's time zone, with the date if that is not today's. */
+/** Formats a time as "12:51" in the reader's time zone, with the date if that is not today's. */
 export function formatMoment(time: number, now: number): string {
   const [date, clock] = localParts(time)
   return date === localParts(now)[0] ? clock : `${clock} on ${date}`

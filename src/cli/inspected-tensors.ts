@@ -5,11 +5,14 @@ export interface TensorInspection {
   name: string
   shape: readonly number[]
   parameters: number
-  /** Root mean square of its values. */
+  /** The root mean square of the tensor's values. */
   rms: number
 }
 
-/** @param parameters of all tensors, one after the other */
+/**
+ * Returns the size and magnitude of each tensor, for `murmur inspect`.
+ * @param parameters the values of all tensors, one after the other
+ */
 export function inspectTensors(
   tensors: readonly { name: string; shape: readonly number[] }[],
   parameters: Float32Array,

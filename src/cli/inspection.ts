@@ -61,13 +61,13 @@ interface RecordsInspection {
   tokens: number
   loss: number | undefined
   validationLoss: { first: number; last: number; best: number } | undefined
-  /** Of the last evaluation. */
+  /** The metrics of the last evaluation. */
   metrics: Readonly<Record<string, number>> | undefined
   tokensPerSecond: number | undefined
   trainingShare: number | undefined
   exchanges: ExchangeCounts
   staleness: StalenessQuantiles
-  /** Of other stages or slices of the model. */
+  /** The calls between this peer and the other stages or slices of the model. */
   calls: PeerSummary['calls']
   bytesSent: number
   bytesReceived: number
@@ -76,7 +76,10 @@ interface RecordsInspection {
   damagedLines: number
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID`, `SPECIFICATION_INVALID`, `STORAGE_FAILED`, `USAGE` */
+/**
+ * Reads a run directory or a single checkpoint for `murmur inspect`.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `SPECIFICATION_INVALID`, `STORAGE_FAILED`, `USAGE`
+ */
 export async function inspectPath(path: string, output: Output, signal: AbortSignal): Promise<Inspection> {
   const paths = runPaths(path)
   if (await isDirectory(paths.checkpoints)) return await inspectRun(paths, output, signal)
@@ -106,7 +109,7 @@ function inspectCheckpoint(path: string, state: CheckpointState): CheckpointInsp
   return { path, run, step, tokens, parameters: parameters.length, optimizer: Object.keys(optimizer), hosts, tensors }
 }
 
-/** Undefined without records. */
+/** Summarizes a peer's event log. Returns undefined if the log is missing or empty. */
 async function inspectRecords(path: string, signal: AbortSignal): Promise<RecordsInspection | undefined> {
   if (!(await exists(path))) return undefined
   const reader = readEvents(path, signal)
@@ -149,7 +152,7 @@ async function exists(path: string): Promise<boolean> {
   )
 }
 
-/** The inspection as text. Pure. */
+/** Formats an inspection as text, without side effects. */
 export function renderInspection(inspection: Inspection, withTensors: boolean): string {
   const { path, run, specification, checkpoint, records } = inspection
   const sections = [

@@ -8,7 +8,7 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
  */
 const DUPLICATE_MS = 150
 
-/** The part of `process` that delivers signals. */
+/** The methods of `process` that deliver signals. */
 interface SignalSource {
   on(signal: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown
   off(signal: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown
@@ -16,7 +16,7 @@ interface SignalSource {
 
 export interface InterruptComponents {
   source: SignalSource
-  /** Milliseconds; never runs backwards. */
+  /** Returns the time in milliseconds, which never runs backwards. */
   now(): number
   /** Prints what the first signal does. */
   print(line: string): void
@@ -41,7 +41,9 @@ export class Interrupt {
     return this.#controller.signal
   }
 
-  /** Says what a graceful stop does: "finishing the current exchange, then writing a checkpoint". */
+  /**
+   * Sets the text that the first signal prints, such as "finishing the current exchange, then writing a checkpoint".
+   */
   describeStop(what: string): void {
     this.#description = what
   }

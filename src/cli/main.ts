@@ -15,10 +15,13 @@ import { createProgram } from './program.ts'
  */
 const LINGER_MS = 100
 
-/** By then a command has loaded its modules. Once a flag of V8 has changed, it rejects all cached code, including Node's own. */
+/**
+ * The milliseconds after which a command has loaded its modules, so that a flag of V8 may be changed. After such a
+ * change V8 rejects all cached code, including Node's own.
+ */
 const LOADED_MS = 20_000
 
-/** A live view hides the cursor. */
+/** The escape sequence that shows the cursor again, which a live view hides. */
 const SHOW_CURSOR = '\u001b[?25h'
 
 /** Runs the command that this process was started with and sets its exit code. */
@@ -54,7 +57,10 @@ export async function main(): Promise<void> {
   process.exit()
 }
 
-/** See `Child.interrupt`. Node keeps messages until there is a listener, so one sent during the start is not lost. */
+/**
+ * Treats a parent's `Child.interrupt` messages as signals. Node queues messages until there is a listener, so one sent
+ * during the start is not lost.
+ */
 function receiveInterrupts(): void {
   process.on('message', (message: { interrupt?: unknown } | null) => {
     const signal = message?.interrupt
@@ -110,14 +116,20 @@ function brokenPipe({ closed }: Output): boolean {
   return closed.aborted && (closed.reason as NodeJS.ErrnoException).code === 'EPIPE'
 }
 
-/** A result that did not reach stdout is a failure, for example on a full disk. */
+/**
+ * Returns the exit code of a command that has succeeded. It has failed after all if its result did not reach stdout,
+ * for example on a full disk.
+ */
 function checkWritten(output: Output): number {
   if (!output.closed.aborted) return SUCCESS
   const { message } = output.closed.reason as Error
   return report(new MurmurError({ code: 'STORAGE_FAILED', message: `Could not write to stdout: ${message}` }), output)
 }
 
-/** Reads a flag before the arguments are parsed, because parse errors are reported as it asks. */
+/**
+ * Whether the arguments hold a flag. This is needed before they are parsed, because --json and --quiet also apply to
+ * parse errors.
+ */
 function hasFlag(args: readonly string[], flag: string): boolean {
   const end = args.indexOf('--')
   return args.slice(0, end < 0 ? args.length : end).includes(flag)

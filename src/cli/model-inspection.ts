@@ -3,18 +3,21 @@ import { openForeignModel } from '../pretrained/foreign-model.ts'
 import { inspectTensors, type TensorInspection, tensorLines } from './inspected-tensors.ts'
 import { pairs } from './table.ts'
 
-/** What `murmur inspect` prints of a model from elsewhere. */
+/** What `murmur inspect` prints of a pretrained model. */
 export interface ModelInspection {
   path: string
   model: ModelConfig
   vocabulary: number
-  /** Texts of the tokens that end a text. */
+  /** The end-of-text tokens, decoded. */
   ends: readonly string[]
   parameters: number
   tensors: readonly TensorInspection[]
 }
 
-/** Undefined for what was trained here. @throws MurmurError see `openForeignModel` */
+/**
+ * Inspects a pretrained model. Returns undefined for a run directory or a checkpoint.
+ * @throws MurmurError see `openForeignModel`
+ */
 export async function inspectModel(path: string): Promise<ModelInspection | undefined> {
   const opened = await openForeignModel(path)
   if (!opened) return undefined
@@ -29,14 +32,14 @@ export async function inspectModel(path: string): Promise<ModelInspection | unde
   }
 }
 
-/** Its kind and settings. */
+/** Describes a model by its kind and settings, in one line. */
 export function describeModel({ kind, ...settings }: ModelConfig): string {
   const described = Object.entries(settings).filter(([key, value]) => key !== 'router' && String(value) !== '')
   const shown = (value: unknown) => (typeof value === 'object' ? JSON.stringify(value) : String(value))
   return [kind, ...described.map(([key, value]) => `${key} ${shown(value)}`)].join(', ')
 }
 
-/** Pure. */
+/** Formats a model's inspection as text, without side effects. */
 export function renderModel(inspection: ModelInspection, withTensors: boolean): string {
   const { path, model, vocabulary, ends, parameters, tensors } = inspection
   const lines = pairs([

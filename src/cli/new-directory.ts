@@ -3,7 +3,10 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
 
-/** Makes a directory for the records of a command. @throws MurmurError `USAGE` if it is there already, `STORAGE_FAILED` */
+/**
+ * Creates a directory for the records of a command.
+ * @throws MurmurError `USAGE` if it is there already, `STORAGE_FAILED`
+ */
 export async function newDirectory(path: string): Promise<string> {
   try {
     await mkdir(join(path, '..'), { recursive: true })
@@ -17,7 +20,10 @@ export async function newDirectory(path: string): Promise<string> {
   }
 }
 
-/** For a directory that is to be written as a whole later. @throws MurmurError `USAGE` */
+/**
+ * Refuses a path that exists. Use it for a directory that will be written as a whole later.
+ * @throws MurmurError `USAGE`
+ */
 export function requireNew(path: string): void {
   if (existsSync(path)) throw taken(path)
 }

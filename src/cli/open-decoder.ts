@@ -6,8 +6,8 @@ import type { LanguageModel } from '../pretrained/language-model.ts'
 
 /**
  * Opens a model for measuring its loss.
- * @param context longest sequence, in tokens
- * @throws MurmurError `USAGE` for one that the decoder does not compute
+ * @param context the longest sequence, in tokens
+ * @throws MurmurError `USAGE` for a model that the decoder cannot compute
  */
 export async function openDecoder(
   { settings, model, memory }: LanguageModel,

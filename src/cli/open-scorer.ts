@@ -11,10 +11,16 @@ import { showFetching } from './progress/fetching.ts'
 
 export type ScorerOptions = Pick<GeneratorInit, 'backend' | 'threads' | 'strict' | 'weights'> & BorrowOptions
 
-/** Parameters that take 1 GB as float32. The limit does not depend on the machine, so that sites can compare their scores. */
+/**
+ * The most parameters with which a model is scored in float32 by default: 1 GB. The limit does not depend on the
+ * machine, so that sites can compare their scores.
+ */
 const MOST_EXACT = 250e6
 
-/** Opens a model for `evaluate`: a small one exactly, a larger one as `generate` holds it. @throws MurmurError see `generatorOf` */
+/**
+ * Opens a model for `evaluate`: by default a small one in exact float32, and a larger one quantized as for `generate`.
+ * @throws MurmurError see `generatorOf`
+ */
 export async function openScorer(
   command: CommandContext,
   model: AnyModel,

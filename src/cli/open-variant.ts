@@ -15,15 +15,20 @@ import { formatRough } from './format.ts'
 import { timeModel } from './time-model.ts'
 import type { WriterOptions } from './writer-options.ts'
 
-/** Where a family's variant is chosen, and for how many tokens there must be room. */
+/** The options that choose a variant of a family, and the number of tokens that it needs room for. */
 export interface VariantInit extends Pick<WriterOptions, 'variant' | 'latency' | 'weights' | 'threads'> {
-  /** @param context the family's */
+  /**
+   * Returns the number of tokens that the KV cache must hold.
+   * @param context the context length of the family's models
+   */
   tokens(context: number): number
 }
 
 /**
- * The file of the variant that suits this device, said in one line; any other path as it is.
- * @throws MurmurError `USAGE` if none fits, or an option is for families alone; see `readFamily` and `variantPath`
+ * Returns the file of the variant that suits this device, and prints the choice. A family is the folder that
+ * `murmur shrink` writes, with pruned variants of one model. Any other path is returned as it is.
+ * @throws MurmurError `USAGE` if no variant fits, or an option applies only to families; see `readFamily` and
+ * `variantPath`
  */
 export async function openVariant(
   { output, signal }: CommandContext,

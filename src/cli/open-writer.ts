@@ -10,13 +10,13 @@ import { showFetching } from './progress/fetching.ts'
 import type { WriterOptions } from './writer-options.ts'
 
 interface WriterRoom extends Pick<OpenGeneratorInit, 'context' | 'sequences'> {
-  /** That will be written and read. @default as many as there is room for */
+  /** The number of tokens in the prompt and the answer together. @default as many as there is room for */
   tokens?: number
 }
 
 /**
- * Opens a model, of a family the variant that fits, and its generator as a command's options say, until `resources` are
- * disposed of.
+ * Opens a model and its text generator as a command's options say, until `resources` are disposed of. From a family of
+ * pruned models, it opens the variant that fits.
  * @throws MurmurError see `openVariant`, `borrowLayers` and `openGeneratingModel`
  */
 export async function openWriter(

@@ -31,14 +31,17 @@ type FailureData = Omit<ErrorData, 'code'> & { code: ErrorCode | 'UNEXPECTED' }
 
 interface Screen {
   draw(lines: (columns: number, rows: number) => readonly string[]): void
-  /** Ends the redrawing and keeps the last picture. */
+  /** Ends the redrawing, and leaves the last picture on the screen. */
   done(): void
 }
 
-/** The one place that writes to stdout and stderr: results to the first, everything else to the second. Output to a closed stream is dropped. */
+/**
+ * The one place that writes to stdout and stderr: results to the first, everything else to the second. Output to a
+ * closed stream is dropped.
+ */
 export class Output {
   readonly json: boolean
-  /** For results. Plain unless stdout is a terminal that shows colours. */
+  /** Styles the text of results. It leaves the text plain unless stdout is a terminal that shows colours. */
   readonly paint: Paint
   /** Fires with the system's error when stdout is closed: `EPIPE` if its reader has exited, as `head` does. */
   readonly closed: AbortSignal
@@ -52,7 +55,7 @@ export class Output {
   constructor({ stdout, stderr, env }: OutputComponents, init: OutputInit = {}) {
     const closed = new AbortController()
     stdout.on('error', error => closed.abort(error))
-    stderr.on('error', () => {}) // stderr is the last place to report to
+    stderr.on('error', () => {}) // a failure of stderr cannot be reported anywhere
     this.closed = closed.signal
     this.json = init.json ?? false
     this.#quiet = init.quiet ?? false
@@ -72,7 +75,7 @@ export class Output {
     this.#write(this.#stdout, `${this.json ? JSON.stringify(value) : text()}\n`)
   }
 
-  /** Prints a part of a growing text result. Resolves when stdout accepts more. */
+  /** Prints the next piece of a growing text result. Resolves when stdout accepts more. */
   async stream(text: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
     if (!this.#stdout.write(this.#stdout.isTTY ? withoutControls(text) : text))
@@ -119,7 +122,8 @@ export class Output {
       ...view,
       write: event => {
         view.write(event)
-        // The live view has room for the start of its last warning only.
+        // The live view has room only for the start of its last warning, so these two kinds are also printed in full,
+        // once.
         if (
           event.type !== 'warning' ||
           !['data-skipped', 'privacy-noise'].includes(event.reason) ||
@@ -140,7 +144,7 @@ export class Output {
     return this.#live(liveTask)
   }
 
-  /** A result redrawn in place on stdout; undefined if stdout is no terminal. */
+  /** Opens a screen on which a result is redrawn in place on stdout. Returns undefined if stdout is no terminal. */
   async screen(): Promise<Screen | undefined> {
     const stream = this.#stdout
     if (!stream.isTTY || this.#env.TERM === 'dumb') return undefined
@@ -183,12 +187,12 @@ export class Output {
   }
 }
 
-/** Generated text must not control the terminal: replaces control characters except newline and tab. */
+/** Replaces control characters except newline and tab, because generated text must not control the terminal. */
 export function withoutControls(text: string): string {
   return text.replace(/[^\P{Cc}\n\t]/gu, '\ufffd')
 }
 
-/** Messages of native libraries can have several lines; an error is printed in one. */
+/** Joins a message's lines. Messages of native libraries can have several, and an error is printed in one. */
 function oneLine(text: string): string {
   return withoutControls(text.trim().replaceAll(/\s*\n\s*/g, ' '))
 }

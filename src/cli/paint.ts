@@ -18,13 +18,15 @@ export const plainPaint: Paint = text => text
 export const colorPaint: Paint = (text, style) =>
   style === 'plain' || text === '' ? text : styleText(formats[style], text, { validateStream: false })
 
-/** The part of a terminal stream that describes its colours. */
+/** The members of a terminal stream that describe its colours. */
 export interface ColorStream {
   isTTY?: boolean
   hasColors?(count: number, env: object): boolean
 }
 
-/** Colours on a terminal that supports them, unless NO_COLOR (no-color.org) is set. */
+/**
+ * Returns a `Paint` that colours text if the stream is a terminal with colours, unless NO_COLOR (no-color.org) is set.
+ */
 export function paintFor(stream: ColorStream, env: Readonly<Record<string, string | undefined>>): Paint {
   if (env.NO_COLOR || !stream.isTTY) return plainPaint
   return stream.hasColors?.(16, env) ? colorPaint : plainPaint

@@ -8,12 +8,14 @@ export const PRETRAINED = 'Hugging Face Hub name (owner/name[@revision][:file.gg
 /** A command receives this argument as a local path: a Hub model is downloaded before the command runs. */
 export class ModelArgument extends Argument {}
 
-/** What continues text. */
+/** Returns the argument that names a language model. */
 export function languageModelArgument(name = '<model>'): Argument {
   return new ModelArgument(name, `Run directory, checkpoint, ${PRETRAINED}`)
 }
 
-/** One of those, or several sizes of one. */
+/**
+ * Returns the argument that names a model to generate with, which may also be an adapter or a family of pruned models.
+ */
 export function writingModelArgument(name = '<model>'): Argument {
   return new ModelArgument(
     name,
@@ -43,7 +45,7 @@ export function modelOption(): Option {
   return new Option('--model <file>', "Custom model's file on this machine (default: what your run.yaml names)")
 }
 
-/** For checkpoints of a model with experts. */
+/** Returns --expert, which chooses among the experts of a checkpoint. */
 export function expertOption(): Option {
   return new Option(
     '--expert <name>',

@@ -5,12 +5,15 @@ import type { Health, Probed } from '../http/probes.ts'
 /** A peer has stalled when a step takes this long, and this many times as long as its slowest one so far. */
 const STALL = { ms: 600_000, times: 10 }
 
-/** A training peer's health, from its events. A trainer that crashes ends the process; this notices one that hangs. */
+/**
+ * Derives a training peer's health from its events, for the probes of --health. A trainer that crashes ends the
+ * process; this notices one that hangs.
+ */
 export class PeerHealth implements Probed {
   readonly #clock: Pick<Clock, 'now'>
   #state: StateEvent['state'] = 'starting'
   #progressAt = 0
-  /** Undefined until the first step, which may take any time. */
+  /** The duration of the slowest step so far. It is undefined until the first step, which may take any time. */
   #slowestMs: number | undefined
 
   constructor(clock: Pick<Clock, 'now'>) {

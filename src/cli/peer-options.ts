@@ -30,7 +30,7 @@ export interface TrainingOptions extends ComputeOptions, EnergyOptions, Redactio
 
 /** Further options of commands whose peer joins a swarm. */
 export interface PeerOptions extends TrainingOptions, NetworkOptions {
-  /** False with `join --no-train`. */
+  /** Whether the peer trains; false with `join --no-train`. */
   train?: boolean
   linger?: number
   moments?: StartInit['moments']
@@ -92,7 +92,7 @@ export function addPeerOptions(command: Command): Command {
     .option('--own-text', "Train this peer's expert on all of its text, bypassing the router")
 }
 
-/** The options of a peer that do not depend on what trains its model. */
+/** Adds the options of a peer that do not depend on what trains its model. */
 export function addSwarmOptions(command: Command): Command {
   return addNetworkOptions(command)
     .option(
@@ -123,10 +123,15 @@ export function addSwarmOptions(command: Command): Command {
     .addOption(failOnInterruptOption())
 }
 
-/** The default directory where one command runs on many nodes, which often share a file system. */
+/**
+ * Appends the host's name to a default directory. When one command runs on many nodes, they often share a file system.
+ */
 export const directoryOfHost = (directory: string): string => `${directory}-${hostname()}`
 
-/** A flag reaches the peer under its own name, so that none can be forgotten here. Only those that change name or form are listed. */
+/**
+ * Converts a command's options into a peer's settings. Each flag is passed on under its own name, so that none can be
+ * forgotten here; only those that change name or form are listed.
+ */
 export function trainingInit<Options extends TrainingOptions>(
   options: Options,
   defaultDirectory: string,
@@ -135,7 +140,10 @@ export function trainingInit<Options extends TrainingOptions>(
   return { ...options, directory, compute: computeInit(options), model: model && resolve(model) }
 }
 
-/** @param webSockets accepts browsers */
+/**
+ * Converts a command's options into the settings of a peer that joins a swarm.
+ * @param webSockets the gate through which browsers connect, with --web
+ */
 export function peerInit(
   options: PeerOptions,
   defaultDirectory: string,

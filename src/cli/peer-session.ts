@@ -153,7 +153,7 @@ export async function showPeer(
   if (options?.failOnInterrupt) signal.throwIfAborted()
   await resources.disposeAsync()
   if (summary?.checkpoint && where) await checkAfterTraining(context, where, { ...compute, backend })
-  // In a first round, training until the budget ends is what its user planned.
+  // Spending the whole privacy budget is an error only in later rounds. In the first, it is what the user planned.
   if (summary?.warnings.reasons['privacy-spent'] && (where?.specification.round ?? 1) > 1) {
     const message = `This site's privacy budget ran out after ${stepsDone(summary)} steps of this round. A larger epsilon allows more; \`rounds\` in --privacy spreads it`
     throw new MurmurError({ code: 'PRIVACY_SPENT', message })
@@ -169,7 +169,7 @@ async function requireUnredacted({ directory }: Listening): Promise<void> {
 
 function invitationText({ specification, directory }: Listening, invitation: string): string {
   if (hasSecretAccess()) return `The invitation is in ${runPaths(directory).invitations}`
-  // A placeholder: at a joiner, the file's name is another peer's text.
+  // The command shows a placeholder for the rule's file, because at a joiner its name is text from another peer.
   const hasRule = specification.averaging.algorithm === 'module'
   const { secure } = runFeatures(specification)
   const keywords = [
@@ -192,7 +192,10 @@ function enrolmentText({ specification, directory, standing }: Listening): strin
   return `${said}\n  ${commandName()} join '${standing}' --stay${runFeatures(specification).secure ? ' --secure' : ''}${script}`
 }
 
-/** From now on browsers join with this peer's own invitation. @returns the link; undefined if that is for this peer alone */
+/**
+ * Lets browsers join with this peer's own invitation.
+ * @returns the page's link, or undefined if the invitation is for this peer alone
+ */
 async function admitPages(
   context: CommandContext,
   page: OwnPage,
@@ -212,7 +215,7 @@ async function admitPages(
   return page.admit({ invitation: { peer, name, admission }, text, holds })
 }
 
-/** A resumed peer that had finished before takes no step; its checkpoint has the count. */
+/** Returns the steps made. A resumed peer that had already finished makes none, so its checkpoint has the count. */
 function stepsDone({ step, checkpoint }: PeerSummary): number {
   return Math.max(step, checkpoint?.step ?? 0)
 }
@@ -297,7 +300,9 @@ function bestText({ best, report }: PeerSummary, { model }: RunSpecification, di
 }
 
 /**
- * An interrupted run may have been measured only once. The first loss after resuming or joining late is not the run's starting loss.
+ * Formats the change of the validation loss, or only the last loss if there is no true starting value. An interrupted
+ * run may have been measured only once, and the first loss after resuming or joining late is not the run's starting
+ * loss.
  * @param before the starting loss that the report shows
  */
 function validationText({ first, last }: NonNullable<PeerSummary['validation']>, before = first.loss): string {
@@ -306,7 +311,10 @@ function validationText({ first, last }: NonNullable<PeerSummary['validation']>,
     : `${formatLoss(first.loss)} -> ${formatLoss(last.loss)}`
 }
 
-/** "800 of 800 steps, 410k tokens", "1588 steps, 702k tokens; the swarm trained on 1.51M of 1.50M" */
+/**
+ * Says how much was trained, such as "800 of 800 steps, 410k tokens" or "1588 steps, 702k tokens; the swarm trained on
+ * 1.51M of 1.50M".
+ */
 function lengthText(summary: PeerSummary, specification: RunSpecification): string {
   const { steps, tokens } = lengthFor(summary, specification)
   const made = stepsDone(summary)

@@ -34,7 +34,10 @@ import { type RedactionOptions, redactionOf } from './redaction-options.ts'
 import type { LeadOptions } from './rounds/round-options.ts'
 import { isNextRound, overridesOf, type SettingOptions } from './setting-options.ts'
 
-/** Does the slow work that comes before a run has an id, with its progress on the terminal: downloads, and counting examples for `epochs`. */
+/**
+ * Does the slow work that comes before a run has an id, with its progress on the terminal: downloads, and counting
+ * examples for `epochs`.
+ */
 export async function prepareRun(
   context: CommandContext,
   given: RunSpecification,
@@ -53,6 +56,7 @@ export async function prepareRun(
   return { identified, files }
 }
 
+/** Finds the data and the tokenizer that this site trains with: those named now, or else those of its last start. */
 async function ownFiles(
   context: CommandContext,
   given: RunSpecification,
@@ -87,7 +91,7 @@ export type StartOptions = SettingOptions &
   Pick<LeadOptions, 'trial'> &
   Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'rule' | 'weights' | 'privacy'>
 
-/** The command line's settings, on top of those that a PEFT adapter in --weights implies. */
+/** Returns the command line's settings, on top of those that a PEFT adapter in --weights implies. */
 async function runOverrides(
   context: CommandContext,
   path: string | undefined,
@@ -102,7 +106,10 @@ async function runOverrides(
   return [...implied.map(([key, value]) => ({ key, value: JSON.stringify(value), from, isPreset: true })), ...given]
 }
 
-/** Shared by `start`, `train` and `invite`, so that all arrive at the same run id, key and directory. */
+/**
+ * Builds a run's specification from run.yaml and the flags, and finds this site's files. `start`, `train` and `invite`
+ * share it, so that all arrive at the same run id, key and directory.
+ */
 export async function prepareStart(
   context: CommandContext,
   given: string | undefined,
@@ -150,13 +157,18 @@ export async function prepareStart(
   return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey, nextRound } }
 }
 
-/** Undefined for anything but a checkpoint. What is wrong with the weights is reported when they are opened. */
+/** Returns the base model of the checkpoint in --weights, or undefined for anything but a checkpoint. */
 async function baseOfWeights(weights: string | undefined): Promise<RunSpecification['base']> {
+  // What is wrong with the weights is reported later, when the peer opens them.
   const opened = weights === undefined ? undefined : await openCheckpoint(weights, () => {}).catch(() => undefined)
   return opened?.specification.base
 }
 
-/** Inherited settings pin their base and its tokenizer by hash. Where `--base` names another, those are found anew. */
+/**
+ * Clears the hashes with which inherited settings pin their base and its tokenizer, if `--base` names another model.
+ * They are then computed anew.
+ * @param inherited the path of the run.yaml that the settings come from
+ */
 async function withNamedBase(run: RunSpecification, inherited: string): Promise<RunSpecification> {
   const before = (await readRunSpecification(runPaths(dirname(inherited))))?.base
   const { base, model, data } = run
@@ -170,7 +182,10 @@ async function withNamedBase(run: RunSpecification, inherited: string): Promise<
   }
 }
 
-/** The run.yaml of the round that `--round next` resumes, or else of the directory's current model. */
+/**
+ * Returns the path of the run.yaml that `--round next` inherits: that of an unfinished round which it resumes, or else
+ * that of the directory's current model.
+ */
 async function inheritedSettings(directory: string, { trial }: StartOptions): Promise<string | undefined> {
   await completeReplacement(directory)
   const present = await readRound(directory)
@@ -180,7 +195,7 @@ async function inheritedSettings(directory: string, { trial }: StartOptions): Pr
   return source && runPaths(source.directory).specification
 }
 
-/** What the site called itself in its last session. Release 0.6.0 stored its `--name` nowhere else. */
+/** Returns the site's name in its last session, from the event log. Release 0.6.0 stored `--name` nowhere else. */
 export async function lastName(directory: string): Promise<string | undefined> {
   const { events } = runPaths(directory)
   let name: string | undefined

@@ -43,7 +43,7 @@ export interface ProgramComponents {
   output: Output
 }
 
-/** The command line: every command adds itself. Nothing heavy is imported before a command runs. */
+/** Builds the command line, to which every command adds itself. Nothing heavy is imported before a command runs. */
 export function createProgram({ run: runner, output }: ProgramComponents): Command {
   const run = withLocalData(runner)
   const program = new Command('murmur')

@@ -1,16 +1,16 @@
 import { encode } from 'uqr'
 
-/** Cells of white around the code, without which many cameras do not find it. */
+/** The width of the white border in cells. Without a border, many cameras do not find the code. */
 const BORDER = 2
 
-/** Black on white whatever the terminal's own colours are. */
+/** The escape sequence for black on white, whatever the terminal's own colours are. */
 const COLORS = '\u001b[38;5;16;48;5;231m'
 const RESET = '\u001b[0m'
 
-/** Two rows of cells in one line of text: the upper half of a character, and the lower. */
+/** The characters that show two rows of cells in one line of text, one in the upper half and one in the lower. */
 const HALVES = [' ', '▄', '▀', '█'] as const
 
-/** A text as a QR code, in lines for a terminal with colours. */
+/** Draws a text as a QR code, in lines for a terminal with colours. */
 export function qrCode(text: string): string[] {
   const { data, size } = encode(text, { border: BORDER })
   return Array.from({ length: Math.ceil(size / 2) }, (_, line) => {

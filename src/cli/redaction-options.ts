@@ -29,7 +29,11 @@ export function addRedactionOptions(command: Command): Command {
   return addRuleOptions(command)
 }
 
-/** Undefined if the user chose nothing. Faulty files are refused before a run remembers them. @throws MurmurError see `readRules` */
+/**
+ * Returns the redaction of personal details that the options ask for, or undefined if the user chose nothing. Faulty
+ * files of names or rules are refused here, before a run remembers them.
+ * @throws MurmurError see `readRules`
+ */
 export async function redactionOf({
   redact,
   redactNames,

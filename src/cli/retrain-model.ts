@@ -11,33 +11,33 @@ import { parseSpecification } from '../run/specification/parse.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 
 export interface RetrainInit extends TrainInPlaceInit {
-  /** GGUF file of the model to learn from: the whole one, where some of it was removed. */
+  /** The GGUF file of the model to learn from. For a pruned model, that is the original. */
   teacher: string
   steps: number
-  /** What to learn on, as `data` in run.yaml. @default the text that ships with murmur */
+  /** The data to train on, written as `data` in run.yaml. @default the text that ships with murmur */
   data?: object | undefined
 }
 
 export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum' | 'reading'> {
   /** The run directory. An interrupted run continues there. */
   directory: string
-  /** Threads of an operation. @default the machine's cores, shared with its other peers */
+  /** The number of compute threads. @default the machine's cores, shared with its other peers */
   threads?: number | undefined
-  /** Where others can take part. @default trains alone */
+  /** The network on which other peers can join the training. @default trains alone */
   network?: NetworkInit | undefined
   /** Called once others can join, with an invitation for them. */
   onInvitation?(invitation: string): void
   onResume?(step: number): void
   onWarning?(message: string): void
-  /** @param loss of a batch against the teacher's predictions, in nats per token */
+  /** Called after each step. @param loss the batch's loss against the teacher's predictions, in nats per token */
   onProgress(step: number, loss: number): void
 }
 
-/** Tokens of a sequence at most, and sequences of a step. */
+/** The most tokens in a sequence, and the number of sequences in a step. */
 const [CONTEXT, BATCH] = [128, 4]
-/** A tenth of what suits random parameters, over the width. */
+/** The learning rate times the model's width. It is a tenth of what suits random parameters. */
 const RATE_BY_WIDTH = 0.1
-/** Joiners have to fetch the teacher first. */
+/** The seconds to wait for other peers. It is long, because joiners have to fetch the teacher first. */
 const QUORUM_SECONDS = 1800
 
 /**
@@ -48,7 +48,7 @@ export async function retrainModel(model: LanguageModel, init: RetrainInit, sign
   await trainInPlace(model, specificationOf(model, init), init, signal)
 }
 
-/** The same in a run of the caller's own. */
+/** Trains a model in a run that the caller specifies, and replaces its parameters with the result. */
 export async function trainInPlace(
   model: LanguageModel,
   specification: RunSpecification,
@@ -101,7 +101,10 @@ function specificationOf({ settings, model }: LanguageModel, init: RetrainInit):
   )
 }
 
-/** A sequence may be shorter, and some embeddings stand for no token: what the run has of a tensor is then its beginning. */
+/**
+ * Offers a model's parameters as a run's first weights. The run takes only the beginning of some tensors, because its
+ * context may be shorter, and some embeddings stand for no token.
+ */
 const weightsOf = ({ name, memory }: LanguageModel): FirstWeights => ({
   path: name,
   async read(layout, into) {

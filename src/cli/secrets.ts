@@ -11,7 +11,7 @@ export function readSecret(variable: string, env: NodeJS.ProcessEnv = process.en
   const { [variable]: value, [`${variable}_FILE`]: path } = env
   if (value && path) throw usage(`Expected either ${variable} or ${variable}_FILE, got both`)
   const secret = (path ? readSecretFile(variable, path) : value)?.trim()
-  // Most likely a failed substitution. Ignoring it would give each node a random key.
+  // An empty secret is most likely a failed substitution. Ignoring it would give each node a random key.
   if (secret === '') throw usage(path ? `${variable}_FILE: ${path} is empty` : `${variable} is set, but empty`)
   return secret
 }
@@ -24,12 +24,17 @@ function readSecretFile(variable: string, path: string): string {
   }
 }
 
-/** The first one, if the file is a run directory's invitations.txt. */
+/**
+ * Returns the invitation in MURMUR_INVITATION or its file. Of a run directory's invitations.txt, it takes the first.
+ */
 export function invitationFromEnvironment(env: NodeJS.ProcessEnv = process.env): string | undefined {
   return readSecret('MURMUR_INVITATION', env)?.replace(/(#.*)\n\/[\s\S]*/, '$1')
 }
 
-/** Whoever keeps these out of `ps` wants no invitation in a scheduler's logs either. */
+/**
+ * Whether the run's key or invitation comes from the environment. A user who hides these from `ps` wants no invitation
+ * printed to a scheduler's logs either.
+ */
 export function hasSecretAccess(): boolean {
   return Object.keys(process.env).some(name => /^MURMUR_(RUN_KEY|INVITATION)(_FILE)?$/.test(name))
 }

@@ -7,9 +7,9 @@ import { corsOption } from './cors-option.ts'
 import { SERVE_PORT } from './serve/serve-port.ts'
 import type { SharingPeer } from './serve/serve-trained.ts'
 
-/** The option of commands whose peer can answer questions while it trains. */
+/** The options of commands whose peer can answer inference requests while it trains. */
 export interface ServeOption {
-  /** True for the default port of this machine. */
+  /** The address to serve on, or true for the default port on this machine. */
   serve?: Address | true
   share?: true
   cors?: string[]
@@ -26,7 +26,10 @@ export function addServeOption(command: Command): Command {
     .addOption(corsOption())
 }
 
-/** Serves the model that this command's peer trains until `resources` are disposed of, and prints its address. @returns that; undefined without --serve */
+/**
+ * Serves the model that this command's peer trains until `resources` are disposed of, and prints its URL.
+ * @returns the URL, or undefined without --serve
+ */
 export async function serveTrained(
   context: CommandContext,
   { serve, share, cors }: ServeOption,

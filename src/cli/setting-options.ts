@@ -61,6 +61,7 @@ export function addSettingOptions(command: Command): Command {
     )
 }
 
+/** Converts the options into overrides of run.yaml's keys. A later override has priority over an earlier one. */
 export function overridesOf({
   set = [],
   base,
@@ -75,7 +76,7 @@ export function overridesOf({
   round,
   secure,
 }: SettingOptions): Override[] {
-  // `--set` may name another algorithm, but cannot turn the masks off.
+  // The order lets `--set` name another algorithm than `--secure` does, but not turn secure aggregation off.
   const [algorithm, masks] = Object.entries(secure ? SECURE_SETTINGS : {}).map(
     ([key, value]): Override => ({ key, value: String(value), from: '--secure' }),
   )

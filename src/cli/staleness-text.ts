@@ -5,7 +5,10 @@ import { formatDuration, formatPercent } from './format.ts'
 
 const STEPS = ['Every step flushes the pipeline', 'Gradients are one step stale, with predicted weights'] as const
 
-/** Whether the steps of a run in stages flush, and why. @param measured what decides under `staleness: auto` */
+/**
+ * Says whether a run with pipeline stages flushes the pipeline in every step or uses stale gradients, and why.
+ * @param measured the timing of the links, which decides under `staleness: auto`
+ */
 export function stalenessText(run: RunSpecification, measured?: Omit<PipelineEvent, 'type'>): string {
   const { staleness } = stageSettings(run)
   if (staleness === 'auto') {

@@ -7,9 +7,12 @@ import { stepsOfEpochs } from '../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { formatPercent } from './format.ts'
 
-// Lines that a peer prints before it trains, where its run is not simply a new one on all of the data.
+// Notes that a peer prints before it trains, for example that it resumes a run or uses only some of the data.
 
-/** @param hasPeers whether others can join this run */
+/**
+ * Says which earlier run or round this one starts from, and what has changed.
+ * @param hasPeers whether others can join this run
+ */
 export function continuationText(
   { run, step, changes, round, from, earlier, hasOtherBase }: Continuation,
   hasPeers: boolean,
@@ -33,7 +36,7 @@ export function resumeText(step: number, { steps }: Pick<RunSpecification, 'step
   return `Resuming from step ${step}${steps === undefined ? '' : ` of ${steps}`}`
 }
 
-/** How much of the data the peer trains on; undefined if that is all but the validation set. */
+/** Says how much of the data the peer trains on. Returns undefined if that is all but the validation set. */
 export function shareText(
   { partition, dataShare }: Pick<TrainingStart, 'partition' | 'dataShare'>,
   { data: { kind, partitions, validation } }: Pick<RunSpecification, 'data'>,
@@ -55,7 +58,10 @@ export function exposureText(
   return `The hosts of the other ${kind}s receive this site's activations and gradients, from which they can recover its text, answers included. Train only with hosts that may read it`
 }
 
-/** All peers make the same number of steps, so each has its own number of epochs. */
+/**
+ * Says how many epochs of this peer's data a fine-tuning's steps are. All peers make the same number of steps, so each
+ * has its own number of epochs.
+ */
 export function epochsText(
   { trainer, resumedStep }: Pick<TrainingStart, 'trainer' | 'resumedStep'>,
   { base, steps, sites, parent, round }: RunSpecification,
@@ -63,7 +69,7 @@ export function epochsText(
   const { epochSteps } = trainer.description
   if (!base || !steps || !epochSteps) return undefined
   const text = `${steps} steps are ${Number((steps / epochSteps).toPrecision(2))} epochs of this peer's data`
-  // Earlier releases kept no hash of the data, so an edited file may have passed for a longer run.
+  // Earlier releases stored no hash of the data, so a run on an edited file may have been taken for a longer run.
   if (parent && !round && resumedStep)
     return `${text}, but ${resumedStep} were made before; if the data is new, --round 2 at the founder makes all of them on it`
   if (
@@ -75,7 +81,7 @@ export function epochsText(
   return steps >= epochSteps ? text : `${text}; a run with --steps ${Math.ceil(epochSteps)} would cover all of it`
 }
 
-/** The algorithm may follow from the model's size or from privacy, so the user has not always named it. */
+/** Names the averaging algorithm. It may follow from the model's size or from privacy, so the user may not know it. */
 export function averagingText({ averaging }: Pick<RunSpecification, 'averaging'>): string {
   const isSecure = 'secure' in averaging && averaging.secure
   return `Averaging algorithm: ${averaging.algorithm}${isSecure ? ', with secure aggregation' : ''}`

@@ -16,6 +16,7 @@ import { readEvents } from '../run/records/read-events.ts'
 import { namesText } from '../run/records/result-text.ts'
 import type { CommandContext } from './command.ts'
 
+/** Runs `murmur stop`: signs the organizer's order to end the run, and says who has heard it. */
 export async function stopRun({ output, signal }: CommandContext, directory: string): Promise<void> {
   const told = await orderEnd(directory, signal)
   const round = (await readRunSpecification(runPaths(directory)))?.round ?? 1
@@ -24,6 +25,7 @@ export async function stopRun({ output, signal }: CommandContext, directory: str
   output.line(`To train longer, repeat the start command with --round ${round + 1} once it has ended.`)
 }
 
+/** Runs `murmur rollback`: orders all sites back to the checkpoint `to`, or to the best model. */
 export async function rollBack({ output, signal }: CommandContext, directory: string, to?: string): Promise<void> {
   const order = await orderRollback(directory, to, signal)
   output.result(order, () => `Ordered all sites back to the model of step ${order.step}, from ${order.path}`)
@@ -35,6 +37,7 @@ export async function rollBack({ output, signal }: CommandContext, directory: st
   output.line(`To undo this, repeat the command with --to ${join(directory, 'own-model')}`)
 }
 
+/** Runs `murmur reset`: orders a lost stage, slice or expert to be trained from the beginning. */
 export async function resetShard({ output, signal }: CommandContext, directory: string, shard: string): Promise<void> {
   const told = await orderReset(directory, shard, signal)
   output.result(
@@ -45,7 +48,10 @@ export async function resetShard({ output, signal }: CommandContext, directory: 
   output.line(`If no peer is waiting to take it, start one with --host ${shard}.`)
 }
 
-/** @param text a site's name or id, or an invitation or its serial */
+/**
+ * Revokes a site or an invitation, also for later rounds, and returns the lines to print.
+ * @param text a site's name or id, or an invitation or its serial
+ */
 export async function revoke(
   directory: string,
   text: string,
@@ -63,6 +69,7 @@ export async function revoke(
   return { revoked: who, told, lines }
 }
 
+/** Runs `murmur leave`: withdraws this site from its run for good, and an enrolled site from all later rounds. */
 export async function leave(
   { output, signal }: CommandContext,
   directory: string,
@@ -90,7 +97,11 @@ function toldText(told: Told): string {
   return `Told ${told === 1 ? '1 member, which passes' : `${told} members, which pass`} it on.`
 }
 
-/** @returns its id; undefined for the serial of an invitation @throws MurmurError `USAGE` */
+/**
+ * Looks up a site by its name, among those that the directory has recorded.
+ * @returns the site's peer id, or undefined if `text` is the serial of an invitation
+ * @throws MurmurError `USAGE`
+ */
 async function siteNamed(directory: string, text: string): Promise<string | undefined> {
   const absent = [...(await readEarlierSites(runPaths(directory))), ...(await readEnrolledSites(runPaths(directory)))]
   const names = new Map(absent.map(({ peer, name }) => [peer, name]))
@@ -111,7 +122,7 @@ async function siteNamed(directory: string, text: string): Promise<string | unde
     refuse(`Several sites are called ${text}: expected one of ${namesText(found.map(({ full }) => ({ name: full })))}`)
   if (found[0])
     return found[0].peer === self ? refuse(`${text} is this directory's own site: use \`murmur leave\``) : found[0].peer
-  // Asked last, because the default name of a site in a container looks the same.
+  // A serial is recognized last, because the default name of a site in a container looks the same.
   if (/^[0-9a-f]{12}$/.test(text)) return undefined
   const known = namesText(all.filter(({ peer }) => peer !== self)) || 'no other site'
   return refuse(

@@ -1,6 +1,6 @@
 import { pad, printable, textWidth } from './progress/line.ts'
 
-/** Rows of aligned columns, each as wide as its widest cell. Numbers align to the right. */
+/** Lays out rows in aligned columns, each as wide as its widest cell. Numbers align to the right. */
 export function table(titles: readonly string[], rows: readonly (readonly (string | number)[])[]): string[] {
   const texts = rows.map(row => row.map(cell => printable(String(cell))))
   const widths = titles.map((title, i) => Math.max(textWidth(title), ...texts.map(row => textWidth(row[i] ?? ''))))
@@ -13,7 +13,7 @@ export function table(titles: readonly string[], rows: readonly (readonly (strin
   return [line(titles), ...texts.map(line)]
 }
 
-/** A table with as many columns, from the left, as fit into `room`. Always keeps the first two. */
+/** Lays out a table with as many columns, from the left, as fit into the width `room`, but at least the first two. */
 export function tableWithin(
   room: number,
   titles: readonly string[],
@@ -28,7 +28,7 @@ export function tableWithin(
   )
 }
 
-/** Names and values, one pair per line. Omits undefined values. */
+/** Lays out names and values, one pair per line. Omits undefined values. */
 export function pairs(entries: readonly (readonly [name: string, value: string | undefined])[]): string[] {
   const present = entries.filter(([, value]) => value !== undefined)
   const width = Math.max(...present.map(([name]) => name.length))

@@ -6,10 +6,13 @@ import type { PartsInit } from '../pretrained/blocks/block-parts.ts'
 import { describeDivisible } from '../pretrained/blocks/divisible-model.ts'
 import { decoderParts } from '../pretrained/blocks/model-parts.ts'
 
-/** Longest sequence that is measured. */
+/** The longest sequence that is timed, in tokens. */
 const CONTEXT = 64
 
-/** Milliseconds per token of a GGUF file on this device, as it is now. It is read part by part, as for an answer: whole, it might not fit. */
+/**
+ * Measures the milliseconds per token of a GGUF file on this device, under its present load. The model is read part by
+ * part, as for generation, because it might not fit in memory as a whole.
+ */
 export async function timeModel(
   path: string,
   init: Pick<PartsInit, 'weights' | 'threads'>,

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-/** The release of this program. */
+/** Returns the release number of this program. */
 export function version(): string {
   const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8')
   return (JSON.parse(manifest) as { version: string }).version
@@ -11,7 +11,7 @@ export function version(): string {
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
-/** The commit of this program's source, with `+` if files have changed since; undefined outside a clone. */
+/** Returns the commit of this program's source, with `+` if files have changed since, or undefined outside a clone. */
 export async function sourceCommit(): Promise<string | undefined> {
   const git = async (...args: string[]) => (await promisify(execFile)('git', ['-C', ROOT, ...args])).stdout.trim()
   try {
@@ -20,6 +20,7 @@ export async function sourceCommit(): Promise<string | undefined> {
     const commit = await git('rev-parse', '--short=12', 'HEAD')
     return (await git('status', '--porcelain', '--untracked-files=no', '--', 'src')) === '' ? commit : `${commit}+`
   } catch {
+    // Git is not installed, or this is no repository.
     return undefined
   }
 }

@@ -8,11 +8,11 @@ import { PAGE_PORT } from './web/page-port.ts'
 
 /** The option of commands whose peer browsers can join. */
 export interface WebOption {
-  /** True for the default port, in reach of whoever reaches the peer. */
+  /** The page's address, or true for the default port, reachable from wherever the peer is. */
   web?: Address | true
 }
 
-/** And of those with text. */
+/** The further option of commands whose peer can give its training text to browsers. */
 export interface SharedTextOption extends WebOption {
   shareText?: true
 }
@@ -32,7 +32,10 @@ export function addSharedTextOption(command: Command): Command {
   )
 }
 
-/** Serves the page until `resources` are disposed of. Undefined without --web. @throws MurmurError `USAGE`; see `openPage` */
+/**
+ * Serves the page through which browsers join, until `resources` are disposed of. Returns undefined without --web.
+ * @throws MurmurError `USAGE`; see `openPage`
+ */
 export async function serveWeb(
   context: CommandContext,
   { web, shareText, listen, announce = [] }: SharedTextOption & Pick<NetworkOptions, 'listen' | 'announce'>,
@@ -47,7 +50,7 @@ export async function serveWeb(
   return await openPage(context, { host, port, announced: announce }, resources)
 }
 
-/** Who reaches the peer also reaches the page. */
+/** Returns the address to serve the page on: loopback if the peer listens only there, and else all interfaces. */
 function reachOf(listen: readonly string[]): string {
   return listen.every(each => /^\/(ip4\/127\.|ip6\/::1\/)/.test(each)) ? '127.0.0.1' : '0.0.0.0'
 }

@@ -15,7 +15,10 @@ export interface GenerateOptions extends WriterOptions {
   seed: number
 }
 
-/** Prints a text that a model continues, as it is written. @throws MurmurError see `openWriter` */
+/**
+ * Runs `murmur generate`: prints a model's continuation of the prompt while it is generated.
+ * @throws MurmurError see `openWriter`
+ */
 export async function writeText(context: CommandContext, path: string, options: GenerateOptions): Promise<void> {
   const { output, signal } = context
   const { prompt, chat, tokens: count, temperature, topK, topP, seed } = options

@@ -5,7 +5,7 @@ import type { BorrowOptions } from './borrow-layers.ts'
 import { addEngineOptions, type EngineOptions, weightsOption } from './compute-options.ts'
 import { dataOption, expertOption, fromOption, modelOption, noExpertOption } from './path-options.ts'
 
-/** Options of the commands that let a model write. */
+/** The options of the commands that generate text. */
 export interface WriterOptions extends EngineOptions, BorrowOptions {
   weights?: WeightFormat
   data?: string[]
