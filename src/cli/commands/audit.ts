@@ -3,7 +3,7 @@ import type { AuditEntry } from '../../run/audit/verify-audit.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatCount } from '../format.ts'
 
-/** `murmur audit <what>`. */
+/** Adds `murmur audit`, with its subcommands `verify` and `show`. */
 export function addAudit(program: Command, run: Runner): void {
   const audit = program
     .command('audit')

@@ -13,7 +13,7 @@ import { MOST_THREADS, weightsOption } from '../compute-options.ts'
 import { formatBytes, formatCount, formatPercent } from '../format.ts'
 import { table } from '../table.ts'
 
-/** `murmur bench <what>`: each benchmark is a subcommand. */
+/** Adds `murmur bench`, with a subcommand for each benchmark. */
 export function addBench(program: Command, run: Runner): void {
   const bench = program
     .command('bench')

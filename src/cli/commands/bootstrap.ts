@@ -78,7 +78,7 @@ async function bootstrap(context: CommandContext, options: BootstrapOptions): Pr
     page?.admit({ invitation: { peer: node.id, name: peerNameOf(hostname()) } })
     node.watch(({ peer, connected }) => {
       const peers = node.connected().length
-      // A failed write also ends a node whose parent process has died.
+      // If the parent process has died, this write to stdout fails, which ends the node.
       if (output.json) output.result({ peer, connected, peers }, () => '')
       else output.line(`${shortPeer(peer)} ${connected ? 'connected' : 'disconnected'}, ${formatCount(peers)} in total`)
     })

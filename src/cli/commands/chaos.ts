@@ -74,7 +74,7 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   })
 }
 
-/** For the last faults to end, and their peers to come back. */
+/** The seconds that a run with --finish goes on for, so that the last faults end and their peers come back. */
 const CALM_SECONDS = 60
 
 const ENDLESS = 1_000_000_000
@@ -86,7 +86,7 @@ const setting = (key: string, value: string | number): Override => ({
   isPreset: true,
 })
 
-/** A model so small that many peers share a few cores. */
+/** The settings of a model so small that many peers can share a few cores. */
 const TINY = [
   setting('model.layers', 2),
   setting('model.width', 32),

@@ -10,7 +10,10 @@ import { fetchModels } from '../fetch-models.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
 import { PAGE_PORT } from '../web/page-port.ts'
 
-/** Under two minutes on two cores. In that time, two layers learn more than the default four. */
+/**
+ * The default size of the demo, which takes under two minutes on two cores. In that time, two layers learn more than
+ * the usual four.
+ */
 const STEPS = 400
 const LAYERS = 2
 const PEERS = 4
@@ -23,7 +26,7 @@ interface DemoOptions extends DashboardOption, SettingOptions {
   peers?: number
   averaging: boolean
   comparison: boolean
-  /** A port; true for the default port. */
+  /** The port of the page for browsers, or true for the default port. */
   web?: number | true
   directory?: string
 }
@@ -110,7 +113,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
     throw new MurmurError({ code: 'USAGE', message })
   }
   const onDropped = (message: string): void => context.output.warn(message)
-  // Only the hosts of one part divide the data among themselves.
+  // Only the hosts of the same stage, slice or expert divide the data among themselves.
   const overrides = withPartitions(Math.ceil(peers / (parts?.length ?? 1)))
   const { specification: written, model, rule } = await loadSpecification(path, { overrides, onDropped })
   const given = locateFiles(written, { path, overrides }, context.output)
@@ -140,12 +143,15 @@ function imageSetting([images, labels = images, ...more]: readonly string[]): Ov
   return { key: 'data', value: JSON.stringify({ kind: 'images', images, labels }), from: '--data' }
 }
 
-/** For a run without run.yaml: with tokens of several letters the model writes words after so few steps. */
+/**
+ * Returns the settings of a demo without run.yaml. They include a tokenizer, because with tokens of several letters the
+ * model writes words even after so few steps.
+ */
 function standardSettings(asked: readonly Override[], stages?: number): Override[] {
   const shapesModel = asked.some(({ key }) => /^(model|stages|shards)\b/.test(key))
   const tokenizer = { file: relative('.', shippedTokenizer) }
   return [
-    // A pipeline's step takes longer, for its many calls.
+    // A pipeline gets half the steps, because its many calls make each step longer.
     { key: 'steps', value: `${stages ? STEPS / 2 : STEPS}`, from: 'murmur demo' },
     ...(shapesModel ? [] : [{ key: 'model.layers', value: `${stages ?? LAYERS}`, from: 'murmur demo' }]),
     { key: 'data.tokenizer', value: JSON.stringify(tokenizer), from: 'murmur demo', isPreset: true },

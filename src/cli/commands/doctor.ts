@@ -68,7 +68,9 @@ async function checkMachine(context: CommandContext, { verify }: { verify?: bool
   requireOk(steps, 'Verification failed')
 }
 
-/** Markdown. It leaves out the network's findings, which name addresses. */
+/**
+ * Formats findings as Markdown for a hardware report. The network's findings are left out, because they name addresses.
+ */
 function hardwareReport(findings: readonly Finding[]): string {
   const lines = findings
     .filter(({ status }) => status !== 'missing')
@@ -90,7 +92,7 @@ const marks: Record<Finding['status'], { mark: string; style: Style }> = {
   problem: { mark: 'problem', style: 'bad' },
 }
 
-/** One line per finding, and its remedy on the next. */
+/** Formats one line per finding, with its remedy on the next. */
 function render(findings: readonly Finding[], paint: Paint): string {
   return findings
     .flatMap(({ name, status, found, remedy }) => {

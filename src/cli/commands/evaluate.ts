@@ -40,7 +40,7 @@ interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   expert?: boolean
 }
 
-/** Examples whose answers are shown by default. */
+/** The number of examples whose answers are shown by default. */
 const SHOWN = { terminal: 5, page: 50 }
 
 export function addEvaluate(program: Command, run: Runner): void {
@@ -130,7 +130,10 @@ async function explainStages(path: string, error: unknown): Promise<never> {
   return await (await import('../lend/staged-run.ts')).adviseBorrowing(path)(error)
 }
 
-/** Answers come from one expert, which other commands let the user choose. */
+/**
+ * Rethrows an error, with other advice if it asks for --expert. Answers come from one expert, which only other commands
+ * let the user choose.
+ */
 function refuseExperts(error: unknown): never {
   if (!isErrorCode(error, 'USAGE') || error.details.needs !== 'expert') throw error
   const message = `${error.details.path} has sequence-routed experts, which cannot be compared or scored on answers. To measure the experts of several peers as one model, run \`murmur evaluate <run> --from <other runs>\``
@@ -205,7 +208,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
     for (const warning of trainer.description.dataWarnings ?? []) output.warn(warning)
     requireParameters(opened, trainer.layout)
     await trainer.adopt(state.parameters, state.step)
-    // A trainer's new expert changes nothing, so a checkpoint without one is measured as it is.
+    // A new trainer's pinned expert has no effect yet, so a checkpoint without one is measured as it is.
     if (held.expert) await trainer.expert?.write({ parameters: held.expert, optimizer: {}, optimizerAge: 0 })
     const { step, loss, metrics, tokens } = await trainer.evaluate()
     signal.throwIfAborted()
@@ -227,7 +230,11 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   }
 }
 
-/** @returns false if the user names no files of examples */
+/**
+ * Measures a model on whole files of examples, and prints the result. Without named files, it takes the run's held-out
+ * examples if an option needs the decoder.
+ * @returns false if there are no such examples, so that the caller measures in another way
+ */
 async function reportExamples(
   context: CommandContext,
   options: EvaluateOptions,
@@ -256,22 +263,22 @@ async function reportExamples(
 
 interface Evaluation {
   checkpoint: string
-  /** Of a checkpoint. */
+  /** The checkpoint's step; absent for a pretrained model. */
   step?: number
   loss: number
   metrics: Readonly<Record<string, number>>
   tokens: number
-  /** Of a file that was measured whole. */
+  /** The number of examples, if files of them were measured whole. */
   examples?: number
   skipped?: number
   /** Sequence-routed experts that the model lacks, and their share of the validation text. */
   missingExperts?: string[] | undefined
   skippedShare?: number | undefined
-  /** Answers behind `chrF` and `ended`. */
+  /** The number of generated answers on which the metrics `chrF` and `ended` are based. */
   generated?: number | undefined
   bytesPerToken: number | undefined
   isText: boolean
-  /** The format in which the model was held, unless a trainer measured it. */
+  /** The precision of the weights during the measurement; absent if a trainer measured the model. */
   weights?: string
 }
 
@@ -323,7 +330,10 @@ function generatedText({ chrF = 0, ended = 0, exactMatch = 0 }: Evaluation['metr
   return `chrF ${chrF.toFixed(1)}${exact}; ${Math.round(ended * generated)} of ${generated} generated answers end`
 }
 
-/** For a model with experts: all of them if they can be fetched, else those of the checkpoint. */
+/**
+ * Adds the experts that `from` can supply to a checkpoint, and names those still missing. A model without routed
+ * experts is returned as it is.
+ */
 async function expertsOf(
   opened: OpenedCheckpoint,
   from: string[] | undefined,

@@ -12,7 +12,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { setOption } from '../setting-options.ts'
 import { sourceCommit, version } from '../version.ts'
 
-/** Named in the terminal. The report has all. */
+/** The most figures that are named in the terminal. The report has all. */
 const MOST_FIGURES = 4
 
 interface ExperimentOptions {
@@ -80,7 +80,7 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const place = options.directory ?? join('runs', 'experiments', plan.name.replaceAll(/[^\w.-]+/g, '-'))
   const versions = { commit: await sourceCommit(), murmur: version() }
   const openRunner = await realRunner(plan, options, clock)
-  // A report of its own: what takes real time is not to be compared with what takes virtual time.
+  // Real processes get a report of their own, because real time must not be compared with virtual time.
   const directory = options.real && !plan.fidelity && !plan.command ? join(place, 'real') : place
   const timeLabel = openRunner ? 'time' : undefined
   const arms = new Set(plan.treatments.map(({ arm }) => arm)).size
@@ -160,7 +160,10 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   )
 }
 
-/** Undefined for an experiment in virtual time. @throws MurmurError `USAGE` if real processes cannot run it */
+/**
+ * Returns what runs an experiment's cells as real processes, or undefined for an experiment in virtual time.
+ * @throws MurmurError `USAGE` if real processes cannot run it
+ */
 async function realRunner(
   plan: Experiment,
   { real }: ExperimentOptions,
@@ -186,7 +189,7 @@ function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`
 }
 
-/** A record without its samples. */
+/** Returns a cell's record with only its last sample. */
 function summaryOf({ samples, ...record }: { samples: readonly unknown[] }): object {
   return { ...record, last: samples.at(-1) }
 }

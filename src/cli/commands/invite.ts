@@ -88,7 +88,7 @@ async function checked(addresses: string[]): Promise<string[]> {
   return addresses
 }
 
-/** @returns its directory */
+/** Creates the directory of a run that has not started, as `murmur start` would. @returns the directory's path */
 async function createPlannedRun(
   context: CommandContext,
   options: InviteOptions,

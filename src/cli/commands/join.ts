@@ -61,7 +61,7 @@ export function addJoin(program: Command, run: Runner): void {
     ),
   )
   addSharedTextOption(addServeOption(addDashboardOption(addEnergyOptions(addPeerOptions(command)))))
-  // The program's arguments are this command's name and all that follows it.
+  // `join --stay` repeats `program.args` for each round: this command's name and all that follows it.
   addStayOptions(command).action(
     run((context, options: JoinOptions, text?: string) => join(context, options, text, program)),
   )
@@ -118,7 +118,7 @@ async function join(
   )
 }
 
-/** What the user must bring and what it costs, before it starts. */
+/** Says what the user must bring to a run and what it costs, before training starts. */
 function needsText({ run, name, data, model, models, parameters }: FoundRun, options: PeerOptions): string {
   if (options.train === false) return `Keeping run ${run} (${name}) without training`
   const text = placeholderContent(data.files) === 'examples' ? 'examples with answers' : 'text'

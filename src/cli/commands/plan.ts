@@ -127,10 +127,10 @@ async function plan(context: CommandContext, options: PlanOptions, run: string |
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** Local steps between exchanges, where peers find their period themselves. */
+/** The local steps between two exchanges that a plan assumes, if the run names no fixed period. */
 const USUAL_PERIOD = 20
 
-/** The run of a file or of a swarm, with the user's changes. */
+/** Returns the specification of a file or of a running swarm, with the user's changes. */
 async function plannedSpecification(
   run: string | undefined,
   swarm: FoundSwarm | undefined,
@@ -146,7 +146,7 @@ async function plannedSpecification(
   return parseSpecification(JSON.stringify(swarm.specification), { overrides })
 }
 
-/** What the swarm trains now, which tells how fast its peers are. */
+/** Times the model that the swarm is training on this machine. The peers' reported speeds refer to that model. */
 async function timedModel(
   { specification, tokenizer }: FoundSwarm,
   planned: TimedModel,
@@ -160,8 +160,8 @@ async function timedModel(
 }
 
 /**
- * The run's model without experts.
- * @param file the tokenizer's, where the specification comes from a swarm
+ * Returns the settings of the run's transformer, without experts.
+ * @param file the contents of the tokenizer file, if the specification comes from a swarm
  */
 async function languageModel({ model, data }: RunSpecification, file?: Uint8Array): Promise<TransformerInit> {
   const { MurmurError } = await import('../../core/errors.ts')

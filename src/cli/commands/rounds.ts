@@ -6,7 +6,7 @@ import type { UseOptions } from '../rounds/use-round.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
-/** `accept`, `adopt` and `use`. */
+/** Adds `accept`, `adopt` and `use`: the commands for rounds, a series of runs that the same sites train one by one. */
 export function addRounds(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'accept',

@@ -13,7 +13,10 @@ import type { ServeOptions } from '../serve/serve-model.ts'
 import { SERVE_PORT } from '../serve/serve-port.ts'
 import { addWriterOptions } from '../writer-options.ts'
 
-/** Two threads make a token 1.3 times as fast. How many more help its small products was not measured. */
+/**
+ * The most threads that `serve` uses by default. Two make a token 1.3 times as fast. Whether more than this help its
+ * small matrix products was not measured.
+ */
 const MOST_CORES = 4
 
 export function addServe(program: Command, run: Runner): void {

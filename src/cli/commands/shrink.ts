@@ -92,7 +92,7 @@ async function shrink(context: CommandContext, options: ShrinkOptions, source: s
   output.result({ folder, ...family }, () => describe(folder, family))
 }
 
-/** As `murmur start` does by default. */
+/** The network settings of --invite, which are the defaults of `murmur start`. */
 const openToAll = { listen: defaultListen(0), announce: [], bootstrap: [], mdns: true, relay: true }
 
 function describe(folder: string, { text, variants }: Family): string {

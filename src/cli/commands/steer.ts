@@ -3,7 +3,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
-/** `stop`, `rollback`, `reset`, `remove` and `leave`. */
+/** Adds the commands that steer a run: `stop`, `rollback`, `reset`, `remove` and `leave`. */
 export function addSteering(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'stop',

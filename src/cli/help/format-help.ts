@@ -11,13 +11,13 @@ const COMMON_COMMANDS = 'demo data start join status invite dashboard report eva
 
 const examples = new WeakMap<Command, readonly Example[]>()
 
-/** `-h` shows only the first few, so the commonest uses come first. */
+/** Sets the examples in a command's help. `-h` shows only the first few, so put the commonest uses first. */
 export function setExamples(command: Command, list: readonly Example[]): Command {
   examples.set(command, list)
   return command
 }
 
-/** One screen for `-h`, and everything for `--help`. Both begin with examples. */
+/** Formats a command's help: one screen for `-h`, and everything for `--help`. Both begin with examples. */
 export function formatHelp(command: Command, help: Help): string {
   const isShort = command.args.includes('-h') && !command.args.includes('--help')
   const wrap = (text: string) => help.boxWrap(text, help.helpWidth ?? 80)
@@ -56,7 +56,7 @@ function formatSection([heading, rows]: Section, help: Help): string {
   return [heading, ...rows.map(([term, description]) => help.formatItem(term, width, description, help))].join('\n')
 }
 
-/** A command that only holds subcommands shows the first example of each. */
+/** Returns a command's examples. A command that only holds subcommands shows the first example of each. */
 function examplesOf(command: Command): readonly Example[] {
   return examples.get(command) ?? command.commands.flatMap(each => examplesOf(each).slice(0, 1))
 }

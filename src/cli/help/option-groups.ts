@@ -6,7 +6,10 @@ const MOST_UNGROUPED = 15
 /** The heading of a command's own options, which no group names. */
 const OWN = 'Options'
 
-/** In the order of `--help`. `command:flag` places a flag that means something else in other commands. */
+/**
+ * The flags under each heading of `--help`, in the order of the headings. `command:flag` places a flag that means
+ * something else in other commands.
+ */
 const GROUPS: Readonly<Record<string, string>> = {
   [OWN]: 'serve:port serve:host serve:cors quantize:steps quantize:learning-rate export:batch',
   'Model and data':
@@ -54,7 +57,7 @@ const COMMON: Readonly<Record<string, string>> = {
 
 const lists = (list: string, word: string): boolean => list.split(' ').includes(word)
 
-/** The options under their headings. Some groups may be empty. */
+/** Sorts a command's options under their headings. Some groups may be empty. */
 export function groupOptions(command: Command, options: readonly Option[]): [heading: string, Option[]][] {
   if (options.length <= MOST_UNGROUPED) return [[OWN, inListOrder(options)]]
   const headings = Object.keys(GROUPS)
