@@ -3,15 +3,15 @@ import type { AddressInfo } from 'node:net'
 import { connect, createServer, type TLSSocket } from 'node:tls'
 import { LANE_TLS } from '../../network/libp2p/tls-listener.ts'
 
-/** Protects nothing here. */
+/** The pre-shared key. It is no secret, because these connections carry only zeros over loopback. */
 const KEY = Buffer.alloc(32, 1)
 
-/** Bytes of a write, as codecs make them. */
+/** The bytes of one write, which is the size of the chunks that codecs make. */
 const CHUNK_BYTES = 64 * 1024
 
 /**
- * TLS connections with nothing of ours around them: the limit that `murmur bench exchange` measures exchanges by. Sends `bytes`
- * there and, once they have arrived, back.
+ * Plain TLS connections without murmur's protocols: the reference that `murmur bench exchange` compares exchanges with.
+ * `swap` sends `bytes` to another process, which sends as many back once they have arrived.
  */
 export class BareTls {
   readonly #payload: Uint8Array
@@ -22,7 +22,7 @@ export class BareTls {
     this.#payload = new Uint8Array(bytes)
   }
 
-  /** Returns the port. */
+  /** Starts listening on loopback, and returns the port. */
   async listen(): Promise<number> {
     this.#server.listen(0, '127.0.0.1')
     await once(this.#server, 'listening')

@@ -11,7 +11,7 @@ import type { PeerReady, Task } from './exchange-peer.ts'
 
 export interface ExchangeBenchmarkInit {
   parameters: number
-  /** A power of two. */
+  /** The number of peers, which must be a power of two. */
   peers: number
   codec: CodecId
 }
@@ -21,21 +21,23 @@ export interface ExchangeTimes {
   pairMs: number
   /** Milliseconds until every peer has the mean of all: after one exchange for each dimension of a hypercube of peers. */
   allMs: number
-  /** The same by one round of `local-sgd`, a ring all-reduce that all peers wait for. */
+  /** Milliseconds until every peer has the mean of all by one averaging round of `local-sgd`, a ring all-reduce. */
   groupMs: number
   /** Milliseconds in which bare TLS connections carry as many bytes between the same pairs. */
   bareMs: number
-  /** `bareMs / pairMs`. */
+  /** The speed of an exchange relative to bare TLS: `bareMs / pairMs`. */
   fraction: number
 }
 
 /**
- * Exchanges of each peer that are timed, at least. As many come before them: V8 has optimized the code only after some ten, and a
- * run makes thousands.
+ * The least number of timed exchanges of each peer. As many untimed ones come first, because V8 has optimized the code
+ * only after some ten, and a real run makes thousands.
  */
 const EXCHANGES = 16
 
-/** Bytes of a process: its code, and for each parameter the eleven vectors of both algorithms under int8. */
+/**
+ * The memory of a process in bytes: its code, and for each parameter the eleven vectors of both algorithms under int8.
+ */
 const MEMORY = { process: 160e6, parameter: 44 }
 
 interface Peer {
@@ -43,7 +45,10 @@ interface Peer {
   ready: PeerReady
 }
 
-/** Exchanges between processes on loopback: in pairs, in turns with bare TLS connections, and then in one group. Medians. */
+/**
+ * Times exchanges between processes on loopback, and returns medians. Pairwise exchanges alternate with bare TLS
+ * transfers, and then all peers average in one group.
+ */
 export async function benchmarkExchange(
   { parameters, peers: count, codec }: ExchangeBenchmarkInit,
   signal: AbortSignal,
@@ -66,7 +71,7 @@ export async function benchmarkExchange(
   return { pairMs, allMs, groupMs: median(await repeat(EXCHANGES, timeGroup)), bareMs, fraction: bareMs / pairMs }
 }
 
-/** Milliseconds for each dimension of a hypercube of peers. */
+/** Times a bare transfer and a pairwise exchange, in milliseconds, for each dimension of a hypercube of peers. */
 async function timePairs(peers: readonly Peer[]): Promise<Record<'pair' | 'bare', number[]>> {
   const times = { pair: [] as number[], bare: [] as number[] }
   for (let distance = 1; distance < peers.length; distance *= 2) {
@@ -84,7 +89,7 @@ function timeGroup(peers: readonly Peer[]): Promise<number> {
   return time(peers, index => ({ kind: 'group', others: all.toSpliced(index, 1) }))
 }
 
-/** @throws MurmurError `USAGE` */
+/** Refuses a benchmark whose processes would not fit in memory. @throws MurmurError `USAGE` */
 function requireMemory(peers: number, parameters: number): void {
   const [needed, free] = [peers * (MEMORY.process + MEMORY.parameter * parameters), obtainableMemory()]
   if (needed <= free) return
@@ -103,14 +108,14 @@ async function startPeer(args: string[], resources: AsyncDisposableStack): Promi
   return { process: child, ready: await answer<PeerReady>(child) }
 }
 
-/** Each with each, one pair at a time: handshakes that come all at once miss their deadline. */
+/** Connects all peers with each other, one pair at a time. Handshakes that come all at once miss their deadline. */
 async function connect(peers: readonly Peer[]): Promise<void> {
   for (const [index, peer] of peers.entries()) {
     for (const { ready } of peers.slice(0, index)) await run(peer, { kind: 'dial', partner: ready })
   }
 }
 
-/** Milliseconds until all peers that have a task have done it. */
+/** Gives the peers their tasks, and returns the milliseconds until all have finished. */
 async function time(peers: readonly Peer[], taskOf: (index: number) => Task | undefined): Promise<number> {
   const start = performance.now()
   await Promise.all(
@@ -129,7 +134,7 @@ async function run(peer: Peer, task: Task): Promise<void> {
   throw new MurmurError({ code: 'CHANNEL_BROKEN', message: `An exchange of the benchmark failed: ${outcome}` })
 }
 
-/** The next message of a process. @throws MurmurError `PEER_UNREACHABLE` if it ends instead */
+/** Waits for the next message of a process. @throws MurmurError `PEER_UNREACHABLE` if the process ends instead */
 async function answer<T>(child: ChildProcess): Promise<T> {
   const over = new AbortController()
   const ended = once(child, 'exit', { signal: over.signal }).then(([code, killedBy]) => {
@@ -140,6 +145,7 @@ async function answer<T>(child: ChildProcess): Promise<T> {
     const [message] = (await Promise.race([once(child, 'message', { signal: over.signal }), ended])) as [T]
     return message
   } finally {
+    // The abort below rejects `ended`, which nobody waits for any more.
     ended.catch(() => {})
     over.abort()
   }

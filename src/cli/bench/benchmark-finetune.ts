@@ -28,18 +28,21 @@ export interface FinetuneBenchmarkInit {
 
 interface FinetuneBenchmark {
   tokensPerSecond: number
-  /** The median. The first step compiles, so it counts only if it is the only one. */
+  /** The median duration of a step. The first step compiles, so it counts only if it is the only one. */
   stepSeconds: number
-  /** Resident memory of the process. */
+  /** The peak resident memory of the process. */
   peakBytes: number
   predictedBytes: number
   plan: string
-  /** Of the last step. */
+  /** The loss of the last step. */
   loss: number
   gradientNorm: number
 }
 
-/** The single GGUF file of a model. Other kinds are downloaded, converted or merged into the cache, as for a run. */
+/**
+ * Returns the path of a model as a single GGUF file. Other kinds of model are downloaded, converted or merged into the
+ * cache, as for a run.
+ */
 export async function baseFile(file: string, init: FetchInit): Promise<string> {
   if (unsplitPath(file) === file && (await isGguf(file))) return file
   return await keptModel({ file, ...(await keepModel({ file, sha256: '', bytes: 0 }, new ModelCache(), init)) })

@@ -20,19 +20,19 @@ export interface GenerateBenchmarkInit {
 
 export interface GenerateBenchmark extends GenerateBenchmarkInit {
   tokensPerSecond: number
-  /** If reading the weights, keys and values from memory took all the time. */
+  /** The speed that would be reached if reading the weights and the KV cache from memory took all the time. */
   limitTokensPerSecond: number
-  /** Median over rounds that measure both. */
+  /** The median ratio of the speed to that limit, over repetitions that measure both. */
   fraction: number
   prefillTokensPerSecond: number
-  /** After a prompt of 128 tokens. */
+  /** The milliseconds until the first token, after a prompt of 128 tokens. */
   firstTokenMs: number
   /** Growth of this process's resident memory. */
   memoryBytes: number
 }
 
 const PROMPT = 128
-/** The first one is not counted. */
+/** The number of repetitions. The first one is not counted. */
 const ROUNDS = 13
 const TOKENS_PER_ROUND = 8
 
@@ -56,7 +56,7 @@ export async function benchmarkGenerate(init: GenerateBenchmarkInit, signal: Abo
     const start = performance.now()
     const next = { prompt: [...sequence], count: TOKENS_PER_ROUND, seed: round }
     for await (const { token } of generator.generate(next, signal)) sequence.push(token)
-    if (round === 0) continue // it computes the prompt
+    if (round === 0) continue // the first repetition also computes the prompt
     const speed = (1000 * TOKENS_PER_ROUND) / (performance.now() - start)
     const length = sequence.length - TOKENS_PER_ROUND / 2
     rounds.push({ speed, limit: (await bandwidth.measure()) / bytesPerToken(network, weights, length) })
@@ -72,13 +72,15 @@ export async function benchmarkGenerate(init: GenerateBenchmarkInit, signal: Abo
   }
 }
 
-/** Without garbage, such as the float parameters of integer weights. */
+/**
+ * Returns the resident memory after collecting garbage, such as the float parameters that were quantized to integers.
+ */
 function residentBytes(): number {
   collectGarbage()
   return process.memoryUsage.rss()
 }
 
-/** Median milliseconds until the first token after different prompts. */
+/** Returns the median milliseconds until the first token, over different prompts. */
 async function timeFirst(generator: CachedGenerator, signal: AbortSignal): Promise<number> {
   const times: number[] = []
   for (let i = 1; i < 5; i++) {
@@ -91,7 +93,7 @@ async function timeFirst(generator: CachedGenerator, signal: AbortSignal): Promi
 
 const prompt = (seed: number) => Array.from({ length: PROMPT }, (_, i) => (37 * i + seed) % 500)
 
-/** In a function of its own, so that nothing keeps the float parameters. */
+/** Opens a generator with random weights. It is a function of its own, so that nothing retains the float parameters. */
 async function openGenerator(network: Network, init: GenerateBenchmarkInit): Promise<CachedGenerator> {
   const { weights, threads } = init
   return new CachedGenerator(

@@ -17,22 +17,25 @@ import { parseSpecification } from '../../run/specification/parse.ts'
 
 export interface PartsBenchmarkInit {
   division: Division
-  /** At least as many. */
+  /** The number of peers, at least one for each stage or slice. */
   peers: number
   preset: keyof typeof partsPresets
-  /** Modelled links: Mb/s each way and milliseconds one way. @default real connections on 127.0.0.1 */
+  /**
+   * Simulated links, with Mb/s in each direction and a one-way latency in milliseconds.
+   * @default real connections on 127.0.0.1
+   */
   links?: { bandwidth: number; latency: number } | undefined
 }
 
 export interface PartsBenchmark {
-  /** One of them. */
+  /** The number of stages or of slices. Only one of the two is present. */
   stages?: number
   slices?: number
   peers: number
-  /** Tokens a second of the divided model / those of all peers at the same time with the whole model each. */
+  /** The split model's tokens per second, relative to the same peers training a whole model each at the same time. */
   fractionOfIdeal: number
   tokensPerSecond: number
-  /** What all peers sent for each token. */
+  /** The bytes that all peers together sent for each token. */
   bytesPerToken: number
   /** Milliseconds from the end of the first stage's forward pass to its gradient; for slices, of a whole micro-batch. */
   callMs: { p50: number; p95: number }
@@ -44,10 +47,10 @@ const partsPresets = {
   medium: { layers: 6, width: 384, heads: 6, context: 256 },
 }
 
-/** Rounds of both kinds in turn, so that other load on the machine affects both. */
+/** The number of repetitions. Each times whole models and then the split one, so that other load affects both. */
 const ROUNDS = 3
 
-/** Steps of every peer with text in a round, at least. The first one fills the pipeline and is not counted. */
+/** The least steps of every peer with text in one repetition. The first fills the pipeline and is not counted. */
 const STEPS = 5
 
 /** Trains a model in stages or slices on some peers, each with one thread, and beside it the whole model on each of them. */
@@ -96,7 +99,10 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
 
 const partOf = ({ stage, slice }: Trainer) => stage ?? slice
 
-/** Connects the parts with each other. @returns the calls between them: all that were made, once `stopping` has fired */
+/**
+ * Connects the hosts of the stages or slices with each other.
+ * @returns the list of calls between them, which is complete once `stopping` has fired
+ */
 async function connect(
   trainers: readonly Trainer[],
   { division, links }: PartsBenchmarkInit,
@@ -137,9 +143,10 @@ async function openTransports(count: number, links: PartsBenchmarkInit['links'])
 }
 
 /**
- * Tokens a second of all trainers together, which run at the same time until each with text has made its steps. Those end by themselves: parts
- * that were interrupted would no longer update their parameters at the same time.
- * @param steps of all rounds so far
+ * Runs all trainers at the same time until each one with text has made its steps, and returns their total tokens per
+ * second. Trainers with text end by themselves, because stages or slices that were interrupted would stop updating
+ * their parameters at the same time.
+ * @param steps the total steps of all repetitions so far, including this one
  */
 async function speed(trainers: readonly Trainer[], steps: number, signal: AbortSignal): Promise<number> {
   const over = new AbortController()

@@ -15,33 +15,36 @@ import { int8 } from '../../exchange/compression/int8.ts'
 import { halfCorrection } from '../../exchange/pairing/correction.ts'
 
 export interface VectorBenchmark {
-  /** Of each vector. */
+  /** The number of values in each vector. */
   values: number
-  /** 10^9 bytes read and written a second: the better of the next two. */
+  /** The memory bandwidth, in 10^9 bytes read and written a second: the better of `copyGBps` and `triadGBps`. */
   bandwidthGBps: number
-  /** target = values, by `set`. */
+  /** The bandwidth of copying a vector with `set`. */
   copyGBps: number
-  /** target = a + s b, in SIMD. */
+  /** The bandwidth of computing target = a + s b in SIMD. */
   triadGBps: number
   loops: Record<LoopName, LoopBenchmark>
 }
 
 interface LoopBenchmark {
-  /** Bytes that a value costs to read and to write, each once. */
+  /** The bytes read and written for each value, counting each access once. */
   bytes: number
-  /** Nanoseconds a value, in plain TypeScript. */
+  /** The nanoseconds per value in plain TypeScript. */
   plainNs: number
-  /** Nanoseconds a value, in WebAssembly SIMD. */
+  /** The nanoseconds per value in WebAssembly SIMD. */
   simdNs: number
   GBps: number
-  /** Of the bandwidth. A loop that writes where it has read may exceed 1: nothing is fetched only to be overwritten. */
+  /**
+   * The loop's share of the memory bandwidth. A loop that writes where it has read may exceed 1, because nothing is
+   * fetched only to be overwritten.
+   */
   fraction: number
 }
 
 type LoopName = keyof typeof loops
 
 const ROUNDS = 9
-/** Of the values that top-k picks. */
+/** The share of the values that top-k picks. */
 const TOP = 0.01
 const codecs = { int8, float16 }
 type CodecName = keyof typeof codecs
@@ -58,7 +61,10 @@ interface Vectors {
 
 interface Loop {
   bytes: number
-  /** The loop over vectors of an arena, with `simd`, or over plain ones. Called once; what it returns is timed. */
+  /**
+   * Prepares the loop once, and returns the function to time. With `simd`, the vectors lie in WebAssembly memory;
+   * without it, they are plain arrays.
+   */
   over(vectors: Vectors, simd: Simd | undefined): () => unknown
 }
 
@@ -128,7 +134,7 @@ const loops = {
   },
 } satisfies Record<string, Loop>
 
-/** Of a value and its code. */
+/** Returns the bytes of one float32 value plus those of its encoded form. */
 function encodedBytes(codec: CodecName): number {
   return 4 + codecs[codec].encodedLength(256) / 256
 }
@@ -153,7 +159,11 @@ function decoding(codec: CodecName, loop: 'decodeInt8' | 'decodeFloat16'): Loop 
   }
 }
 
-/** Medians of interleaved rounds, bandwidth among them. @throws MurmurError `BACKEND_UNAVAILABLE` */
+/**
+ * Times the loops of training and exchange, with and without SIMD, against the memory bandwidth. All results are
+ * medians of interleaved repetitions.
+ * @throws MurmurError `BACKEND_UNAVAILABLE`
+ */
 export async function benchmarkVector(values: number, signal: AbortSignal): Promise<VectorBenchmark> {
   const arena = createArena()
   const fast = vectorsIn(length => arena.floats(length), values)
@@ -206,7 +216,7 @@ function vectorsIn(floats: (length: number) => Float32Array<SharedArrayBuffer>, 
   }
 }
 
-/** Median nanoseconds a value of each task, over rounds after one that is not counted. */
+/** Runs the tasks in turns, and returns each one's median nanoseconds per value. The first turn is not counted. */
 async function timeInTurns(
   tasks: Readonly<Record<string, () => unknown>>,
   values: number,

@@ -6,7 +6,7 @@ import type { PeerId } from '../../network/transport.ts'
 import { BareTls } from './bare-tls.ts'
 import { STILL_SHARD, stillPeer } from './still-peer.ts'
 
-/** One of the processes of `murmur bench exchange`; `benchmark-exchange.ts` forks them. Ends with its parent. */
+/** One of the processes of `murmur bench exchange`; `benchmark-exchange.ts` forks them. It ends with its parent. */
 export interface PeerReady {
   id: PeerId
   address: string

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 
-/** Larger than the caches. */
+/** The bytes that each thread reads, which is more than the processor's caches hold. */
 const BYTES = 256 * 2 ** 20
 
 /** Measures how many bytes a second some threads can read from memory together. */
@@ -14,7 +14,10 @@ export class MemoryBandwidth {
     this.#readers = Array.from({ length: threads }, () => new Worker(reader, { workerData: BYTES }))
   }
 
-  /** Reads all of it once. The first time includes the threads' start. */
+  /**
+   * Has every thread read its memory once, and returns the bytes per second. The first call includes the threads'
+   * start.
+   */
   async measure(): Promise<number> {
     const start = performance.now()
     await Promise.all(

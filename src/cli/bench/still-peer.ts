@@ -14,27 +14,33 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 
 export interface StillPeer {
   transport: Transport
-  /** Averages with one of its partners. */
+  /** The averager that exchanges with one partner at a time. */
   pairs: Averager
-  /** Averages with all of them at once. */
+  /** The averager that averages with all partners at once. */
   group: Averager
-  /** Changes the parameters as no other peer does, in place of training. */
+  /** Changes the parameters in a way that differs from peer to peer, in place of training. */
   drift(): void
 }
 
 export const STILL_SHARD = 'shard-0'
 
-/** Seconds for an exchange. */
+/** The deadline of an exchange, in seconds. */
 const TIMEOUT = 120
 
-/** For peers that are all there, however late a busy machine lets them answer. */
+/**
+ * A reputation that waits the whole deadline for an answer. All peers are alive, however late a busy machine lets them
+ * answer.
+ */
 class PatientReputation extends Reputation {
   override patience(): number {
     return 1000 * TIMEOUT
   }
 }
 
-/** A peer that averages one shard of random parameters and never trains: what is left is the exchange. */
+/**
+ * Starts a peer that averages one shard of random parameters and never trains, so that a benchmark times only the
+ * exchange.
+ */
 export async function stillPeer(
   parameters: number,
   codec: CodecId,
@@ -68,10 +74,10 @@ export async function stillPeer(
   return { transport, pairs, group, drift }
 }
 
-/** Values after which a drift repeats. */
+/** The number of values after which the pattern of a drift repeats. */
 const DRIFT_PERIOD = 65_536
 
-/** All peers begin with the same values, as in a run. */
+/** Creates parameters that stand in for a trainer's. All peers begin with the same values, as in a run. */
 function stillParameters(
   length: number,
   seed: string,
@@ -84,7 +90,7 @@ function stillParameters(
   return {
     host: {
       allocate: count => arena.floats(count),
-      // As a trainer, while it computes a gradient.
+      // A real trainer also allows reading in place, while it computes a gradient.
       peek(offset, count, read) {
         read(values.subarray(offset, offset + count))
         return now
@@ -94,7 +100,7 @@ function stillParameters(
         return now
       },
       async apply(offset, delta, scale) {
-        await systemClock.turn() // as a trainer, which does not hold up the answer to a commit
+        await systemClock.turn() // like a trainer, this does not hold up the answer to a commit
         addScaled(values.subarray(offset, offset + delta.length), delta, scale)
         return now
       },

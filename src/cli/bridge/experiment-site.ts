@@ -20,7 +20,7 @@ const placeSchema = z.object({
   rule: z.string().optional(),
 })
 
-/** What `murmur experiment` puts into MURMUR_EXPERIMENT, as JSON. */
+/** Where a site of an experiment runs. `murmur experiment` passes it as JSON in MURMUR_EXPERIMENT. */
 export type SitePlace = z.output<typeof placeSchema>
 
 interface Asked {
@@ -28,7 +28,10 @@ interface Asked {
   options: PeerOptions & DashboardOption
 }
 
-/** Under `murmur experiment`, the site's place and the arm's settings replace the script's, so that one script serves all. */
+/**
+ * Under `murmur experiment`, replaces a training script's options by the site's place and the settings of the arm (the
+ * variant being tested), so that one script serves all. Otherwise it changes nothing.
+ */
 export function inExperiment({ hello, options }: Asked): Asked {
   const { MURMUR_EXPERIMENT, MURMUR_INVITATION } = process.env
   if (!MURMUR_EXPERIMENT || !hello.trainer) return { hello, options }

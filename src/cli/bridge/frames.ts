@@ -8,20 +8,26 @@ import type { PeerMessage } from './protocol.ts'
 const PREFIX_BYTES = 8
 const MAX_JSON_BYTES = 16 * 1024 * 1024
 
-/** Frames of two little-endian uint32 lengths, JSON of the first length, and float32 values of the second. */
+/**
+ * Sends and receives the messages between a peer and the training program that started it, the client. A frame is two
+ * little-endian uint32 lengths, then JSON of the first length, then float32 values of the second.
+ */
 export class Frames {
   readonly #socket: Duplex
   readonly #chunks: AsyncIterator<Uint8Array>
   #rest: Uint8Array = new Uint8Array()
 
-  /** @param chunks what arrives; each is used up before the next is asked for */
+  /**
+   * @param chunks the bytes that arrive. Each chunk is used up before the next is asked for, so they may share a
+   * buffer.
+   */
   constructor(socket: Duplex, chunks: AsyncIterator<Uint8Array> = socket[Symbol.asyncIterator]()) {
     this.#socket = socket
     this.#chunks = chunks
-    socket.on('error', () => {}) // the reader reports it
+    socket.on('error', () => {}) // `receive` reports a broken socket
   }
 
-  /** @param values must stay unchanged until the client has replied */
+  /** Sends one frame. @param values the frame's values, which must stay unchanged until the client has replied */
   send(message: PeerMessage, values?: Float32Array): void {
     const frame = Buffer.concat([Buffer.alloc(PREFIX_BYTES), Buffer.from(JSON.stringify(message))])
     frame.writeUInt32LE(frame.length - PREFIX_BYTES, 0)
@@ -30,13 +36,14 @@ export class Frames {
     if (values) this.#socket.write(rawBytes(values))
   }
 
-  /** True while the client does not read, as when it is suspended. */
+  /** Whether sent bytes are waiting because the client does not read, as when it is suspended. */
   get isBackedUp(): boolean {
     return this.#socket.writableLength > 0
   }
 
   /**
-   * @param target where a message's values go, so that they are copied once
+   * Waits for the next frame, and returns its message.
+   * @param target returns the array that a message's values are read into, so that they are copied only once
    * @throws MurmurError `MESSAGE_INVALID`, `TRAINER_FAILED` if the client has gone
    */
   async receive<T>(schema: z.ZodType<T>, target?: (message: T) => Float32Array | undefined): Promise<T> {
@@ -53,6 +60,7 @@ export class Frames {
   async #fill<T extends Uint8Array>(into: T): Promise<T> {
     for (let filled = 0; filled < into.length; ) {
       if (this.#rest.length === 0) {
+        // A read error means the same as the end of the stream: the client has gone.
         const next = await this.#chunks.next().catch(() => undefined)
         if (!next || next.done)
           throw new MurmurError({ code: 'TRAINER_FAILED', message: 'The training program has ended' })
@@ -67,7 +75,7 @@ export class Frames {
   }
 }
 
-/** @throws MurmurError `MESSAGE_INVALID` */
+/** Checks a client's message against a schema. @throws MurmurError `MESSAGE_INVALID` */
 export function parseMessage<T>(schema: z.ZodType<T>, value: unknown): T {
   const result = schema.safeParse(value)
   if (result.success) return result.data

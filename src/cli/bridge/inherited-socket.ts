@@ -5,8 +5,9 @@ import { MurmurError } from '../../core/errors.ts'
 const BUFFER_BYTES = 2 ** 18
 
 /**
- * Standard input as one end of a socket pair: it has no address, so no other process can connect to it. All chunks share one buffer,
- * because collecting a fresh one for every 64 KiB of a large model takes a third of the peer's time.
+ * Opens standard input as one end of a socket pair to the training program. It has no address, so no other process can
+ * connect to it. All chunks share one buffer, because garbage-collecting a fresh one for every 64 KiB of a large model
+ * takes a third of the peer's time.
  */
 export function inheritedSocket(): { socket: Socket; chunks: AsyncIterator<Uint8Array> } {
   const input = fstatSync(0)

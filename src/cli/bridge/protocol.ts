@@ -10,14 +10,17 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 
 export const BRIDGE_VERSION = 1
 
-/** Most float32 values in one message. */
+/** The most float32 values in one message on the socket. */
 export const MAX_VALUES = 2 ** 20
 
-/** The same through shared memory. Each request has to wake both processes, and wait for the loop's interpreter. */
+/**
+ * The most float32 values in one request through shared memory. It is larger, because each request has to wake both
+ * processes, and wait for the loop's interpreter.
+ */
 export const MAX_SHARED = 2 ** 23
 
 const count = z.int().min(0)
-/** JSON has no NaN. */
+/** A number that may be NaN. JSON has no NaN, so null or a missing value stands for it. */
 const real = z
   .number()
   .nullish()
@@ -94,7 +97,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
 export type Hello = z.output<typeof helloSchema>
 export type AnnouncedTrainer = z.output<typeof trainerSchema>
 
-/** Each gets an `id`, and a reply. */
+/** A request from the peer to the training program. Each is sent with an `id`, which the reply repeats. */
 export type PeerRequest =
   | { type: 'read'; offset: number; length: number }
   | { type: 'add'; offset: number; scale: number }
@@ -108,7 +111,10 @@ export type PeerRequest =
   | { type: 'checkpoint'; step: number }
   | { type: 'save-state' | 'load-state'; folder: string }
 
-/** What came with another model: the optimizer starts afresh, or has the moments of a site that has made these steps. */
+/**
+ * What happens to the optimizer when the loop is given another model: it starts afresh (`reset`), or gets the moments
+ * of a site that has made `momentSteps` steps.
+ */
 export interface OptimizerNews {
   reset?: true
   momentSteps?: number

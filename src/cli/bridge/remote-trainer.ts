@@ -24,7 +24,7 @@ import {
   type PeerRequest,
 } from './protocol.ts'
 
-/** Fewer values cross the socket as fast as they do shared memory. */
+/** The fewest values that go through shared memory. Fewer cross the socket just as fast. */
 const LEAST_SHARED = 2 ** 14
 
 interface Values {
@@ -39,7 +39,11 @@ interface Running extends Steps {
   end(): void
 }
 
-/** The training loop of the program that started this process. */
+/**
+ * The peer's proxy for the training loop of the program that started this process, such as a PyTorch script. It turns
+ * calls into the messages of docs/reference/external-trainers.md. Optional methods exist only if the program has
+ * announced that it supports them.
+ */
 export class RemoteTrainer implements ExternalTrainer {
   readonly tensors: ExternalTrainer['tensors']
   readonly constants: ExternalTrainer['constants']
@@ -73,13 +77,13 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly #stopped = new AbortController()
   readonly #awaited = new Map<number, { into: Float32Array | undefined; resolve(reply: ExternalEvaluation): void }>()
   #peer: LoopListener | undefined
-  /** They may come before the peer has opened the run. */
+  /** Everything that the loop has noted about itself. Notes may come before the peer has opened the run. */
   readonly #notes: LoopNotes = {}
   /** Counts the models that the loop was given. What it says about an earlier one is out of date. */
   #model = 0
-  /** Present while it is being given another. */
+  /** The pending news for the optimizer. It is present while the loop is being given another model. */
   #replacing: OptimizerNews | undefined
-  /** The loop's, as far as is known; undefined until it is ready. */
+  /** The loop's step, as far as the peer knows. It is undefined until the peer is ready. */
   #step: number | undefined
   /** The last step that the loop has reported since `run` was called, which may be after that has resolved. */
   #made: number | undefined
@@ -92,7 +96,7 @@ export class RemoteTrainer implements ExternalTrainer {
   #isFinished = false
   #gradient: Float32Array | undefined
 
-  /** @param onStop the program asks the peer to leave without the final mean */
+  /** @param onStop called when the program asks the peer to leave without the final mean */
   constructor(frames: Frames, announced: AnnouncedTrainer, onStop: () => void, memory?: FileHandle) {
     this.#memory = memory
     this.#frames = frames
@@ -116,8 +120,9 @@ export class RemoteTrainer implements ExternalTrainer {
       this.onMoments = momentSteps => this.#replace({ momentSteps })
     }
     if (announced.keepsState) {
-      const ask = async (request: PeerRequest): Promise<void> => void (await this.#ask(request).catch(() => {})) // `lost` says why
-      // The loop answers only once it is ready, which a rollback may precede.
+      // A request fails only when the program is gone, which `lost` reports.
+      const ask = async (request: PeerRequest): Promise<void> => void (await this.#ask(request).catch(() => {}))
+      // `load` does not wait for the reply: the loop answers only once it is ready, which a rollback may precede.
       this.siteState = {
         save: folder => ask({ type: 'save-state', folder }),
         load: async folder => void ask({ type: 'load-state', folder }),
@@ -187,14 +192,19 @@ export class RemoteTrainer implements ExternalTrainer {
     })
   }
 
-  /** The loop must not train on half of a model. */
+  /**
+   * Tells the loop to hold while its model is replaced, so that it does not train on half of one. `#release` ends that.
+   */
   #replace(news: OptimizerNews): void {
     if (!this.recover) return
     if (!this.#replacing) this.#frames.send({ type: 'hold', id: ++this.#model })
     this.#replacing = { ...this.#replacing, ...news }
   }
 
-  /** Unless the peer has moved the step, the loop keeps its own, which may be a little ahead. */
+  /**
+   * Tells a held loop that its new model is complete. Unless the peer has moved the step, the loop goes on from its
+   * own, which may be a little ahead.
+   */
   #release(step: number): void {
     const hasMoved = (this.#step ?? step) !== step
     if (hasMoved) this.#replace({})
@@ -220,14 +230,18 @@ export class RemoteTrainer implements ExternalTrainer {
     await abortable(promise, this.lost)
   }
 
-  /** Only a loop that `recovers` listens between its steps. Any other rests at the end of its `run`. */
+  /**
+   * Asks the loop to rest soon. Only a loop that `recovers` listens between its steps; any other rests at the end of
+   * its `run`.
+   */
   pause(): void {
-    if (this.recover && this.#running) this.#shorten(this.#running).catch(() => {}) // `lost` says why
+    if (this.recover && this.#running) this.#shorten(this.#running).catch(() => {}) // `lost` reports the failure
   }
 
   /**
-   * The loop may pass a new limit before it hears of it. It has heard when it answers a later request, and the next step may be under
-   * way by then, so the limit holds if it is still two steps ahead.
+   * Lowers the step limit of a run to just ahead of the loop. The loop may pass a new limit before it hears of it. It
+   * has heard when it answers a later request, and the next step may be under way by then, so the limit holds if it is
+   * still two steps ahead. Otherwise this tries again with twice the margin.
    */
   async #shorten(running: Running): Promise<void> {
     for (let margin = 2; running === this.#running; margin *= 2) {
@@ -255,7 +269,7 @@ export class RemoteTrainer implements ExternalTrainer {
     await this.#askLoop({ type: 'checkpoint', step })
   }
 
-  /** Also resolves when the loop has stopped or died. */
+  /** Sends a request, and waits for the reply. Also resolves when the loop has stopped or died. */
   async #askLoop(request: PeerRequest): Promise<void> {
     await abortable(this.#ask(request), this.#stopped.signal).catch(discard('asking the loop'))
   }
@@ -268,7 +282,10 @@ export class RemoteTrainer implements ExternalTrainer {
     })
   }
 
-  /** The loop waits for the answer, so it also gets one when training is over. */
+  /**
+   * Replaces the loop's gradient by the average of all sites. The loop waits for the answer, so it also gets one when
+   * training is over. In a secure run its gradient then becomes zero.
+   */
   async #average(id: number, name: SumName | undefined): Promise<void> {
     const outcomes: SumOutcome[] = []
     const average =
@@ -289,7 +306,10 @@ export class RemoteTrainer implements ExternalTrainer {
     this.#peer?.note(notes)
   }
 
-  /** Shared memory takes one copy of the values, and the socket three. */
+  /**
+   * Sends a request with its values, and waits for the reply. Many values go through shared memory, which copies them
+   * once, where the socket copies them three times.
+   */
   async #ask(request: PeerRequest, { into, sent }: Values = {}): Promise<ExternalEvaluation> {
     const memory = this.#memory
     const shared = (into ?? sent)?.length ?? 0
@@ -366,7 +386,10 @@ export class RemoteTrainer implements ExternalTrainer {
   }
 }
 
-/** A request's values take a few milliseconds, so waking another thread for them would not pay. */
+/**
+ * Copies values to or from the shared memory. It blocks, because a request's values take a few milliseconds, so waking
+ * another thread for them would not pay.
+ */
 function copyThrough(
   { fd }: FileHandle,
   values: Float32Array,

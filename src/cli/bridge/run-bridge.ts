@@ -97,7 +97,9 @@ export async function runBridge(
   external.lost.throwIfAborted()
 }
 
-/** The version is checked first: another one may have other fields. */
+/**
+ * Receives the program's first message. Its version is checked first, because another version may have other fields.
+ */
 async function receiveHello(frames: Frames): Promise<Hello> {
   const hello = await frames.receive(z.looseObject({ version: z.int() }))
   if (hello.version === BRIDGE_VERSION) return parseMessage(helloSchema, hello)
@@ -105,7 +107,10 @@ async function receiveHello(frames: Frames): Promise<Hello> {
   throw new MurmurError({ code: 'PROTOCOL_MISMATCH', message })
 }
 
-/** The status also tells the program that this process does not hang. */
+/**
+ * Collects the peer's status from its events, and sends it to the program on `send`. A status also tells the program
+ * that this process does not hang.
+ */
 function statusSink(frames: Frames): RecordSink & { send(): void } {
   const status = { peers: 1, exchanges: 0, checkpoints: 0 }
   let done: number | undefined
