@@ -9,6 +9,7 @@ import {
   type Scores,
 } from './comparison.ts'
 
+/** The four models, called arms, that `murmur compare` scores to tell a site whether joining a run paid. */
 export const ARMS = ['base', 'alone', 'together', 'personal'] as const
 
 export type Arm = (typeof ARMS)[number]
@@ -26,7 +27,10 @@ const PAIRS = [
 const EXPERT_ADVICE =
   'If the sites answer alike prompts differently, one adapter cannot serve them all: train with `--set adapter.expert=true`, which gives each site an expert of its own.'
 
-/** Nats. Two models that are both always right still differ in their loss. */
+/**
+ * The smallest difference in loss that counts, in nats. Two models that are both always right still differ in their
+ * loss.
+ */
 const LEAST_LOSS = 0.02
 
 /** The `--json` object of `murmur compare`. It holds no example text and no path. */
@@ -44,6 +48,7 @@ export interface ArmComparison extends Omit<Comparison, 'samples'> {
   notes: string[]
 }
 
+/** Compares the arms' scores example by example, and recommends one. */
 export function compareArms(
   scores: Record<Arm, Scores>,
   about: Pick<ArmComparison, 'site' | 'skipped' | 'notes' | 'documents' | 'hasExpert'>,
@@ -67,7 +72,10 @@ export function compareArms(
   }
 }
 
-/** The score in which one model is clearly better. The answers decide; the loss counts only if they do not point the other way. */
+/**
+ * Returns the name of the score in which `ours` is clearly better, or undefined if there is none. The answers decide;
+ * the loss counts only if they do not point the other way.
+ */
 function lead(ours: Scores, theirs: Scores): string | undefined {
   const differences = differencesOf(ours, theirs, '')
   const of = (metric: Metric): Difference => differences.find(each => each.metric === metric)!
@@ -110,7 +118,7 @@ function advise(scores: Record<Arm, Scores>): Pick<ArmComparison, 'recommended' 
   }
 }
 
-/** The same in the terminal and in the report. */
+/** Returns the tables of scores and differences, which the terminal and the report share. */
 export function armTables(arms: ArmComparison): ReturnType<typeof comparisonTables> {
   const differences = arms.differences
     .filter(({ metric }) => metric !== 'ended')

@@ -31,10 +31,10 @@ const scores = z.object({
 const recordSchema = z.object({
   /** The hash of the run's result. */
   model: z.string(),
-  /** What the lone arm begins with, if not the base. */
+  /** The adapter that the arm `alone` begins with, if not the base. */
   start: z.string().optional(),
   trained: z.array(z.enum(ARMS)),
-  /** A hash of the examples and options behind `scores`. */
+  /** A hash of the examples and options with which `scores` were measured. */
   test: z.string().optional(),
   scores: z.partialRecord(z.enum(ARMS), scores),
   about: z
@@ -48,7 +48,7 @@ const recordSchema = z.object({
     .optional(),
 })
 
-/** How far `murmur compare` has got in a run directory. */
+/** How far `murmur compare` has got in a run directory: which of its models, the arms, are trained and scored. */
 export type ArmRecord = z.output<typeof recordSchema>
 
 export const armPath = (run: string, name = ''): string => join(run, 'compare', name)
@@ -57,10 +57,11 @@ const FILE = 'scores.json'
 
 async function readRecord(run: string): Promise<ArmRecord | undefined> {
   const path = armPath(run, FILE)
+  // An unreadable record counts as none, so the comparison is made anew.
   return recordSchema.safeParse(parseStored('report', path, await readFile(path, 'utf8').catch(() => ''))).data
 }
 
-/** The schema drops the answers' text. @throws MurmurError `STORAGE_FAILED` */
+/** Stores the record. The schema drops the text of the generated answers. @throws MurmurError `STORAGE_FAILED` */
 export async function writeArmRecord(run: string, record: ArmRecord): Promise<void> {
   const path = armPath(run, FILE)
   const text = JSON.stringify({ version: FORMAT_VERSIONS.report, ...recordSchema.parse(record) })
@@ -72,7 +73,11 @@ export async function writeArmRecord(run: string, record: ArmRecord): Promise<vo
   }
 }
 
-/** Arms of another result are moved aside, since somebody may still want that personal model. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Returns the stored record for this result and start, or else begins a new one. The arms of another result are moved
+ * aside, since somebody may still want that personal model.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function openArmRecord(
   run: string,
   { model, start }: Pick<ArmRecord, 'model' | 'start'>,
@@ -94,17 +99,20 @@ export async function openArmRecord(
   return record
 }
 
-/** Undefined until all arms are measured. */
+/** Returns the comparison that a record holds, or undefined until all arms are measured. */
 export const comparisonIn = ({ scores, about }: ArmRecord): ArmComparison | undefined =>
   about && ARMS.every(arm => scores[arm]) ? compareArms(scores as Record<Arm, Scores>, about) : undefined
 
-/** What `murmur compare` has measured of this model, if anything. */
+/** Returns what `murmur compare` has measured of the model with this hash, if anything. */
 export async function readArms(run: string, model: string): Promise<AloneSection | undefined> {
   const record = await readRecord(run)
   const arms = record?.model === model ? comparisonIn(record) : undefined
   return arms && { ...arms, tables: armTables(arms) }
 }
 
-/** The arms are trained without noise, so a private site's numbers never go into a page that is sent on. */
+/**
+ * Whether the comparison may go into a page that is sent on. It may not if the site withholds its metrics or uses
+ * differential privacy, because the arms are trained without noise.
+ */
 export const mayShareArms = async (run: string, specification: RunSpecification): Promise<boolean> =>
   (await readBaseline(run, runId(specification)))?.withheld === false && !existsSync(runPaths(run).privacy)

@@ -46,7 +46,7 @@ export async function compareModels(
   using resources = new DisposableStack()
   const sets: ExampleSet[] = []
   for (const { model, run = first } of candidates) {
-    // A run is asked as it was trained, and a pretrained model like the first run.
+    // A run gets the system message that it was trained with, and a pretrained model that of the first run.
     const data = options.set?.some(({ key }) => key === 'data.system') ? undefined : run?.specification.data
     const settings = {
       ...files.settings,
@@ -54,7 +54,7 @@ export async function compareModels(
     }
     sets.push(resources.adopt(await openExamples(context, model, { ...files, settings }), set => set.close()))
   }
-  // Those about a run's own files were given when it trained.
+  // Warnings about a run's own files were already given when it trained.
   const warnings = files.hashes ? [] : [files.found, ...sets].flatMap(each => each.warnings)
   for (const warning of new Set(warnings)) context.output.warn(warning)
   const { hashes, views } = commonExamples(sets, files.hashes ?? sets[0]!.notes.hashes!)
@@ -121,7 +121,10 @@ async function exampleFiles(
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** As the files have them, without a template. @param wanted which answer each asks for, from 1, by the example's hash */
+/**
+ * Returns the prompts of some examples by their hashes, as the files have them, without a chat template.
+ * @param wanted for each example's hash, the number of the answer whose prompt is wanted, from 1
+ */
 async function promptsOf(
   { found, settings }: ExampleFiles,
   wanted: ReadonlyMap<number, number>,

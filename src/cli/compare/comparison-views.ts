@@ -4,7 +4,7 @@ import { pageTable, plainPage, tag } from '../report/plain-page.ts'
 import { pairs, table } from '../table.ts'
 import { type Comparison, comparisonTables } from './comparison.ts'
 
-/** Columns of one text in a terminal. The page has all of it. */
+/** The most characters of one text that a terminal shows, counted in columns. The page has all of it. */
 const LONGEST = 1000
 
 const STYLE = `main{max-width:90rem}section{border-top:1px solid var(--rule);margin-top:1.4rem}
@@ -21,6 +21,7 @@ const textsOf = ({ models, samples }: Comparison): Labelled[][] =>
     ...answers.map(({ text, ended }, i): Labelled => [`${models[i]!.model}${ended ? '' : ' (did not end)'}`, text]),
   ])
 
+/** Formats the result of `murmur evaluate` with several models for a terminal: sample answers, then scores. */
 export function comparisonText(comparison: Comparison): string {
   const samples = textsOf(comparison).map(texts =>
     pairs(texts.map(([label, text]) => [printable(label), truncate(text, LONGEST)])),
@@ -32,6 +33,7 @@ export function comparisonText(comparison: Comparison): string {
   return [...samples, ...tables].map(lines => lines.join('\n')).join('\n\n')
 }
 
+/** Returns the page of `murmur evaluate --html`, with the models' answers side by side. */
 export function comparisonPage(comparison: Comparison): string {
   const box = ([label, text]: Labelled): string => element('div', {}, tag('h3', label), tag('p', text, { dir: 'auto' }))
   const body = [

@@ -22,17 +22,17 @@ export interface Comparison {
   generated?: number | undefined
   models: ({ model: string; validationLoss: number } & Pick<MeasuredExamples, 'metrics' | 'weights'>)[]
   differences: Difference[]
-  /** `answers` are in the order of `models`. */
+  /** The examples to show. Their `answers` are in the order of `models`. */
   samples: { prompt: string; reference: string; answers: GeneratedAnswer[] }[]
 }
 
-/** The numbers of a measurement. */
+/** The numbers of a measurement, without the text of its answers. */
 export type Scores = Omit<MeasuredExamples, 'answers' | 'generated'> & {
   generated?: number | undefined
   answers: Omit<GeneratedAnswer, 'text'>[]
 }
 
-/** Values whose mean is the score. */
+/** Returns each metric's values, one for each example, whose mean is the score. */
 function valuesOf({ each, answers, generated = 0, tokens, examples }: Scores): Record<Metric, number[]> {
   const scored = answers.slice(0, generated)
   return {
@@ -43,7 +43,10 @@ function valuesOf({ each, answers, generated = 0, tokens, examples }: Scores): R
   }
 }
 
-/** Example by example, so that their difficulty cancels out. Losses of different tokens cannot be compared. */
+/**
+ * Compares two models example by example, so that the examples' difficulty cancels out. The loss is left out if the
+ * models count different numbers of tokens, because it cannot be compared then.
+ */
 export function differencesOf(first: Scores, other: Scores, model: string): Difference[] {
   const [ours, theirs] = [valuesOf(first), valuesOf(other)]
   return (Object.keys(ours) as Metric[]).flatMap(metric => {
@@ -62,10 +65,12 @@ export const COLUMNS: Readonly<Record<Metric, { title: string; format(value: num
   ended: { title: 'answers that end', format: percent },
 }
 
-/** With fewer pairs, a t-interval of right and wrong answers is too narrow to decide. */
+/**
+ * The fewest examples for a verdict. With fewer pairs, a t-interval of right and wrong answers is too narrow to decide.
+ */
 export const LEAST_PAIRS = 10
 
-/** The same in the terminal and in the page. */
+/** Returns the tables of scores and differences, which the terminal and the page share. */
 export function comparisonTables(
   { examples, skipped, generated, models, differences }: Omit<Comparison, 'samples'>,
   hasAnswers = true,

@@ -19,17 +19,20 @@ import { modelPath } from '../fetch-models.ts'
 import { showTokenising } from '../progress/tokenising.ts'
 
 export interface FinishedRun {
-  /** Its final model. */
+  /** The run's final checkpoint. */
   run: OpenedCheckpoint
-  /** The checkpoint that it delivers, which may be the one in best/. */
+  /** The path of the checkpoint that the run delivers, which may be the one in best/. */
   delivered: string
   report: RunReport
   files: SiteData
-  /** Closed: it yields no batches. */
+  /** The site's data, split as the run split it. Its training set is closed, so it yields no batches. */
   split: OpenData
 }
 
-/** A joint fine-tuning with the data that this site gave it. @throws MurmurError `USAGE` for anything else; see `checkpointData` */
+/**
+ * Opens a finished joint fine-tuning, with the data that this site gave it.
+ * @throws MurmurError `USAGE` for anything else; see `checkpointData`
+ */
 export async function openFinishedRun(context: CommandContext, path: string): Promise<FinishedRun> {
   const { output, signal } = context
   const refusal = (problem: string): MurmurError =>

@@ -12,15 +12,20 @@ const schema = z.object({
   examples: z.int(),
   lowerIsBetter: z.boolean(),
   scores: byArm,
-  /** Of each arm's difference from `alone`. */
+  /** The half-width of the 95% interval of each arm's difference from `alone`. */
   margins: byArm,
   advice: z.string(),
 })
 
 const rounded = (value: number, digits = 4): number => Number(value.toPrecision(digits))
 
-/** What `murmur_mesh.compare` has measured of this model, if anything. @throws MurmurError `FORMAT_TOO_NEW` */
+/**
+ * Returns what `murmur_mesh.compare`, the comparison for a user's own training loop, has measured of the model with
+ * this hash, if anything.
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
 export async function readLoopComparison(path: string, model: string): Promise<AloneSection | undefined> {
+  // Most runs have no such file, and a report is complete without it.
   const found = schema.safeParse(parseStored('comparison', path, await readFile(path, 'utf8').catch(() => ''))).data
   if (found?.model !== model) return undefined
   const { examples, lowerIsBetter, scores, margins, advice } = found

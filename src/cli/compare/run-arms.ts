@@ -27,10 +27,15 @@ export interface ArmOptions extends ComputeOptions, Pick<AnswerOptions, 'answers
   start?: string
 }
 
-/** A checkpoint has the value and two moments. */
+/** The size of a parameter in a checkpoint, which holds its value and two optimizer moments. */
 const BYTES_PER_PARAMETER = 12
 
-/** Trains and measures whatever the run directory does not hold yet. @throws MurmurError see `openFinishedRun`, `openTestSet`, `trainArm` */
+/**
+ * Runs `murmur compare`, which scores four models, called arms: the base, one trained at this site alone, the run's
+ * result, and that result tuned on this site's data. It trains and measures only what the run directory does not hold
+ * yet.
+ * @throws MurmurError see `openFinishedRun`, `openTestSet`, `trainArm`
+ */
 export async function runArms(context: CommandContext, path: string, options: ArmOptions): Promise<ArmComparison> {
   const { output, signal } = context
   const { run, delivered, report, files, split } = await openFinishedRun(context, path)

@@ -7,7 +7,7 @@ import type { CommandContext } from '../command.ts'
 import { examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
 import { commonExamples, type Examples, openExamples } from '../evaluate-examples.ts'
 
-/** Held-out examples that are measured. They are in random order. */
+/** The most held-out examples that are measured. They are in random order, so the first ones are a fair sample. */
 const MOST_HELD_OUT = 1000
 
 interface TestSource {
@@ -15,11 +15,14 @@ interface TestSource {
   model: AnyModel
   /** This site's data, as the run split it. */
   split: OpenData
-  /** @default what the run held out */
+  /** The files of test examples. @default what the run held out */
   data?: string[] | undefined
 }
 
-/** What all arms are measured on, without anything that this site trained on. @throws MurmurError `USAGE`; see `openExamples` */
+/**
+ * Opens the examples on which `murmur compare` scores all its models, without any that this site trained on.
+ * @throws MurmurError `USAGE`; see `openExamples`
+ */
 export async function openTestSet(
   context: CommandContext,
   source: TestSource,
@@ -46,7 +49,7 @@ export async function openTestSet(
   return { ...view, skipped: all.length - view.sizes.length + (data ? set.skipped : 0) }
 }
 
-/** Of documents: each validation window counts as an example. */
+/** Turns the validation set of a run on documents into examples, one for each window of text. */
 function windowsOf({ split, run, model }: TestSource): Examples {
   const { batch } = run.specification
   const windows = split.validation.flatMap(({ inputs }) => {
@@ -61,6 +64,9 @@ function windowsOf({ split, run, model }: TestSource): Examples {
   }
 }
 
-/** Changes with any token, and with the options. */
+/**
+ * Returns a hash that changes with any token of the examples, and with the options. Stored scores hold while it is
+ * equal.
+ */
 export const hashOfTest = (set: Examples, options: object): string =>
   sha256Of(JSON.stringify([options, Array.from(set.sizes, (_, index) => sha256Of(JSON.stringify(set.at(index))))]))

@@ -8,7 +8,10 @@ import { siteSettings } from '../../run/specification/sites.ts'
 import type { CommandContext } from '../command.ts'
 import { formatDuration, formatLoss } from '../format.ts'
 
-/** Tuning at home is one epoch within these bounds, at a lower rate, so that the model keeps what the other sites taught it. */
+/**
+ * The bounds of tuning the personal model: one epoch, but at least `leastSteps` and at most the share `ofRun` of the
+ * run, at `rate` times the learning rate. The model then retains what the other sites taught it.
+ */
 const TUNING = { leastSteps: 10, ofRun: 0.2, rate: 0.3 }
 
 const NEVER = 1_000_000_000
@@ -16,9 +19,11 @@ const NEVER = 1_000_000_000
 type Recipe = RunSpecification & { steps: number }
 
 /**
- * The run's own settings, for one site.
- * @param examples that it trains on
- * @param keepsBest whether the joint run could deliver its best model, in which case training alone gets the same chance
+ * Derives from a joint run's settings those of the two models that `murmur compare` trains at one site: `alone` from
+ * the start, and `personal` from the run's result.
+ * @param examples the number of examples that the site trains on
+ * @param keepsBest whether the joint run could deliver its best model, in which case training alone gets the same
+ * chance
  */
 export function armRecipes(
   { specification, state }: OpenedCheckpoint,
@@ -51,7 +56,10 @@ export function armRecipes(
   return { alone: recipe('alone', steps, 1), personal: recipe('personal', Math.min(steps, tuning), TUNING.rate) }
 }
 
-/** Resumes from the arm's checkpoint, and writes one if it is interrupted. @throws MurmurError see `trainAlone` */
+/**
+ * Trains one of these models. It resumes from its checkpoint, and writes one if it is interrupted.
+ * @throws MurmurError see `trainAlone`
+ */
 export async function trainArm(
   { output, signal }: CommandContext,
   recipe: Recipe,

@@ -3,7 +3,7 @@ import { pageStyle } from '../../experiment/report/page-style.ts'
 
 export const tag = (name: string, text: string, attributes = {}): string => element(name, attributes, escapeText(text))
 
-/** Messages mark commands with backticks, which a page shows as code. All of the message stays text. */
+/** Turns a message into an HTML element, with what it marks by backticks as code. All of the message is escaped. */
 export const prose = (name: string, message: string): string =>
   element(
     name,
@@ -26,13 +26,13 @@ export function pageTable(titles: readonly string[], rows: readonly (readonly st
   return element('div', { class: 'scroll' }, element('table', {}, head, element('tbody', {}, '', ...rows.map(row))))
 }
 
-/** A phone has no room for all columns, so each row becomes a list of named values. */
+/** The style for phones, which have no room for all columns: each row becomes a list of named values. */
 const PHONE_STYLE = `@media screen and (max-width:36rem){thead{display:none}
 tr{display:flex;flex-wrap:wrap;column-gap:.8rem;padding:.3rem 0;border-bottom:1px solid var(--rule)}
 td,th[scope=row]{padding:0;border:0;white-space:normal;text-align:left}th[scope=row]{flex:100%;max-width:none;font-weight:700}
 td::before{content:attr(data-title) " ";color:var(--faint)}dl{display:block}dd{margin-bottom:.4rem}}`
 
-/** One file that can neither run scripts nor load anything. */
+/** Returns a whole HTML page in one file, which can neither run scripts nor load anything. */
 export const plainPage = (title: string, body: readonly string[], style: string): string => `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">

@@ -5,15 +5,18 @@ import { type ChartAxis, type Line, type LineChart, lineChart } from '../../expe
 import { element } from '../../experiment/figure/svg.ts'
 import { byFinalLoss } from '../../run/records/report-overview.ts'
 
-/** More lines in one chart cannot be told apart. */
+/** The most lines in one chart. More cannot be told apart. */
 const LINES = 8
 
-/** Ratio of losses beyond which a linear axis would hide the end of the run. */
+/** The ratio of losses beyond which the axis is logarithmic, because a linear one would hide the end of the run. */
 const LOGARITHMIC = 20
 
-/** Losses are other sites' claims. Nearer to zero than this, an axis would have hundreds of decades, or no length. */
+/**
+ * The smallest loss that an axis is scaled for. Losses are other sites' claims, and nearer to zero an axis would have
+ * hundreds of decades, or no length.
+ */
 const FAINTEST = 1e-9
-/** Among many sites, so many get a curve of their own. */
+/** The number of sites with the highest loss that get a curve of their own in a report of many sites. */
 const WORST = 3
 const MEDIAN_POINTS = 32
 
@@ -26,7 +29,10 @@ const lineOf = (label: string, index: number, curve: ReportedSite['curve']): Lin
 const lastStepOf = (sites: readonly ReportedSite[]): number =>
   Math.max(1, ...sites.map(({ curve }) => Math.max(...curve.map(([step]) => step))))
 
-/** Each site's validation curve; for many sites, their distribution and the worst of them. */
+/**
+ * Draws the charts of the HTML report: each site's validation curve, or for many sites their distribution and the
+ * worst.
+ */
 export function reportFigures({ sites }: RunReport): string[] {
   const drawn = sites.filter(({ curve }) => curve.length > 0)
   if (areMany(sites.length)) return [...lossDistribution(sites), ...(drawn.length > 0 ? [medianCurve(drawn)] : [])]
@@ -66,7 +72,7 @@ function medianCurve(sites: readonly ReportedSite[]): string {
     { label: 'median', index: 0, points },
     ...worst.map(({ name, curve }, i) => lineOf(name, i + 1, curve)),
   ]
-  // Some site restarts at almost every step.
+  // Among many sites, one restarts at almost every step, so only rollbacks and the worst sites' incidents are marked.
   const marked = sites.map(site =>
     worst.includes(site) ? site : { ...site, incidents: site.incidents?.filter(({ kind }) => kind === 'rollback') },
   )
@@ -75,7 +81,7 @@ function medianCurve(sites: readonly ReportedSite[]): string {
   ])
 }
 
-/** Interpolated, since sites validate at different steps; undefined outside the curve. */
+/** Returns the loss at a step, interpolated since sites validate at different steps, or undefined outside the curve. */
 function lossAt(curve: ReportedSite['curve'], step: number): number | undefined {
   const i = curve.findIndex(([at]) => at >= step)
   const [from, to] = [curve[i - 1], curve[i]]
@@ -89,7 +95,10 @@ function curves(sites: RunReport['sites'], lines: readonly Line[], notes: string
   return figure({ title: 'Validation loss during training', x, marks: marksOf(sites, last), lines, notes })
 }
 
-/** Sites note one incident at slightly different steps. */
+/**
+ * Returns the chart's marks for incidents. Close ones of a kind are merged, because sites note the same incident at
+ * slightly different steps.
+ */
 function marksOf(sites: RunReport['sites'], last: number): LineChart['marks'] {
   const all = sites.flatMap(({ incidents = [] }) => incidents).sort((a, b) => a.step - b.step)
   return all

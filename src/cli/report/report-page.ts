@@ -40,7 +40,10 @@ interface SiteFacts {
   statement?: Statement | undefined
 }
 
-/** One file without scripts or links. It is meant to be sent on, so it lacks numbers that this site withholds. */
+/**
+ * Returns the page of `murmur report --html`: one file without scripts or links. It is meant to be sent on, so it lacks
+ * the numbers that this site withholds.
+ */
 export function reportPage(
   own: RunReport,
   specification: RunSpecification | undefined,

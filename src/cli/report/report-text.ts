@@ -14,10 +14,10 @@ import type { SiteProtection } from './site-protection.ts'
 export const SHARED_ROWS =
   'Not checked: whether another site trained on the same examples, which would overstate the scores.'
 
-/** What no site can know of a report. */
+/** Returns the caveats of a report that no single site can check. */
 export const caveatsOf = ({ sites }: RunReport): string[] => (sites.length > 1 ? [SHARED_ROWS] : [])
 
-/** @param self the id of the site that reads it */
+/** Formats a run's report for a terminal. @param self the id of the site that reads it */
 export function reportText(report: RunReport, self?: string | null): string {
   const lines = ({ titles, rows, notes }: ReportTable): string[] => [...table(titles, rows), ...notes.map(printable)]
   const heading = "Before -> after training, on each site's own validation data:"
@@ -28,7 +28,7 @@ export function reportText(report: RunReport, self?: string | null): string {
   return [heading, ...body, ...caveatsOf(report)].join('\n')
 }
 
-/** With whom one of many sites has exchanged, by its audit log. */
+/** Says with whom a site has exchanged, according to its audit log. Only a report of many sites has this text. */
 export function partnersText({ sites }: RunReport, site: SiteProtection | undefined): string | undefined {
   const partners = site?.recipients.flatMap(({ name, exchanges }) => (name && exchanges > 0 ? { name } : [])) ?? []
   if (!areMany(sites.length) || partners.length === 0) return undefined
@@ -51,8 +51,10 @@ export function aloneText({ advice, tables, notes }: AloneSection): string {
 }
 
 /**
- * Says which command would compare the run with training alone. Undefined for a run of one site, and for a host without data.
- * @param reader absent for a page, which is sent on and must not tell where this machine has the run or the program
+ * Says which command would compare the run with training alone. Returns undefined for a run of one site, and for a host
+ * without data.
+ * @param reader the site that reads the text. It is absent for a page, which is sent on and must not tell where this
+ * machine has the run or the program.
  */
 export function notComparedText(
   { sites }: RunReport,

@@ -1,10 +1,10 @@
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-/** Runs of earlier releases name their base by a local path. */
+/** Returns a base model's name without its folders. Runs of earlier releases name their base by a local path. */
 const baseName = (file: string): string => hubNameOf(file)?.repository ?? file.split(/[\\/]/).findLast(Boolean) ?? ''
 
-/** The settings that may be published: no paths, column names or system prompt. */
+/** Returns the settings of a run that may be published: no paths, column names or system prompt. */
 export function runFacts(run: RunSpecification): [name: string, value: string][] {
   const { model, base, optimizer, schedule, averaging, batch, seed } = run
   const adapter =

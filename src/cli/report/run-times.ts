@@ -5,15 +5,17 @@ import { readEvents } from '../../run/records/read-events.ts'
 export interface RunTimes {
   /** This site's name. */
   site: string | undefined
-  /** Milliseconds since 1970. */
+  /** The time of the report, in milliseconds since the Unix epoch. */
   ended: number
-  /** From this site's first start, with waits and interruptions. */
+  /** The milliseconds from this site's first start to the report, with waits and interruptions. */
   ms: number
-  /** The mean, without waits; 0 at a site that made none. */
+  /** The mean milliseconds of a step, without waits; 0 at a site that made none. */
   stepMs: number
 }
 
-/** From the event log; undefined if that has no report about this model. */
+/**
+ * Reads a run's times from the event log. Returns undefined if the log has no report about the model with this hash.
+ */
 export async function runTimes(directory: string, model: string, signal: AbortSignal): Promise<RunTimes | undefined> {
   const { events } = runPaths(directory)
   let [began, steps, stepMs] = [Infinity, 0, 0]

@@ -16,18 +16,19 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 
 const MOST_RECIPIENTS = 4096
 
+/** A peer that received something from this site. */
 export interface Recipient {
   peer: string
-  /** Null if it is not in the report. */
+  /** The peer's name, or null if it is not in the report. */
   name: string | null
-  /** A member hears all that travels, also through others. */
+  /** Whether the peer was a member of the run. A member hears all that travels, also through others. */
   isMember: boolean
-  /** Completed with this site. */
+  /** The number of exchanges that the peer completed with this site. */
   exchanges: number
-  /** Of parameters that it fetched from this site, and from where. */
+  /** The bytes of parameters that the peer fetched from this site. `address` is where it fetched them from. */
   fetchedBytes: number
   address: string | null
-  /** Requests that this site's model answered. */
+  /** The number of the peer's requests that this site's model answered. */
   answers: number
   /** Whether it hosts another stage or slice, and so received activations or their gradients. */
   sawActivations: boolean
@@ -35,10 +36,10 @@ export interface Recipient {
 
 /** How one site protected its data in a run, and who received something. */
 export interface SiteProtection extends Protection {
-  /** Null if its audit log does not tell. */
+  /** The site's peer id, or null if its audit log does not tell. */
   id: string | null
   name: string | null
-  /** In its last session. */
+  /** Whether the site shared its losses and metrics in its last session. */
   sharesMetrics: boolean
   isSplit: boolean
   details: PersonalDetails | null
@@ -47,7 +48,11 @@ export interface SiteProtection extends Protection {
   audit: { head: string | null; problem: string | null }
 }
 
-/** Undefined if the directory is not one of this run. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
+/**
+ * Reads from a run directory how its site protected its data. Returns undefined if the directory is not one of this
+ * run.
+ * @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED`, `FORMAT_TOO_NEW`
+ */
 export async function readProtection(
   directory: string,
   run: RunSpecification,
@@ -81,7 +86,10 @@ export async function readProtection(
   }
 }
 
-/** The ledger also has the steps before a crash, and those of releases that logged none. Its epsilon holds for whichever delta. */
+/**
+ * Computes the privacy guarantee from the site's ledger. Unlike the audit log, the ledger also has the steps before a
+ * crash, and those of releases that logged none. It gives an epsilon for any delta.
+ */
 async function spentIn(
   path: string,
   { batch }: RunSpecification,
@@ -90,7 +98,8 @@ async function spentIn(
   const { settings, spent = [] } = (await readPrivacy(path)) ?? {}
   const last = spent.at(-1)
   if (!last) return undefined
-  // The default is 0.1 / examples, and a site with fewer examples than a batch draws them all.
+  // The default delta is 0.1 / examples. The examples follow from the sampling rate, except at a site with fewer than a
+  // batch, which draws them all.
   const delta = settings?.delta ?? ((last.rate === 1 && logged?.delta) || 0.1 / Math.round(batch / last.rate))
   const epsilon = epsilonOf(totalDivergences(spent), delta)
   return roundedGuarantee(Math.max(epsilon, logged?.epsilon ?? 0), delta)
@@ -109,7 +118,7 @@ class AuditedRun {
     this.#run = run
   }
 
-  /** Checks the chain, and leaves the signatures to `murmur audit verify`. */
+  /** Reads the log and checks its hash chain. It leaves the signatures to `murmur audit verify`. */
   async read(path: string, signal: AbortSignal | undefined): Promise<void> {
     let isOfRun = false
     try {

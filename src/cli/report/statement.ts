@@ -10,7 +10,7 @@ const MOST_SHOWN = 32
 
 type Fact = [name: string, value: string]
 
-/** One site's section of the report, in words. */
+/** One site's data protection statement, which is a section of the report. */
 export interface Statement {
   title: string
   facts: Fact[]
@@ -24,7 +24,10 @@ export const guaranteeText = ({ epsilon, delta }: PrivacyGuarantee): string =>
     ? "epsilon and delta are known only to the site's own training loop"
     : `epsilon ${epsilon}, delta ${delta}`
 
-/** @param isInternal false for a page that is sent on, which must not tell what there is to extract from the model */
+/**
+ * Puts into words how a site protected its data, and who received what.
+ * @param isInternal false for a page that is sent on, which must not tell what there is to extract from the model
+ */
 export function statementOf(site: SiteProtection, { isInternal }: { isInternal: boolean }): Statement {
   const { privacy, audit } = site
   const facts: Fact[] = [
@@ -83,7 +86,8 @@ function recipientFacts(site: SiteProtection, isInternal: boolean): Fact[] {
     lines.push(`${recipients.length - shown.length} more: see \`murmur report --json --internal\`.`)
   if (audit.problem) lines.push(`There may be others: the audit log ${audit.problem}.`)
   if (lines.length === 0) return [['Recipients', 'None in this run.']]
-  // Answers are counted for each recipient, and no record tells who read the files of --share-text.
+  // Two categories are left out: answers are counted for each recipient, and no record tells who read the files of
+  // --share-text.
   const names = (Object.keys(CATEGORIES) as CategoryName[]).filter(name =>
     name === 'activations' ? isSplit : name !== 'files' && name !== 'inference',
   )
