@@ -2,15 +2,15 @@ import { type Span, span } from './line.ts'
 
 const TICKS = '▁▂▃▄▅▆▇█'
 
-/** A bar of `width` columns, filled to `fraction` of it. */
+/** Draws a bar of `width` columns, filled to `fraction` of it. */
 export function bar(fraction: number, width: number): Span[] {
   const filled = Math.round(Math.min(1, Math.max(0, fraction)) * width)
   return [span('━'.repeat(filled), 'accent'), span('─'.repeat(width - filled), 'faint')]
 }
 
 /**
- * Values as a row of at most `width` ticks, the latest at the right.
- * @param between values of the lowest and the highest tick; by default the minimum and the maximum
+ * Draws values as a row of at most `width` ticks, the latest at the right.
+ * @param between the values of the lowest and the highest tick; by default the minimum and the maximum
  */
 export function sparkline(
   values: readonly number[],
@@ -23,7 +23,7 @@ export function sparkline(
   return means.map(mean => TICKS[range === 0 ? 0 : Math.round(((mean - low) / range) * (TICKS.length - 1))]).join('')
 }
 
-/** Means of `width` groups of adjacent values; the values themselves if there are at most `width`. */
+/** Returns the means of `width` groups of adjacent values, or the values themselves if there are at most `width`. */
 function resample(values: readonly number[], width: number): readonly number[] {
   if (values.length <= width) return values
   return Array.from({ length: width }, (_, i) => {

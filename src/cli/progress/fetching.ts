@@ -10,7 +10,7 @@ export interface FetchingContext {
   clock: Clock
 }
 
-/** Smaller files are there before a line about them could be read. */
+/** The size below which no progress is shown. Smaller files arrive before a line about them could be read. */
 const SMALL_BYTES = 5_000_000
 
 /** Shows downloads and conversions during `task`, one line each, and nothing where there are none. */
@@ -40,7 +40,10 @@ export async function showFetching<T>(
   }
 }
 
-/** @param first the progress `ms` ago: a resumed download does not begin at 0 */
+/**
+ * Formats a download's progress, with its speed and the time left once these are known.
+ * @param first the progress `ms` ago, because a resumed download does not begin at 0
+ */
 export function fetchingLine({ task, bytes }: ModelProgress, first: ModelProgress, ms: number): string {
   if (!bytes) return task
   const { done, total } = bytes

@@ -12,7 +12,7 @@ const STYLES: Readonly<Record<Health['level'], Style>> = {
   stopped: 'strong',
 }
 
-/** The verdict on a swarm, with its time in the reader's time zone. Pure. */
+/** Formats the one-sentence verdict on a swarm's health, with its time in the reader's time zone. */
 export function healthLine({ level, sentence, since }: Health, now: number): Span[] {
   return [span(since === null ? sentence : sentence.replace('{since}', formatMoment(since, now)), STYLES[level])]
 }

@@ -1,6 +1,7 @@
 import { stripVTControlCharacters } from 'node:util'
 import type { Paint, Style } from '../paint.ts'
 
+/** A piece of a terminal line in one style. */
 export interface Span {
   text: string
   style: Style
@@ -10,7 +11,9 @@ export function span(text: string, style: Style = 'plain'): Span {
   return { text: printable(text), style }
 }
 
-/** Text from other peers must not control the terminal: removes escape sequences, replaces control characters. */
+/**
+ * Removes escape sequences and replaces control characters, because other peers' text must not control the terminal.
+ */
 export function printable(text: string): string {
   return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, ' ')
 }
@@ -18,7 +21,7 @@ export function printable(text: string): string {
 const WIDE =
   /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]/u
 
-/** Columns of a code point on a terminal: none for a combining mark, two for East Asian wide forms and emoji. */
+/** Returns a code point's columns on a terminal: none for a combining mark, two for East Asian wide forms and emoji. */
 function codePointWidth(point: string): number {
   if (/\p{M}/u.test(point)) return 0
   return WIDE.test(point) ? 2 : 1
@@ -30,7 +33,7 @@ export function textWidth(text: string): number {
   return width
 }
 
-/** The text in at most `columns` columns, with an ellipsis if it was cut. */
+/** Cuts a text to at most `columns` columns, with an ellipsis if it was cut. */
 export function truncate(text: string, columns: number): string {
   if (textWidth(text) <= columns) return text
   if (columns < 1) return ''
@@ -51,7 +54,7 @@ export function pad(text: string, columns: number): string {
   return columns < 0 ? gap + cut : cut + gap
 }
 
-/** One line of at most `columns` columns, measured before it is painted. */
+/** Joins spans into one line of at most `columns` columns. Widths are measured before colours are added. */
 export function renderLine(spans: readonly Span[], columns: number, paint: Paint): string {
   let left = columns
   let line = ''
@@ -64,7 +67,7 @@ export function renderLine(spans: readonly Span[], columns: number, paint: Paint
   return line
 }
 
-/** As many whole fields as fit after `head`, two columns apart. Always keeps the first one. */
+/** Appends as many whole fields to `head` as fit, two columns apart. The first field is always included. */
 export function fitFields(
   head: readonly Span[],
   fields: readonly (readonly Span[] | undefined)[],

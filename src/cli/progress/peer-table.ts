@@ -11,13 +11,13 @@ import { stateText } from './state-text.ts'
 
 interface Column {
   title: string
-  /** Negative aligns to the right. */
+  /** The width in columns. A negative one aligns to the right. */
   width: number
   style?: Style
   cell(peer: PeerState): string
 }
 
-/** The peers of a swarm with as many columns, from the left, as fit. Pure. */
+/** Lays out a table of a swarm's peers, with as many columns, from the left, as fit. */
 export function peerTable(state: SwarmState, columns: number): Span[][] {
   const { peers } = state
   if (peers.length === 0) return []
@@ -42,7 +42,7 @@ function styleOf({ presence }: PeerState, { title, style }: Column): Style | und
   return presence === 'lost' && title === 'state' ? 'bad' : 'faint'
 }
 
-/** "training", "lost at 12:51", "finished", "left" */
+/** Says what a peer is doing, such as "training", "lost at 12:51", "finished" or "left". */
 function doing({ presence, state, missingSince, step }: PeerState, now: number, finalStep: number): string {
   if (presence === 'lost') return `lost at ${formatMoment(missingSince!, now)}`
   if (presence === 'left') return step >= finalStep ? 'finished' : 'left'
@@ -100,16 +100,18 @@ function deliveryColumns(peers: readonly PeerState[]): Column[] {
   ]
 }
 
-/** Peers whose shards are unknown, or known only from some exchanges, do not count. */
+/**
+ * Whether the peers host different shards. Those whose shards are unknown, or known only from exchanges, do not count.
+ */
 function hostDifferentShards(peers: readonly PeerState[]): boolean {
   const told = peers.filter(({ shards, known }) => shards.length > 0 && known !== 'partners')
   return new Set(told.map(({ shards }) => shards.toSorted().join())).size > 1
 }
 
-/** More experts of one peer than these are counted, not named. */
+/** The most experts of one peer that are named. More are only counted. */
 const MOST_NAMED = 4
 
-/** The hosted stage or slice, or the hosted experts, such as "expert-2,5"; else how many shards. */
+/** Names the hosted stage or slice, or the hosted experts, such as "expert-2,5". Otherwise it counts the shards. */
 function shardsText(shards: readonly string[]): string {
   if (partOf(shards[0] ?? '') !== undefined) return shards[0]!
   const experts = shards.filter(isExpert)

@@ -14,31 +14,31 @@ import { renderSwarm, renderSwarmLine } from './render-swarm.ts'
 import { WatchedSwarm } from './watched-swarm.ts'
 
 export interface PeerViewInit {
-  /** One peer in detail, or a table of several. */
+  /** Whether to show one peer in detail, or a table of several. */
   shape: 'peer' | 'swarm'
-  /** The run's, for the steps to make and what counts as a problem. */
+  /** The run's specification, which says how many steps there are to make, and what counts as a problem. */
   specification?: RunSpecification
 }
 
 /** Shows recorded events of one or several peers as they arrive. */
 export interface PeerView extends RecordSink {
-  /** Shows the last state and releases the terminal. Idempotent. */
+  /** Shows the last state and releases the terminal. Calling it again does nothing. */
   stop(): void
 }
 
 /** Where a live view draws: `log-update`'s interface, and the terminal's current size and colours. */
 export interface Canvas {
   draw(lines: readonly string[]): void
-  /** Keeps the last picture. */
+  /** Ends the drawing, and leaves the last picture on the screen. */
   done(): void
   options(): RenderOptions
 }
 
 const FRAME_MS = 100
-/** Milliseconds between pictures while no events come: a peer may be lost then. */
+/** The milliseconds between two pictures while no events come, since a peer may be lost in that time. */
 const IDLE_MS = 1000
 
-/** Redraws in place, at most ten times a second. */
+/** Returns a view for a terminal, which redraws in place at most ten times a second. */
 export function liveView(canvas: Canvas, { shape, specification }: PeerViewInit): PeerView & { redraw(): void } {
   const swarm = new WatchedSwarm(specification)
   let changed = false
@@ -79,7 +79,7 @@ export function liveView(canvas: Canvas, { shape, specification }: PeerViewInit)
   }
 }
 
-/** Prints whole lines, for a log. */
+/** Returns a view that prints whole lines, for a log. */
 export function plainView(line: (text: string) => void, { shape, specification }: PeerViewInit): PeerView {
   return (shape === 'swarm' ? plainSwarmView : plainPeerView)(line, specification)
 }
@@ -99,7 +99,7 @@ function plainSwarmView(line: (text: string) => void, specification: RunSpecific
   }
   let level = 'healthy'
   const looks = watchVerdict(swarm, (text, now) => {
-    // A problem's sentence has figures that change with every look.
+    // Only a change of level is printed, because the figures in a problem's sentence change with every check.
     if (now !== level) line(text)
     level = now
   })
@@ -170,7 +170,7 @@ function plainPeerView(line: (text: string) => void, specification: RunSpecifica
       // A peer that neither sees another nor expects one back waits for nobody.
       const isAlone = state.membership.live <= 1 && !state.progress?.slowest
       if (event.type === 'state' && event.state === 'lingering' && !event.detail && isAlone) return
-      // The holder of a shard's copy comes back every minute.
+      // The peer that keeps a shard's copy fetches it again every minute, so only its first transfer is printed.
       if (event.type === 'transfer' && event.content === 'parameters' && state.shards.some(isPart)) {
         if (readers.has(event.partner)) return
         readers.add(event.partner)

@@ -14,7 +14,7 @@ import { fitFields, renderLine, type Span, span, spansWidth } from './line.ts'
 import { stateText, waitedTexts, waitingText } from './state-text.ts'
 
 export interface RenderOptions {
-  /** Size of the terminal, which nothing rendered exceeds. */
+  /** The size of the terminal, which nothing rendered exceeds. */
   columns: number
   rows: number
   paint: Paint
@@ -22,7 +22,7 @@ export interface RenderOptions {
 
 const LABEL = 10
 
-/** One peer on a terminal, the most important line first. @param swarm as this peer sees it. Pure. */
+/** Renders one peer for a terminal, the most important line first. @param swarm the swarm as this peer sees it */
 export function renderPeer(
   state: PeerSummary & { memoryPlan?: string | undefined },
   swarm: SwarmState,
@@ -76,14 +76,14 @@ function progressLine(state: PeerSummary, length: RunLength, unit: DataUnit, col
   ])
 }
 
-/** "40/600 steps"; "swarm: 61% of 20.0M tokens" */
+/** Formats the progress, such as "40/600 steps" or "swarm: 61% of 20.0M tokens". */
 export function progressText(state: PeerSummary, length: RunLength, unit: DataUnit): string {
   if (length.tokens === undefined && length.steps === undefined) return `${state.step} steps`
   if (length.tokens === undefined) return `${state.step}/${length.steps} steps`
   return `swarm: ${Math.floor(100 * (shareDone(state, length) ?? 0))}% of ${formatCount(length.tokens)} ${unit}s`
 }
 
-/** A head, a bar that fills the remaining width, and fields. */
+/** Lays out a head, a progress bar in the remaining width, and fields. */
 export function withBar(
   head: Span,
   fraction: number,
@@ -115,7 +115,7 @@ function privacyLine({ lastStep }: PeerSummary, columns: number): Span[] | undef
   return lastStep?.privacy && fitFields([label('privacy')], [[span(privacyText(lastStep.privacy))]], columns)
 }
 
-/** "epsilon 3.21 of 8 spent" */
+/** Formats the spent privacy budget, such as "epsilon 3.21 of 8 spent". */
 export function privacyText({ spent, of }: NonNullable<StepEvent['privacy']>): string {
   return `epsilon ${spent.toFixed(2)} of ${of} spent`
 }
@@ -158,7 +158,7 @@ function copyLine({ copies }: PeerSummary, columns: number): Span[] | undefined 
   return copies && fitFields([label('experts')], [[span(copiesText(copies))]], columns)
 }
 
-/** "12 copies, renewed after 100 steps, 1 failed" */
+/** Describes the copies of other peers' experts, such as "12 copies, refreshed after 100 steps, 1 failed". */
 export function copiesText({ renewed, failed, age }: NonNullable<PeerSummary['copies']>): string {
   return `${renewed} copies, refreshed after ${age} steps${failed > 0 ? `, ${failed} failed` : ''}`
 }
@@ -167,7 +167,10 @@ function partLine({ shards, calls }: PeerSummary, columns: number): Span[] | und
   return calls && fitFields([label('hosts')], [[span(shards[0] ?? '')], [span(callsText(calls))]], columns)
 }
 
-/** "320 calls of 41 ms, 1 failed, 320 answered"; "320 answered" where a peer calls nobody */
+/**
+ * Describes the calls between stages or slices, such as "320 calls of 41 ms, 1 failed, 320 answered", or "320 answered"
+ * for a peer that calls nobody.
+ */
 export function callsText({ ok, failed, ms, served }: NonNullable<PeerSummary['calls']>): string {
   const fields = [
     ok > 0 && `${ok} calls of ${Math.round(ms)} ms`,
@@ -177,7 +180,7 @@ export function callsText({ ok, failed, ms, served }: NonNullable<PeerSummary['c
   return fields.filter(Boolean).join(', ')
 }
 
-/** "3 busy, 1 timed-out", the most frequent first. */
+/** Lists why exchanges failed, the most frequent reason first, such as "3 busy, 1 timed-out". */
 export function failures({ failed }: ExchangeCounts): Span[] | undefined {
   const reasons = Object.entries(failed).toSorted((a, b) => b[1] - a[1])
   if (reasons.length === 0) return undefined

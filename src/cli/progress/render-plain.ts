@@ -11,7 +11,10 @@ import { printable } from './line.ts'
 import { callsText, copiesText, failures, privacyText, progressText } from './render-peer.ts'
 import { stateText, waitedTexts, waitingText } from './state-text.ts'
 
-/** One peer's progress as one line of text, for logs. Pure. @param recentLoss the mean that the dashboard shows */
+/**
+ * Formats one peer's progress as one line of text, for logs.
+ * @param recentLoss the mean of the last losses, as the dashboard shows it
+ */
 export function renderPlain(state: PeerSummary, run: RunLength, unit: DataUnit = 'token', recentLoss?: number): string {
   const length = lengthFor(state, run)
   const { step, lastStep, validation, exchanges, copies, calls, membership, bytesSent } = state
@@ -39,7 +42,7 @@ export function renderPlain(state: PeerSummary, run: RunLength, unit: DataUnit =
   return fields.filter(Boolean).join('  ')
 }
 
-/** "parameters set to the mean of 4 peers: validation 2.1440 -> 2.1400" */
+/** Describes the final mean, such as "parameters set to the mean of 4 peers: validation 2.1440 -> 2.1400". */
 export function finalMeanText({ peers, before, after }: FinalMeanEvent): string {
   const losses = before === null || after === null ? '' : `: validation ${formatLoss(before)} -> ${formatLoss(after)}`
   return `parameters set to the mean of ${peers} peers${losses}`
@@ -49,7 +52,7 @@ function percent(fraction: number | undefined): string | undefined {
   return fraction === undefined ? undefined : formatPercent(fraction)
 }
 
-/** The line of a notable event; undefined for other events, which the regular lines sum up. Pure. */
+/** Returns the log line of a notable event, or undefined for other events, which the regular lines sum up. */
 export function renderMoment(event: Recorded, nameOf: (peer: string) => string, ofTokens = false): string | undefined {
   switch (event.type) {
     case 'state':
@@ -102,6 +105,9 @@ export function renderMoment(event: Recorded, nameOf: (peer: string) => string, 
   }
 }
 
-/** A wait is recorded every ten seconds. Of a round's wait for a slow site, the second record of each minute is printed. */
+/**
+ * Whether a wait, which is recorded every ten seconds, is printed. A wait for a secure group always is. Of an averaging
+ * round's wait for a slow site, only the second record of each minute is.
+ */
 const isWorthALine = ({ reason, limitMs, waitedMs }: Wait): boolean =>
   reason === 'secure-group' || (reason === 'behind' && limitMs !== undefined && Math.floor(waitedMs / 10_000) % 6 === 1)

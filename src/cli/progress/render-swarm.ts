@@ -6,7 +6,7 @@ import { fitFields, renderLine, type Span, span } from './line.ts'
 import { peerTable } from './peer-table.ts'
 import { failures, type RenderOptions, withBar } from './render-peer.ts'
 
-/** Several peers on a terminal: the verdict, a summary and as many peers' rows as fit. Pure. */
+/** Renders several peers for a terminal: the verdict on their health, a summary, and as many peers' rows as fit. */
 export function renderSwarm(state: SwarmState, { columns, rows, paint }: RenderOptions): string[] {
   const summary = [healthLine(state.health, state.time), progressLine(state, columns), totalsLine(state, columns)]
   const [titles, ...peers] = peerTable(state, columns)
@@ -22,7 +22,7 @@ export function renderSwarm(state: SwarmState, { columns, rows, paint }: RenderO
   return lines.slice(0, Math.max(1, rows - 1)).map(line => renderLine(line, columns, paint).trimEnd())
 }
 
-/** The progress of several peers as one line of text, for logs. Pure. */
+/** Formats the progress of several peers as one line of text, for logs. */
 export function renderSwarmLine({ totals }: SwarmState): string {
   const { done, live, loss, validationLoss, exchanges, bytesSent, millisecondsLeft: left } = totals
   const failed = failures(exchanges)?.map(({ text }) => text)

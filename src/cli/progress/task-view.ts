@@ -2,9 +2,9 @@ import type { Canvas } from './peer-view.ts'
 
 /** Shows the progress of a long task in a few lines. */
 export interface TaskView {
-  /** @param lines as a function of the terminal's columns; the first one is the most important */
+  /** Sets the lines to show. @param lines returns them for the terminal's width, the most important one first */
   show(lines: (columns: number) => readonly string[]): void
-  /** Keeps the last lines. Idempotent. */
+  /** Stops the view, and leaves its last lines on the screen. */
   stop(): void
 }
 
@@ -14,7 +14,7 @@ const PLAIN_COLUMNS = 80
 
 export const silentTask: TaskView = { show: () => {}, stop: () => {} }
 
-/** Redraws in place, at most ten times a second. */
+/** Returns a view for a terminal, which redraws in place at most ten times a second. */
 export function liveTask(canvas: Canvas): TaskView & { redraw(): void } {
   let lines: (columns: number) => readonly string[] = () => []
   let changed = false
@@ -39,7 +39,7 @@ export function liveTask(canvas: Canvas): TaskView & { redraw(): void } {
   }
 }
 
-/** Prints the first line every ten seconds, if it has changed. */
+/** Returns a view for a log, which prints the first line every ten seconds if it has changed. */
 export function plainTask(line: (text: string) => void, now: () => number): TaskView {
   let printedAt = Number.NEGATIVE_INFINITY
   let last = ''

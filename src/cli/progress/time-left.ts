@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 
-/** Milliseconds of work that an estimate needs. */
+/** The milliseconds of work that must have been seen before there is an estimate. */
 const LEAST_MS = 2000
 
 /**

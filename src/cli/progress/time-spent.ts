@@ -1,7 +1,10 @@
 import type { Recorded } from '../../core/telemetry.ts'
 import { formatDuration, formatPercent } from '../format.ts'
 
-/** Where the time of a whole session went. In a short run, its start and its ending can outlast the steps. */
+/**
+ * Adds up from a peer's events where the time of its whole session went. In a short run, the start and the ending can
+ * outlast the steps.
+ */
 export class TimeSpent {
   readonly #ms = { steps: 0, network: 0, sites: 0 }
   #session: { began: number; ended: number } | undefined
@@ -18,7 +21,7 @@ export class TimeSpent {
     this.#ms.sites += waited?.sitesMs ?? 0
   }
 
-  /** Undefined without a step. */
+  /** The duration and its shares as one line, or undefined before the first step. */
   get text(): string | undefined {
     const [session, training] = [this.#session, this.#training]
     if (!session || !training) return undefined

@@ -7,7 +7,10 @@ import { type SwarmViewContext, standingAlerts, swarmState, viewContext } from '
 import type { PeerSummary } from '../../run/records/summary.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-/** What recorded events add up to, by the same fold and the same verdict as the dashboard's. */
+/**
+ * Folds recorded events into the state of a swarm, for the terminal. It uses the dashboard's code, so that both show
+ * the same figures and the same verdict.
+ */
 export class WatchedSwarm {
   readonly #swarm: Swarm = emptySwarm()
   readonly #names: PeerNames = new PeerNames()
@@ -29,7 +32,7 @@ export class WatchedSwarm {
     return this.#names.nameOf(peer)
   }
 
-  /** Of a peer's own events. */
+  /** Returns the summary of the events that a peer itself recorded. */
   summary(peer: string): PeerSummary | undefined {
     return this.#swarm.peers.get(peer)?.summary
   }
@@ -38,12 +41,12 @@ export class WatchedSwarm {
     return this.#swarm.peers.get(peer)?.recentLoss
   }
 
-  /** Of the peers whose events came, in order of appearance. */
+  /** Returns the summaries of all peers whose own events arrived, in order of appearance. */
   summaries(): PeerSummary[] {
     return Array.from(this.#swarm.peers.values()).flatMap(({ summary }) => summary ?? [])
   }
 
-  /** The present state. The events' time continues while none arrive. */
+  /** Returns the present state. While no events arrive, their time is advanced by this machine's clock. */
   state(): SwarmState {
     return swarmState(this.#swarm, this.#swarm.time + systemClock.now() - this.#receivedAt, this.#context)
   }

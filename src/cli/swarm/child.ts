@@ -7,7 +7,7 @@ import { messageOf } from '../../core/errors.ts'
 export const MURMUR = fileURLToPath(new URL('../../../bin/murmur.js', import.meta.url))
 
 export interface ChildEnd {
-  /** Null when a signal ended it. */
+  /** The exit code, or null if a signal ended the process. */
   code: number | null
   signal: NodeJS.Signals | null
   /** Last line of stderr. */
@@ -19,26 +19,32 @@ export interface Child {
   readonly pid: number | undefined
   readonly ended: Promise<ChildEnd>
   kill(signal: NodeJS.Signals): void
-  /** Asks it to stop as the signal would. On Windows a real signal ends a process before it can write a checkpoint. */
+  /**
+   * Asks the process by a message to stop as the signal would. On Windows a real signal ends a process before it can
+   * write a checkpoint.
+   */
   interrupt(signal: 'SIGINT' | 'SIGTERM'): void
-  /** To the `companion`, if there is one. Lost if the process has ended. */
+  /** Sends a message to the `companion` module, if there is one. The message is lost if the process has ended. */
   send(message: object): void
 }
 
 /** A module that runs in the process before murmur does. */
 interface Companion {
   url: URL
-  /** Called with every message that it sends. */
+  /** Called with every message that the module sends. */
   onMessage(message: unknown): void
 }
 
 interface SpawnInit {
   companion?: Companion
-  /** A command that starts the process, and becomes it. */
+  /** A command that is put in front of Node's, and replaces itself with that process. */
   launcher?: readonly string[]
 }
 
-/** @param onLine called with every JSON object the process prints */
+/**
+ * Starts a murmur command with --json in a child process.
+ * @param onLine called with every JSON object that the process prints
+ */
 export function spawnMurmur(
   args: readonly string[],
   onLine: (line: unknown) => void,
@@ -49,7 +55,8 @@ export function spawnMurmur(
   const child = spawn(program!, rest, {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     windowsHide: true,
-    // In its own process group, so that a Ctrl-C reaches it once, through its parent. If the parent dies, stdout closes.
+    // The child gets its own process group, so that a Ctrl-C reaches it once, through its parent. If the parent dies,
+    // the child's stdout closes.
     detached: true,
   })
   if (companion) child.on('message', message => companion.onMessage(message))
@@ -62,6 +69,7 @@ export function spawnMurmur(
     lastLine = line
   })
   const send = (message: object): void => {
+    // Sending fails only if the process is ending, which `ended` reports.
     if (child.connected) child.send(message, () => {})
   }
   return {
@@ -73,7 +81,7 @@ export function spawnMurmur(
   }
 }
 
-/** Undefined for the partial line of a process that was killed while writing. */
+/** Parses a line of JSON. Returns undefined for the partial line of a process that was killed while writing. */
 function parse(text: string): unknown {
   try {
     return JSON.parse(text)

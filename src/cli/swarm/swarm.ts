@@ -9,7 +9,7 @@ import { type PeerSummary, summarize } from '../../run/records/summary.ts'
 import { type Child, type ChildEnd, spawnMurmur } from './child.ts'
 
 export interface SwarmInit {
-  /** Holds the specification and every peer's run directory. */
+  /** The folder that holds the specification and every peer's run directory. */
   directory: string
   specificationPath: string
   run: string
@@ -24,9 +24,9 @@ export interface SwarmInit {
   peers: number
   /** Stages, slices or experts, pinned to peers in turn. @default each has the whole model */
   parts?: readonly string[] | undefined
-  /** Of the data, assigned to peers in turn. */
+  /** The number of partitions of the data, which are assigned to peers in turn. */
   partitions: number
-  /** Peers end with the mean of their parameters. @default true */
+  /** Whether peers end with the mean of their parameters. @default true */
   finalMean?: boolean
   /** Port at which the first peer lets browsers of this machine join. @default none can */
   web?: number
@@ -37,7 +37,7 @@ export interface SwarmInit {
 export interface SwarmComponents {
   clock: Clock
   sink: RecordSink
-  /** A peer ended early. @param why continues a sentence that begins with its name */
+  /** Called when a peer has ended early. @param why the rest of a sentence that begins with the peer's name */
   onFailure(name: string, why: string): void
   /** Called once per peer, before its first step, with its first checkpoint. */
   onFirstCheckpoint?(name: string, event: CheckpointEvent): void
@@ -50,14 +50,18 @@ export interface PeerEnd {
   name: string
   directory: string
   summary: PeerSummary | undefined
-  /** Ended after the last step, or gracefully after an interrupt. */
+  /** Whether the peer ended after the last step, or gracefully after an interrupt. */
   ok: boolean
 }
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 
-/** Milliseconds for the bootstrap node to start listening, which on a first start includes a virus scan of every module, and for processes to exit before they are killed. */
+/**
+ * The milliseconds for the bootstrap node to start listening, which on a first start includes a virus scan of every
+ * module.
+ */
 const BOOTSTRAP_MS = 300_000
+/** The milliseconds for processes to exit before they are killed. */
 const LEAVE_MS = 6_000
 
 /**
@@ -83,7 +87,8 @@ export class Swarm {
       const bootstrap = await this.#startBootstrap(signal)
       const listening = Promise.withResolvers<Invitation | undefined>()
       const first = this.#startPeer(0, bootstrap, signal, listening.resolve)
-      // The others give up when no peer of the run answers them in time, and on a busy machine a start takes long.
+      // The others start only once the first peer listens or has ended. They would give up if no peer of the run
+      // answered in time, and on a busy machine a start takes long.
       first.then(() => listening.resolve(undefined), listening.reject)
       const { ticket, run = this.#init.run } = (await listening.promise) ?? {}
       const others = signal.aborted ? 0 : this.#init.peers - 1
@@ -107,13 +112,16 @@ export class Swarm {
     const failed = child.ended.then(end => {
       throw new MurmurError({ code: 'PEER_UNREACHABLE', message: `The bootstrap node exited: ${end.lastLine}` })
     })
-    failed.catch(() => {}) // after the start, its end is no failure
+    failed.catch(() => {}) // once the node has started, its end is no failure
     return await withDeadline(clock, BOOTSTRAP_MS, 'starting the bootstrap node', signal, () =>
       Promise.race([address.promise, failed]),
     )
   }
 
-  /** @param where the bootstrap node's address for the first peer, an invitation for the others */
+  /**
+   * Runs one peer to its end.
+   * @param where the bootstrap node's address for the first peer, an invitation for the others
+   */
   async #startPeer(
     index: number,
     where: string,
@@ -181,7 +189,7 @@ export class Swarm {
   }
 }
 
-/** Options of a peer that shares this machine with others: one thread, and no shared GPU. */
+/** Returns the options of a peer that shares this machine with others: one thread, and no shared GPU. */
 export function trainingArguments(
   { model, rule, data }: Pick<SwarmInit, 'model' | 'rule' | 'data'>,
   partition: number,
@@ -196,7 +204,7 @@ export function trainingArguments(
   ]
 }
 
-/** Recorded events name their author; other lines that a peer prints do not. */
+/** Whether a line that a peer printed is a recorded event. Only those name their author. */
 function isRecorded(line: unknown): line is Recorded {
   return typeof line === 'object' && line !== null && 'by' in line && 'type' in line
 }
