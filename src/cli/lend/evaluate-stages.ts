@@ -18,7 +18,8 @@ interface TextScore {
 }
 
 /**
- * Measures a run in stages through its hosts, on the batches of text that a trainer validates on.
+ * Measures a run with pipeline stages, whose later stages other hosts compute, on the batches of text that a trainer
+ * validates on.
  * @throws MurmurError see `evaluationData`, `openPartition` and `openScorer`
  */
 export async function evaluateStagedText(

@@ -32,7 +32,10 @@ export interface LendOptions extends NetworkOptions, PlaceOptions {
   threads?: number
 }
 
-/** Lends a run's stage, or layers of a pretrained model, until the signal fires. */
+/**
+ * Runs `murmur lend`: computes a run's pipeline stage, or layers of a pretrained model, for other machines until the
+ * signal fires.
+ */
 export async function lendLayers(context: CommandContext, path: string, options: LendOptions): Promise<void> {
   const { output, clock, interrupt, signal } = context
   interrupt.describeStop('closing connections')

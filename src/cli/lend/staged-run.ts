@@ -28,13 +28,14 @@ export const adviseBorrowing =
   (path: string) =>
   async (error: unknown): Promise<never> => {
     const isIncomplete = isErrorCode(error, 'MODEL_MISSING') || (isErrorCode(error, 'USAGE') && error.details.missing)
+    // Warnings are left out, because the checkpoint is opened only to explain the error.
     const opened = isIncomplete ? await stagedCheckpoint({ warn() {} }, path) : undefined
     const base = opened?.specification.base
     if (!opened || !base?.index) throw error
     const { keptModel } = await import('../../run/model-files/kept-model.ts')
     const { ModelCache } = await import('../../run/model-files/model-cache.ts')
     const hasShards = await new ModelCache().indexes.has(base.index)
-    // A missing base is the failure that is being explained.
+    // Borrowing helps only if the cache has shards of the base, but not the whole. A failure to find that is expected.
     if (!hasShards || (await keptModel(base).catch(() => undefined))) throw error
     const { heldIndex } = await import('../../run/model-files/held-stage.ts')
     if (heldIndex(opened) > 0) throw notAtSite(path, partName('stage', heldIndex(opened)))

@@ -15,7 +15,11 @@ import { notAtSite } from './staged-run.ts'
 export type HostsOptions = BorrowOptions &
   Pick<StageInit, 'backend' | 'threads' | 'strict' | 'weights' | 'builtInWeights'>
 
-/** Opens a site's stage of a run. @param path as the user named it @throws MurmurError `USAGE` for a later stage; see `openHeldStage` */
+/**
+ * Opens the first pipeline stage of a run, which is the one that a site holds.
+ * @param path the run's path as the user named it, for messages
+ * @throws MurmurError `USAGE` for a later stage; see `openHeldStage`
+ */
 export async function openSiteStage(
   { output }: CommandContext,
   path: string,
@@ -42,13 +46,13 @@ export async function generateThroughHosts(
   requireContext(context ?? 0, model.model.context)
   await using resources = new AsyncDisposableStack()
   const components = { clock, lenders: await visitLenders(borrow, resources), onHost: hostNotes(command) }
-  // The hosts come first, because a missing one should not be reported only after the stage has been loaded.
+  // The hosts are reached first, so that a missing one is reported before the slow loading of the first stage.
   const later = await borrowStages(components, model, { sequences, context }, resources, signal)
   output.warn(EXPOSURE)
   const init = { backend, threads, strict, weights, builtInWeights, context, sequences }
   const opened = await showFetching(command, shown => openFirstStage(model, later, { ...init, ...shown }))
   const [hosts, close] = [resources.move(), opened.generator.close.bind(opened.generator)]
-  // A pass that waits for a host ends when its loan does, so the generator must not wait for the pass first.
+  // Both close at once: a pass that waits for a host ends only when the connection to that host does.
   opened.generator.close = async () => void (await Promise.all([close(), hosts.disposeAsync()]))
   return opened
 }

@@ -6,8 +6,8 @@ import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
 
 /**
- * Asks the enrolled sites for their states, until `resources` are disposed of.
- * @returns undefined unless the directory is an organizer's in which no process hears them already
+ * Asks the sites that are enrolled for rounds for their states, until `resources` are disposed of.
+ * @returns undefined unless the directory is an organizer's, and no running process in it already hears the sites
  */
 export async function askSites(
   { signal }: CommandContext,

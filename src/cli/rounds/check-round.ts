@@ -9,12 +9,18 @@ import { textLoss } from '../evaluate-text.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
 
-/** A loss must rise by more than both: a paired test finds the smallest change, and healthy rounds differ by this much. */
+/**
+ * The rise in loss that counts as noise. A loss must rise by more than both the share and the nats, because a paired
+ * test finds the smallest change, and healthy rounds differ by this much.
+ */
 const NOISE = { share: 0.1, nats: 0.05 }
 
 const exceedsNoise = (rise: number, before: number): boolean => rise > Math.max(NOISE.share * before, NOISE.nats)
 
-/** Whether the 95% interval of a difference lies wholly on the bad side. @param before the loss of the model in service */
+/**
+ * Whether the 95% interval of a difference lies wholly on the bad side.
+ * @param before the loss of the model being served
+ */
 export function isClearlyWorse({ metric, low, high }: Difference, before: number): boolean {
   if (metric === 'validationLoss') return low !== null && exceedsNoise(low, before)
   return metric === 'exactMatch' && high !== null && high < 0
@@ -22,12 +28,12 @@ export function isClearlyWorse({ metric, low, high }: Difference, before: number
 
 export interface RoundCheck {
   isWorse: boolean
-  /** "loss 0.210 -> 1.930 on 40 examples" */
+  /** The scores as text, such as "loss 0.210 -> 1.930 on 40 examples". */
   scores: string
 }
 
 /**
- * Compares a round's model with the one in service, on the site's fixed files.
+ * Compares a new round's model with the one being served, on the site's fixed validation files.
  * @throws MurmurError `CORPUS_TOO_SMALL`; see `compareModels`
  */
 export async function checkRound(
@@ -38,6 +44,7 @@ export async function checkRound(
   const options = { validation, backend, threads, weights }
   const change = (metric: Metric, before: number, after: number): string =>
     `${COLUMNS[metric].title} ${COLUMNS[metric].format(before)} -> ${COLUMNS[metric].format(after)}`
+  // Notices about opening a checkpoint are left out, because the check reports only scores.
   const open = ({ checkpoint }: FinishedRound) =>
     streamLanguageModel(checkpoint, { fetchShards }, () => {}, context.signal)
   const { run, path } = await open(candidate)

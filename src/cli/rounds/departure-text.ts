@@ -3,7 +3,10 @@ import { readEnrolment } from '../../peer/rounds/enrolment.ts'
 import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { runId } from '../../run/specification/run-id.ts'
 
-/** What `murmur status` says after `murmur leave`. Undefined once the directory has joined another run. */
+/**
+ * Returns what `murmur status` says after `murmur leave`. It is undefined if the site has not left, or has since joined
+ * another run.
+ */
 export async function departureText(directory: string): Promise<string | undefined> {
   const paths = runPaths(directory)
   const [enrolment, run] = [await readEnrolment(paths), await readRunSpecification(paths)]

@@ -22,7 +22,8 @@ type Site = SiteInit &
   Pick<JoinInit, 'network' | 'data' | 'validation' | 'model'> & { paths: RunPaths; enrolment: Enrolment }
 
 /**
- * Enrols a directory and stores its options. Whatever can be checked is checked now, while the operator is there.
+ * Enrols a directory for all rounds, for `join --stay`, and stores its options. Whatever can be checked is checked at
+ * once, while the operator is there.
  * @throws MurmurError `USAGE`, `RUN_MISMATCH`, `STORAGE_FAILED`
  */
 export async function enrolSite(

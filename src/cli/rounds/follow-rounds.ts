@@ -10,7 +10,7 @@ import { examplesToEvaluate } from '../data/evaluation-data.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
 import { checkRound } from './check-round.ts'
 
-/** Milliseconds: between two looks, for a round's files to move, and after a failure. */
+/** The milliseconds to wait: between two polls, for a round's files to move, and after a failure. */
 const MS = { look: 1000, move: 5000, retry: 30_000 }
 
 export type FollowOptions = ScorerOptions & { validation?: readonly string[] | undefined; hook?: string }
@@ -19,9 +19,12 @@ export const roundText = ({ round, model }: Pick<FinishedRound, 'round' | 'model
   `round ${round} (model ${model.slice(0, 12)})`
 
 /**
- * Keeps a directory's current model in service, if it passes the site's check, until the signal fires.
- * @param put called with each model that is to serve. If it fails, the one before goes on, and it is called again later
- * @throws MurmurError `USAGE` for something else than a run directory; without a hook, whatever keeps the first model from serving
+ * Watches a run directory until the signal fires, and puts each new round's model into service if it is not clearly
+ * worse on the site's validation data. `serve --follow` and `use --follow` run on this.
+ * @param put called with each model that is to serve. If it fails, the previous model stays, and it is called again
+ * later.
+ * @throws MurmurError `USAGE` for anything but a run directory; without a hook, whatever stops the first model from
+ * serving
  */
 export async function followRounds(
   context: CommandContext,
@@ -33,7 +36,8 @@ export async function followRounds(
   const paths = runPaths(root)
   if (!existsSync(paths.specification) && !isEnrolled(paths))
     throw new MurmurError({ code: 'USAGE', message: `--follow needs a run directory, got ${root}` })
-  // Otherwise a wrong path would show only next week. How the files are read depends on the run.
+  // Missing validation files are reported at once, not when the next round ends. Other errors are ignored here, because
+  // how the files are read depends on the run.
   await examplesToEvaluate(undefined, options).catch((error: unknown) => {
     if (isErrorCode(error, 'CORPUS_MISSING')) throw error
   })
@@ -65,12 +69,14 @@ export async function followRounds(
       failures = 0
     } catch (error) {
       if (signal.aborted) return
-      // After a boot, the server behind a hook may start later than this command.
+      // With a hook, even the first model is retried: after a boot, the hook's server may start later than this
+      // command.
       if (serving === undefined && failures > 0 && !options.hook) throw error
       // A round's files move when the next one begins, so the second attempt comes at once.
       if (failures++ > 0) pause = MS.retry
       if (pause === MS.retry) output.warn(`Could not put the new model into service: ${messageOf(error)}`)
     }
+    // The sleep rejects only when the signal fires, which ends the loop.
     await clock.sleep(pause, signal).catch(() => {})
   }
 }
@@ -81,7 +87,7 @@ async function roundOf(root: string, model: string | undefined): Promise<Finishe
     : (await keptRounds(root)).filter(hasFinished).findLast(kept => kept.model === model)
 }
 
-/** Judges the directory's current model, if that is new. */
+/** Checks the directory's current model if that is new, and records whether it is to be served. */
 async function decide(context: CommandContext, root: string, options: FollowOptions): Promise<void> {
   const { output } = context
   const [found, current] = [await readService(root), await currentRound(root)]
@@ -113,7 +119,10 @@ async function decide(context: CommandContext, root: string, options: FollowOpti
   )
 }
 
-/** A server that is first started after a bad round must not take it on trust, so the round before stands in for a model in service. */
+/**
+ * Returns the state to assume before anything was served, with the round before the current one in service. A server
+ * that is first started after a bad round then checks it, instead of taking it on trust.
+ */
 async function firstService(root: string, current: FinishedRound): Promise<Service> {
   const isEarlier = (kept: FinishedRound): boolean => kept.round < current.round && !kept.specification.origin?.trial
   const { model } = (await keptRounds(root)).filter(hasFinished).findLast(isEarlier) ?? current

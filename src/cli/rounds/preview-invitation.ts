@@ -21,7 +21,8 @@ import { pairs } from '../table.ts'
 
 /**
  * Shows what joining would mean, without joining or reading any data.
- * @param directory the site's own: its terms are compared, and its identity opens an invitation that is for it alone
+ * @param directory the site's run directory. The terms that it accepted are compared with the run's, and its identity
+ * opens an invitation that is for this site alone.
  */
 export async function previewInvitation(
   { output, signal }: CommandContext,
@@ -64,7 +65,7 @@ export async function previewInvitation(
   )
 }
 
-/** docs/reference/security.md has every field. */
+/** Lists what other members would receive from this site. docs/reference/security.md has every field. */
 function whatTravels(specification: RunSpecification): string[] {
   const { secure, gradientAveraging, stages, slices, experts, mixture } = runFeatures(specification)
   const what = gradientAveraging ? 'gradients' : 'parameters and optimizer moments'

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import { integer } from '../arguments.ts'
 
+/** The options of the organizer of a round, which is one run in a series that enrolled sites train. */
 export interface LeadOptions {
   trial?: boolean
   minSites?: number

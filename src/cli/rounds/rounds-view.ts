@@ -13,15 +13,15 @@ import { formatLoss } from '../format.ts'
 interface RoundSummary {
   round: number
   run: string
-  /** Null until it has finished. */
+  /** The hash of the round's model, or null until the round has finished. */
   model: string | null
   learningRate: number | null
   secure: boolean
   trial: boolean
-  /** The next round starts from it. */
+  /** Whether the next round starts from this round's model. */
   current: boolean
   inService: boolean
-  /** The scores with which it failed this site's check. */
+  /** The scores with which the model failed this site's check, if it did. */
   failed: string | null
   /** Validation losses, each on that site's own data. */
   sites: { name: string; before: number | null; after: number | null }[]
@@ -30,11 +30,11 @@ interface RoundSummary {
 interface Member {
   name: string
   peer: string
-  /** Milliseconds since the Unix epoch. */
+  /** When the site was last heard, in milliseconds since the Unix epoch. */
   seenAt: number
-  /** Whether it could not be reached, so that its state may be old. */
+  /** Whether the site could not be reached, so that its state may be old. */
   away: boolean
-  /** Null if it has not been heard since this directory was upgraded. */
+  /** The site's last state, or null if it has not been heard since this directory was upgraded. */
   state: SiteState | null
   finished: { round: number; model: string } | null
 }
@@ -48,12 +48,13 @@ export interface RoundsView {
   refused: string[]
 }
 
-/** Columns of scores, as many as a terminal has room for. */
+/** The most sites that get a column of losses, which is as many as a terminal has room for. */
 const MOST_SITES = 8
 
 /**
- * @param reached the sites that answer now, if they were asked
- * @returns undefined for a directory with one round and no enrolment, and for anything else
+ * Reads a directory's rounds and enrolled sites, for `murmur status` and the dashboard.
+ * @param reached the sites that answer at present, if they were asked
+ * @returns undefined unless the directory has several rounds, an enrolment or refused settings
  */
 export async function readRoundsView(root: string, reached?: readonly string[]): Promise<RoundsView | undefined> {
   const paths = runPaths(root)
@@ -70,6 +71,7 @@ export async function readRoundsView(root: string, reached?: readonly string[]):
     current: directory === current?.directory,
     inService: model !== undefined && model === service?.serving,
     failed: service?.failed.find(each => each.model === model)?.reason ?? null,
+    // A damaged report only leaves its round without losses; `murmur report` says what is wrong.
     sites: ((await readReport(directory).catch(() => undefined))?.sites ?? []).map(({ name, before, after }) => ({
       name,
       before: before?.loss ?? null,
@@ -81,7 +83,7 @@ export async function readRoundsView(root: string, reached?: readonly string[]):
     peer,
     seenAt,
     away: reached ? !reached.includes(peer) : Date.now() - seenAt > 1.5 * SEEN_MS,
-    // A member that exits with its round sends no later state.
+    // A member that exits when its round ends sends no later state, so "training" a finished round counts as ready.
     state:
       state?.kind === 'training' && kept.some(({ run, model }) => model && run === state.run)
         ? { kind: 'ready' }
@@ -95,7 +97,7 @@ export async function readRoundsView(root: string, reached?: readonly string[]):
   }
 }
 
-/** The same in the terminal and in the dashboard. */
+/** Returns the table of rounds, which the terminal and the dashboard share. */
 export function roundsTable({ rounds, members, refused }: RoundsView): ReportTable {
   const latest = rounds.toReversed()
   const all = [...new Set(latest.flatMap(({ sites }) => sites.map(({ name }) => name)))]

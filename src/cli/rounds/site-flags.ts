@@ -8,12 +8,13 @@ import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
 /** Options that `join --stay` acts on itself, whatever trains its rounds. */
 const OF_STAY = ['stay', 'run', 'directory', 'health', 'failOnInterrupt', 'json', 'quiet']
 
-/** Protections that work only where murmur reads the data. */
+/** Whether an option is a protection that works only where murmur itself reads the data. */
 const needsOwnTrainer = (key: string): boolean => key === 'privacy' || key.startsWith('redact')
 
 /**
- * The options that a command stores in its directory.
- * @param role a founder's `--secure` is a setting of the run, which later rounds inherit and can drop
+ * Returns those of the given options that a site stores in its directory, where they apply to later rounds too.
+ * @param role who runs the command. A founder's `--secure` is not stored: it is a setting of the run, which later
+ * rounds inherit and can drop.
  */
 export async function chosenOptions(
   { given = [] }: Pick<CommandContext, 'given'>,
@@ -25,7 +26,11 @@ export async function chosenOptions(
   return { ...Object.fromEntries(stored.map(key => [key, options[key]])), redaction: await redactionOf(options) }
 }
 
-/** A script gets only the options of its directory. @throws MurmurError `USAGE` for any other */
+/**
+ * Refuses the options that cannot reach the script of `join --stay --run`, which gets only those stored in its
+ * directory.
+ * @throws MurmurError `USAGE`
+ */
 export function requireScriptFlags({ given = [], output }: CommandContext, paths: RunPaths): void {
   const lost = given.filter(option => {
     const key = option.attributeName()

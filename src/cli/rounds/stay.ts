@@ -22,20 +22,26 @@ import { type EnrolOptions, enrolSite } from './enrol-site.ts'
 import { ROUND_VARIABLE } from './round-options.ts'
 import { startCommand } from './user-command.ts'
 
-/** Milliseconds: between two looks, for a round that others have finished to end here too, and for its process to stop. */
+/**
+ * The milliseconds to wait: between two polls, for a round that others have finished to end here too, and for its
+ * process to stop.
+ */
 const MS = { look: 1000, finish: 60_000, stop: 120_000 }
 
-/** News that is remembered, so that the log has each once. */
+/** The number of messages that are remembered, so that the log has each only once. */
 const MOST_SAID = 16
 
 interface StayInit {
   invitation: Invitation | undefined
   directory: string
-  /** This command's own, with which each round's process is started. */
+  /** This command's own arguments, with which each round's process is started. */
   args: readonly string[]
 }
 
-/** Takes part in every announced round, each in a process of its own so that its memory and device are freed, until the signal fires. */
+/**
+ * Runs `join --stay`: takes part in every announced round until the signal fires. Each round runs in a process of its
+ * own, so that its memory and device are freed afterwards.
+ */
 export async function stay(context: CommandContext, options: EnrolOptions, init: StayInit): Promise<void> {
   const { output, clock, signal, interrupt } = context
   interrupt.describeStop('ending the round, if one is under way')
@@ -81,7 +87,10 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
   }
 }
 
-/** @param exit null if it names no cause, as after a crash or from a user's script */
+/**
+ * Returns why a round failed at this site, or undefined if it finished.
+ * @param exit the exit code, or null if that names no cause, as after a crash or from a user's script
+ */
 async function failureOf({ root }: RunPaths, { run }: DueRound, exit: number | null): Promise<ErrorCode | undefined> {
   const [{ refused }, present] = [await readTerms(root), await readRound(root)]
   if (refused && runId(refused.specification) === run) return 'TERMS_REFUSED'
@@ -89,7 +98,10 @@ async function failureOf({ root }: RunPaths, { run }: DueRound, exit: number | n
   return present?.run === run && present.model ? undefined : 'CANCELLED'
 }
 
-/** @returns the exit code of the round's process */
+/**
+ * Runs one round in a child process, and stops that if the command is interrupted or the others have gone on.
+ * @returns the process's exit code
+ */
 async function trainRound(
   { clock, signal }: CommandContext,
   round: DueRound,
@@ -101,13 +113,14 @@ async function trainRound(
     : startJoin(args, { ...variables, [ROUND_VARIABLE]: round.invitation })
   const over = new AbortController()
   const watch = async (): Promise<void> => {
+    // This rejects when either signal fires. Unless the process has ended, it is then stopped too.
     await untilStale(paths, round, clock, AbortSignal.any([signal, over.signal])).catch(() => {})
     if (over.signal.aborted) return
     training.stop('SIGTERM')
     await clock.sleep(MS.stop, over.signal)
     training.stop('SIGKILL')
   }
-  watch().catch(() => {}) // it ended in time
+  watch().catch(() => {}) // the sleep rejects if the process ends before it has to be killed
   return await training.ended.finally(() => over.abort())
 }
 
@@ -120,6 +133,7 @@ async function untilStale(
 ): Promise<void> {
   for (let waited = 0; waited < MS.finish; ) {
     await clock.sleep(MS.look, signal)
+    // A file that cannot be read counts as absent in these three reads, and is read again at the next poll.
     const { round } = (await readAnnouncement(paths).catch(() => undefined)) ?? {}
     if (round && round.run !== run) return
     if (!round?.isOver && !isFinishedElsewhere(await readEnrolledSites(paths).catch(() => []), run)) continue
@@ -137,7 +151,8 @@ function startJoin(args: readonly string[], variables: NodeJS.ProcessEnv): Retur
   })
   return {
     ended: once(child, 'exit').then(([code]) => code as number | null),
-    // On Windows a real signal ends a process before it can write a checkpoint.
+    // SIGTERM goes as a message, because on Windows a real signal ends a process before it can write a checkpoint.
+    // Sending fails only if the process is ending anyway.
     stop: signal =>
       void (signal === 'SIGTERM' && child.connected ? child.send({ interrupt: signal }, () => {}) : child.kill(signal)),
   }

@@ -5,7 +5,7 @@ import type { CommandContext } from '../command.ts'
 import { type FollowOptions, followRounds, roundText } from './follow-rounds.ts'
 import { startCommand } from './user-command.ts'
 
-/** Milliseconds for exporting a large model and reloading it. */
+/** The milliseconds that a hook may take, enough to export a large model and reload it. */
 const HOOK_MS = 3_600_000
 
 export interface UseOptions extends FollowOptions {
@@ -13,6 +13,9 @@ export interface UseOptions extends FollowOptions {
   follow?: boolean
 }
 
+/**
+ * Runs `murmur use`: chooses the round that this site serves. With --follow, it then calls the hook for each new one.
+ */
 export async function useRound(
   context: CommandContext,
   options: UseOptions,

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 
 export interface StartedCommand {
-  /** With its exit code, or null if a signal ended it. */
+  /** Resolves with the command's exit code, or null if a signal ended it. */
   ended: Promise<number | null>
   stop(signal: 'SIGTERM' | 'SIGKILL'): void
 }
@@ -10,7 +10,7 @@ export interface StartedCommand {
 /** Runs a command line that this machine's user wrote. What comes from other peers reaches it only in variables, never in its text. */
 export function startCommand(line: string, variables: NodeJS.ProcessEnv): StartedCommand {
   const hasGroup = process.platform !== 'win32'
-  // Its output is no result of murmur, so it stays out of `--json`.
+  // The command's output is no result of murmur, so it goes to stderr and stays out of `--json`.
   const child = spawn(line, {
     shell: true,
     env: { ...process.env, ...variables },
@@ -24,7 +24,7 @@ export function startCommand(line: string, variables: NodeJS.ProcessEnv): Starte
         if (hasGroup) process.kill(-child.pid!, signal)
         else child.kill(signal)
       } catch {
-        // it has just ended
+        // The process has just ended, so there is nothing to stop.
       }
     },
   }

@@ -16,16 +16,19 @@ import { type CommandContext, commandName } from '../command.ts'
 import { formatCount, formatDuration, shortPeer } from '../format.ts'
 import { noteReach } from '../reach-note.ts'
 
-/** Milliseconds to find a first model, where this machine has none. */
+/** The milliseconds that a server without a model of its own looks for a remote one. */
 const SEARCH_MS = 20_000
 
-/** This command's peers, one in each mesh, among those that answer each other. */
+/**
+ * Connects a server with the peers that answer each other's inference requests: it finds their models, and shares its
+ * own. The server has one peer in each mesh that it was invited to.
+ */
 export class Answering {
   readonly #context: CommandContext
   readonly #peers: readonly AnsweringPeer[]
   readonly #nearby: readonly NearbyModels[]
   readonly #first = Promise.withResolvers<NearbyModel>()
-  /** The model here, if there is one. */
+  /** The tokens and size of the local model, if there is one. */
   #own: RemoteModelsInit | undefined
 
   constructor(context: CommandContext, peers: readonly AnsweringPeer[], resources: AsyncDisposableStack) {
@@ -36,18 +39,23 @@ export class Answering {
     for (const each of this.#nearby) resources.defer(() => each.stop())
   }
 
-  /** For events of the whole process, which only one of its peers may record. */
+  /** The telemetry for events of the whole process, which only one of its peers may record. */
   get telemetry(): Telemetry | undefined {
     return this.#peers[0]?.telemetry
   }
 
-  /** Models that continue the same tokens, larger than the own one. */
+  /**
+   * Starts looking for remote models that have the local model's tokens and more parameters, to escalate requests to.
+   */
   larger({ tokenizer, parameters }: Pick<ServedModel, 'tokenizer' | 'parameters'>): LargerModels {
     this.#own = { tokens: tokenSet(tokenizer), parameters }
     return this.#ask(this.#own)
   }
 
-  /** For a machine without a model: that of the peer that answers first, and all others that continue the same tokens. */
+  /**
+   * Returns a remote model for a server that has none: that of the first peer found. All other models with the same
+   * tokens may answer for it too.
+   */
   async nearest(): Promise<ServedModel> {
     const { clock, signal } = this.#context
     for (const each of this.#nearby) each.start()
@@ -93,7 +101,7 @@ export class Answering {
   }
 }
 
-/** Why a model does not help the one here; empty if it does. */
+/** Says why a remote model does not help the local one. The text is empty if it does. */
 function whyNot(offer: Offer, { tokens, parameters }: RemoteModelsInit): string {
   if (!hasTokens(offer, tokens)) return '. It has a different tokenizer, so it is not used'
   return offer.parameters > parameters ? '' : '. It is no larger than the local model, so it is not used'

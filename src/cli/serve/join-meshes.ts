@@ -12,13 +12,18 @@ import { networkInit } from '../network-options.ts'
 import { Answering } from './answering.ts'
 
 export interface JoinMeshesInit {
-  /** What the folder for records is named after. */
+  /** The model's name, after which the folder for records is named. */
   model: string
-  /** Those of one mesh lead to one peer. Without any, this peer begins a mesh of its own. */
+  /**
+   * The invitations to follow. Those of the same mesh share one peer. Without any, the server begins a mesh of its own.
+   */
   invitations: readonly Invitation[]
 }
 
-/** Joins the peers that answer each other, until `resources` are disposed of. @throws MurmurError see `openAnsweringPeer` */
+/**
+ * Joins the meshes of peers that answer each other's inference requests, until `resources` are disposed of.
+ * @throws MurmurError see `openAnsweringPeer`
+ */
 export async function joinMeshes(
   context: CommandContext,
   options: AnsweringOptions & { cost?: CostMeter },
@@ -44,9 +49,9 @@ export async function joinMeshes(
   const meshes = invitations.length === 0 ? [[]] : [...Map.groupBy(invitations, ({ run }) => run).values()]
   const peers: AnsweringPeer[] = []
   for (const invited of meshes) {
-    // Each has an identity of its own: addresses of one mesh must not lead to another.
+    // Each peer has an identity of its own, because addresses of one mesh must not lead to another.
     const folder = meshes.length === 1 ? directory : join(directory, invited[0]?.run ?? '')
-    const metrics = peers.length === 0 ? dashboard?.mesh : undefined // which takes those of one peer
+    const metrics = peers.length === 0 ? dashboard?.mesh : undefined // the dashboard takes one peer's metrics
     const own = { directory: folder, invitations: invited, metrics }
     peers.push(await openAnsweringPeer({ ...common, ...own }, resources, signal))
   }

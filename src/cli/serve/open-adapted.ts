@@ -11,9 +11,9 @@ import { showFetching } from '../progress/fetching.ts'
 import type { WriterOptions } from '../writer-options.ts'
 
 /**
- * Opens a model and its adapters until `resources` are disposed of. They share its weights.
- * @param paths of the adapters
- * @returns the model's file, and what answers: the model as it is, and with each adapter
+ * Opens a base model and the LoRA adapters that share its weights, until `resources` are disposed of.
+ * @param paths the run directories or PEFT folders of the adapters
+ * @returns the model's file, and the models to serve: the base as it is, and with each adapter
  * @throws MurmurError see `streamLanguageModel`, `openAdapters` and `generatorOf`
  */
 export async function openAdapted(

@@ -9,7 +9,12 @@ import type { CommandContext } from '../command.ts'
 import type { EscalationOptions } from '../escalation-options.ts'
 import { redactionOf } from '../redaction-options.ts'
 
-/** @param path of the local model's file @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, also for a missing file of names */
+/**
+ * Prepares the passing of hard requests to larger remote models, with the local model's confidence calibration and the
+ * redaction of personal details.
+ * @param path the local model's file
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, also for a missing file of names
+ */
 export async function openEscalation(
   { output }: CommandContext,
   path: string,

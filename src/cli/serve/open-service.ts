@@ -10,15 +10,18 @@ import type { CommandContext } from '../command.ts'
 interface OpenService {
   url: string
   port: number
-  /** For other machines, if it listens on all addresses. */
+  /** The URL for other machines, if the server listens on all interfaces. */
   remoteUrl?: string
-  /** The first one's name. */
+  /** The name of the first model. */
   model: string
-  /** Room for the questions of other peers. */
+  /** The places in the server's queue that other peers' requests may take. */
   guests: GuestPlaces
 }
 
-/** Answers with models until `resources` are disposed of or the user stops the command. @throws MurmurError `PORT_IN_USE`, `USAGE` for an invalid key */
+/**
+ * Serves models over the OpenAI-compatible API, until `resources` are disposed of or the user stops the command.
+ * @throws MurmurError `PORT_IN_USE`, `USAGE` for an invalid key
+ */
 export async function openService(
   { clock, signal, probes }: Pick<CommandContext, 'clock' | 'signal' | 'probes'>,
   models: ServedModels,

@@ -9,7 +9,10 @@ import { openService } from './open-service.ts'
 import { reportCost } from './report-cost.ts'
 import { requireNeededOptions, type ServeOptions } from './serve-model.ts'
 
-/** Serves the model that a run directory has in service, and changes it under load, until the signal fires. */
+/**
+ * Runs `serve --follow`: serves a run directory's model, and switches to that of each new round without downtime, until
+ * the signal fires.
+ */
 export async function serveFollowing(context: CommandContext, root: string, options: ServeOptions): Promise<void> {
   const { output, interrupt } = context
   requireNeededOptions(options)

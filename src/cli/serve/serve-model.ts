@@ -32,7 +32,7 @@ export interface ServeOptions extends WriterOptions, AnsweringOptions, Escalatio
 
 /**
  * Serves a model until the signal fires.
- * @param path undefined where others have the model
+ * @param path the model, or undefined to forward every request to the peers of `--larger`
  */
 export async function serveModel(
   context: CommandContext,
@@ -60,7 +60,7 @@ export async function serveModel(
   if (!signal.aborted) await once(signal, 'abort')
 }
 
-/** The model, and this peer among others if it shares with them or asks them. */
+/** Opens the model to serve, and joins other peers if it is shared with them or escalates to them. */
 async function openModel(
   context: CommandContext,
   path: string | undefined,
@@ -92,7 +92,7 @@ async function openModel(
   return { model: { ...model, escalation, ...(larger && { chat: sharedChat(model.chat) }) }, adapted, answering }
 }
 
-/** @throws MurmurError `USAGE` for options that would have no effect */
+/** Refuses the options that would have no effect without `--larger` or `--share`. @throws MurmurError `USAGE` */
 export function requireNeededOptions(options: ServeOptions): void {
   if (!options.larger) requireNoEscalation(options)
   if (!options.larger && !options.share) requireNoPeers(options)
@@ -121,7 +121,7 @@ function refuse(given: Readonly<Record<string, unknown>>, lacking: string, reaso
   throw new MurmurError({ code: 'USAGE', message: `\`${option}\` needs ${lacking}: ${reason}` })
 }
 
-/** Without a model here. @throws MurmurError `USAGE` for options that need one */
+/** Checks the options of a server without a local model. @throws MurmurError `USAGE` for options that need one */
 function requireOthers({ larger, share, redact, redactNames, redactRules, adapter }: ServeOptions): void {
   const usage = (message: string) => new MurmurError({ code: 'USAGE', message })
   if (!larger || share) {
@@ -133,7 +133,10 @@ function requireOthers({ larger, share, redact, redactNames, redactRules, adapte
   }
 }
 
-/** In a function of its own: what it opened is free again where the generator has made integers of it. */
+/**
+ * Opens the local model. It is a function of its own, so that float weights can be freed once the generator has
+ * quantized them.
+ */
 async function openServed(
   context: CommandContext,
   path: string,

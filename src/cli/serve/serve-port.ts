@@ -1,2 +1,2 @@
-/** Where a model is served unless told otherwise. */
+/** The default port on which a model is served. */
 export const SERVE_PORT = 8788

@@ -10,13 +10,19 @@ import type { CommandContext } from '../command.ts'
 import { openService } from './open-service.ts'
 import { SERVE_PORT } from './serve-port.ts'
 
-/** Questions that are answered at the same time: the processor is busy with training. */
+/**
+ * The number of requests that are answered at the same time. It is small, because the processor is busy with training.
+ */
 const PLACES = 2
 
-/** The peer that trains, as far as others can ask it. */
+/** What a training peer needs to answer other peers' requests. */
 export type SharingPeer = Pick<TrainingStart, 'transport' | 'telemetry'>
 
-/** @returns its address @throws MurmurError `USAGE`, `PORT_IN_USE` for an address of another machine; see `generatorOf` */
+/**
+ * Serves the current model of a peer while it trains, for `--serve`.
+ * @returns the server's URL
+ * @throws MurmurError `USAGE`, `PORT_IN_USE` for an address of another machine; see `generatorOf`
+ */
 export async function openTrained(
   context: CommandContext,
   { host = '127.0.0.1', port, share, cors }: Address & { share?: true | undefined; cors?: string[] | undefined },

@@ -7,9 +7,9 @@ import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
 
 /**
- * Follows what `murmur invite` revokes, until `resources` are disposed of.
- * @param directory of the run
- * @returns whether the invitation still holds, and with it the link to the page
+ * Watches what `murmur invite` revokes, until `resources` are disposed of.
+ * @param directory the run directory
+ * @returns a function that tells whether the invitation still holds, and with it the link with which browsers join
  */
 export async function followInvitation(
   { clock }: Pick<CommandContext, 'clock'>,

@@ -14,19 +14,19 @@ import { PAGE_PORT } from './page-port.ts'
 
 export interface PageInit {
   host: string
-  /** Any free one if it is taken. @default 8789 */
+  /** The port to serve on. If it is taken, any free one is used. @default 8789 */
   port?: number
-  /** See `pageHosts`. */
+  /** The multiaddrs by which others know this machine; see `pageHosts`. */
   announced: readonly string[]
 }
 
 /** The page with which browsers join this command's peer. */
 export interface OwnPage {
-  /** Accepts them, as a part of the peer's transport. */
+  /** The gate through which the peer's transport accepts the browsers' WebSockets. */
   gate: WebSocketGate
-  /** Lets browsers in, and prints where. @returns the address for other devices, or else for this one */
+  /** Lets browsers in, and prints the links. @returns the URL for other devices, or else the one for this machine */
   admit(access: Omit<PageAccess, 'token'>): string
-  /** See `PageServer.offer`. */
+  /** Lets browsers download the model and generate with it; see `PageServer.offer`. */
   offer(model: NewestModel): void
 }
 
@@ -54,7 +54,7 @@ export async function openPage(
     offer: model => server.offer(model),
     admit(access) {
       const { admission } = access.invitation
-      // Elsewhere others reach it, also where this machine has no address yet.
+      // Only a page on loopback needs no token. Others can reach any other, even if this machine has no address yet.
       const token = isLoopback(host) ? undefined : admission && tokenOf(admission)
       server.admit({ ...access, token }, port)
       const query = token === undefined ? '' : `?token=${token}`
@@ -69,7 +69,7 @@ export async function openPage(
   }
 }
 
-/** The run's invitation as a link: as long as that holds, and as hard to guess. */
+/** Derives the link's token from the run's invitation, so that it is valid as long, and is as hard to guess. */
 function tokenOf(admission: string): string {
   return createHash('sha256').update(`page ${admission}`).digest('base64url').slice(0, 22)
 }

@@ -5,14 +5,18 @@ import { isLoopback } from '../../http/access.ts'
 
 /** Names and addresses at which browsers find a page. */
 export interface PageHosts {
-  /** For browsers on this machine, which trust it without a certificate; undefined where it does not listen there. */
+  /**
+   * The host for browsers on this machine, which trust it without a certificate; absent if the page is not served
+   * there.
+   */
   near?: 'localhost'
-  /** For other devices, the likeliest first. */
+  /** The hosts for other devices, the likeliest first. */
   far: readonly string[]
 }
 
 /**
- * @param host where the page is served
+ * Returns the hosts at which browsers can reach the page of `--web`.
+ * @param host the address that the page is served on
  * @param announced multiaddrs by which others know this machine, such as /dns4/example.org/tcp/4001
  */
 export async function pageHosts(host: string, announced: readonly string[]): Promise<PageHosts> {
@@ -23,7 +27,9 @@ export async function pageHosts(host: string, announced: readonly string[]): Pro
   return { ...(isAny && { near: 'localhost' }), far: [...new Set(far)] }
 }
 
-/** This machine's IPv4 addresses, first the one by which it reaches others: it may have some for containers alone. */
+/**
+ * Returns this machine's IPv4 addresses, first the one by which it reaches others. Some may be for containers alone.
+ */
 async function ownAddresses(): Promise<string[]> {
   const all = Object.values(networkInterfaces()).flatMap(each => each ?? [])
   const own = all.filter(({ family, internal }) => family === 'IPv4' && !internal).map(({ address }) => address)
@@ -31,7 +37,10 @@ async function ownAddresses(): Promise<string[]> {
   return own.toSorted((a, b) => Number(b === first) - Number(a === first))
 }
 
-/** Undefined without a network. Nothing is sent: the system only chooses a route. */
+/**
+ * Returns the address of this machine's route to the internet, or undefined without a network. Nothing is sent: the
+ * system only chooses a route.
+ */
 async function outgoingAddress(): Promise<string | undefined> {
   const socket = createSocket('udp4')
   try {

@@ -12,13 +12,16 @@ import {
 import type { ModelFile, NewestModel, PageModel } from '../../web/server/model-routes.ts'
 import type { CommandContext } from '../command.ts'
 
-/** Milliseconds for which a file is the newest one: pages that come together load the same. */
+/** The milliseconds for which written files are reused, so that pages that come together load the same ones. */
 const NEWEST_MS = 60_000
 
-/** Bytes in int8 from which on there is a file in int4 too: below, it saves nobody anything. */
+/** The size in int8 from which a file in int4 is offered too. For a smaller model it would save little. */
 const LARGE = 16 << 20
 
-/** The model that a peer trains, for pages that write with it. Its files are made when a page asks, and gone with `resources`. */
+/**
+ * Offers the model that a peer trains as GGUF files, for browsers that generate with it. The files are written when a
+ * page asks, and deleted when `resources` are disposed of.
+ */
 export function newestModel(
   { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
   trained: TrainedModelInit,
@@ -29,6 +32,7 @@ export function newestModel(
   let written = 0
   let newest: { since: number; model: Promise<PageModel> } | undefined
   resources.defer(async () => {
+    // This only waits for the writing to end. The page that asked gets any failure.
     await newest?.model.catch(() => {})
     if (folder !== undefined) await rm(folder, { recursive: true, force: true })
   })

@@ -1,2 +1,2 @@
-/** Where browsers find the page unless told otherwise. */
+/** The default port of the page through which browsers join. */
 export const PAGE_PORT = 8789

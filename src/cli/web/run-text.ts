@@ -4,8 +4,9 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { TextFile } from '../../web/server/text-routes.ts'
 
 /**
- * The text that pages may train on: what ships with murmur, and this user's files only with `isShared`.
- * @param own where this peer's data is, if not where the run names it
+ * Returns the files that browser peers may train on: what ships with murmur, and this user's files only with
+ * `isShared`.
+ * @param own the paths of this peer's data, if it is not where the run names it
  * @throws MurmurError `CORPUS_MISSING`
  */
 export async function runText(
