@@ -39,7 +39,7 @@ export interface ExportOptions extends OnnxOptions {
 
 export interface Exported {
   checkpoint: string
-  /** Absent for a pretrained model. */
+  /** The checkpoint's step; absent for a pretrained model. */
   step?: number
   onnx?: WrittenOnnx
   huggingface?: string[]

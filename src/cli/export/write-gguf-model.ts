@@ -14,13 +14,13 @@ export interface WrittenGguf {
   path: string
   bytes: number
   weights: GgufWeightFormat
-  /** The path for `ollama create -f`. */
+  /** The path of the Modelfile for `ollama create -f`; undefined if none can be derived. */
   modelfile: string | undefined
 }
 
 export const modelfileOf = (gguf: string): string => `${gguf.replace(/\.gguf$/i, '')}.Modelfile`
 
-/** Writes a model for llama.cpp, and beside it what Ollama needs too. */
+/** Writes a GGUF file for llama.cpp, and beside it the Modelfile that Ollama needs. */
 export async function writeGgufModel(
   { output, signal }: CommandContext,
   path: string,

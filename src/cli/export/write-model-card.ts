@@ -25,7 +25,11 @@ const markdownTable = (titles: readonly string[], rows: readonly (readonly strin
 
 const sum = (values: readonly (number | null)[]): number => values.reduce<number>((all, each) => all + (each ?? 0), 0)
 
-/** Writes the README.md that the Hub shows. @returns its path @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Writes the model card, the README.md that the Hugging Face Hub shows.
+ * @returns the file's path
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function writeModelCard(
   folder: string,
   { path, specification, state, expert }: OpenedCheckpoint,
@@ -86,7 +90,7 @@ function bestText({ sites }: RunReport, model: string, step: number): string {
   return `This is the model of step ${step}, which had the run's lowest validation loss${figures}. The totals and the privacy guarantee below are those of the whole run, and the numbers after training are the final model's.`
 }
 
-/** Only a report tells of the other sites. */
+/** Returns the card's rows on data protection. Without a report, they can speak only of the exporting site. */
 async function protection(
   directory: string,
   run: RunSpecification,
@@ -136,6 +140,7 @@ function evaluation(report: RunReport, siteNames: boolean): string[] {
   ]
 }
 
+/** Averages the sites' scores, weighted by their counts if all sites have reported one. */
 function pooled(scores: readonly Score[]): Score {
   const isCounted = scores.every(({ count }) => count)
   const weights = scores.map(({ count }) => (isCounted ? count! : 1))
@@ -144,7 +149,7 @@ function pooled(scores: readonly Score[]): Score {
   const exactMatch = scores.every(score => score.exactMatch !== null) ? mean('exactMatch') : null
   const total = { loss: mean('loss'), exactMatch, count: isCounted ? sum(weights) : null, metrics: {} }
   if (scores.some(({ generated }) => generated === undefined)) return total
-  // A mean over some sites could not be compared with one over others.
+  // Metrics of generated answers need all sites: a mean over some could not be compared with one over others.
   if (!scores.every(({ generated }) => generated)) return { ...total, generated: 0 }
   const metric = (name: string): number =>
     sum(scores.map(({ metrics }, i) => (metrics[name] ?? 0) * weights[i]!)) / sum(weights)

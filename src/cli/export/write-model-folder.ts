@@ -32,7 +32,7 @@ export async function writeModelFolder(
   staged?: StagedFiles,
 ): Promise<string[]> {
   const { settings, memory } = model
-  // The very bytes of a run's own file, so that it keeps its hash.
+  // A run's own tokenizer file is copied byte for byte, so that its hash stays the same.
   const tokenizer =
     checkpoint?.tokenizer && !checkpoint.specification.base
       ? await tokenizerJson(checkpoint.tokenizer, process.cwd())
@@ -72,7 +72,10 @@ export async function writeAdapterFolder(
   return await writePeft(folder, adapter, signal, staged)
 }
 
-/** Undefined for a GGUF file, which PEFT cannot load by name. A joiner knows only the name in the specification, not the commit. */
+/**
+ * Returns the name by which PEFT loads the adapter's base, or undefined for a GGUF file, which it cannot load by name.
+ * A joiner knows only the name in the specification, not the commit.
+ */
 async function baseOf({ path, specification: { base } }: OpenedCheckpoint): Promise<PeftBase | undefined> {
   const { base: known } = await readSources(join(dirname(path), '..'))
   const source = known?.sha256 === base?.sha256 ? known?.source : undefined

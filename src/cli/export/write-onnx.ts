@@ -19,6 +19,7 @@ export interface WrittenOnnx {
   shape: (string | number)[]
 }
 
+/** Writes a checkpoint as an ONNX inference graph, with the run's id and settings as metadata. */
 export async function writeOnnx(
   opened: OpenedCheckpoint,
   path: string,

@@ -18,17 +18,21 @@ import { planTraining, type TrainingPlanInit } from './plan-training.ts'
 
 /** Quantization-aware training of a model, ready to start or resume. */
 export interface AwareTraining {
-  /** What it does not train on. */
+  /** The held-out examples, which the training does not see. */
   validation: readonly Example[]
   learningRate: number
-  /** Starts from the parameters that the model had when this was opened, and replaces them. @throws see `trainInPlace` */
+  /**
+   * Trains from the parameters that the model had when this was opened, and replaces them with the result.
+   * @throws see `trainInPlace`
+   */
   train(init: Omit<TrainInPlaceInit, 'directory'>): Promise<void>
-  /** Deletes its checkpoints, and those of earlier attempts with other settings. */
+  /** Deletes the training's checkpoints, and those of earlier attempts with other settings. */
   remove(): Promise<void>
 }
 
 /**
- * @param folder keeps an interrupted run
+ * Prepares the training of `murmur quantize --steps`, in which the rounded model learns from its float32 self.
+ * @param folder where an interrupted run is stored, so that it can resume
  * @throws MurmurError `STORAGE_FAILED`; see `planTraining` and `validationSet`; the signal's reason
  */
 export async function openAwareTraining(
@@ -40,8 +44,9 @@ export async function openAwareTraining(
   const teacher = resolve(folder, 'teacher.gguf')
   const planned = await planTraining(model, teacher, init)
   await makeDirectory(folder)
+  // `rmdir` fails if the folder still holds something, and the folder then stays.
   const removeIfEmpty = (): Promise<void> => rmdir(folder).catch(() => {})
-  // From here on the model cache has the teacher.
+  // `identifyFiles` copies the teacher into the model cache, so its file here can be deleted.
   const specification = await writeGguf(teacher, planLosslessGguf(model), signal)
     .then(() => identifyFiles(planned, process.cwd(), signal))
     .finally(() => rm(teacher, { force: true }).then(removeIfEmpty))

@@ -12,23 +12,26 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 export interface TrainingPlanInit {
   weights: Exclude<WeightFormat, 'float32'>
   steps: number
-  /** @default the run's, or the text that ships with murmur */
+  /** The files to train on. @default the run's, or the text that ships with murmur */
   data?: readonly string[] | undefined
-  /** Of AdamW, at its peak. @default in proportion to the distance between two codes */
+  /** The peak learning rate of AdamW. @default in proportion to the distance between two quantized values */
   learningRate?: number | undefined
 }
 
-/** Longest sequence, unless the model's run has its own. */
+/** The longest sequence in tokens, unless the model's run has its own. */
 const CONTEXT = { documents: 128, examples: 1024 }
-/** Size of a batch. */
+/** The size of a batch: in tokens for documents, and in examples otherwise. */
 const [TOKENS, EXAMPLES] = [256, 4]
-/** Learning rate over the weights' root mean square. Codes of 8 bits lie 16 times as close. */
+/**
+ * The learning rate relative to the weights' root mean square. Values of 8 bits lie 16 times as close as those of 4.
+ */
 const RELATIVE_RATE = { int4: 5e-4, int8: 5e-4 / 16 }
 
 /**
- * The run in which a rounded model learns from its float32 self. A checkpoint keeps its run's seed, context and data settings, and so
- * its validation set: neither run trains on it.
- * @param teacher GGUF file of the model
+ * Returns the specification of the run in which a rounded model learns from its float32 self. For a checkpoint it
+ * reuses the seed, context and data settings of the checkpoint's run, and so its validation set: neither run trains on
+ * it.
+ * @param teacher the GGUF file of the float32 model
  * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`, `SPECIFICATION_INVALID`
  */
 export async function planTraining(

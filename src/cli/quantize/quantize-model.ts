@@ -14,7 +14,7 @@ import type { TrainingPlanInit } from './plan-training.ts'
 interface QuantizeInit extends TrainingPlanInit, Omit<TrainInPlaceInit, 'directory' | 'onProgress'> {
   /** The GGUF file to write. */
   path: string
-  /** @param done part of the task */
+  /** Reports progress. @param done the share of the task that is done, from 0 to 1 */
   onProgress(task: string, done: number): void
 }
 
@@ -23,18 +23,19 @@ type Phase = 'before' | 'after'
 export interface QuantizedModel {
   path: string
   weights: WeightFormat
-  /** Of the parameters: in float32, and in the file. */
+  /** The size of the parameters: before in float32, and after in the file. */
   bytes: Readonly<Record<Phase, number>>
-  /** Nats per token. */
+  /** The loss, in nats per token. */
   loss: Readonly<Record<Phase | 'difference', number>>
   text: string
   tokens: number
-  /** `roundedLoss` is what `loss.after` would have been without it. */
+  /** The quantization-aware training, if any. `roundedLoss` is what `loss.after` would have been without it. */
   training?: { steps: number; learningRate: number; roundedLoss: number }
 }
 
 /**
- * Writes a model with integer weights, and measures it before and after on the same text. `model` has the file's parameters then.
+ * Writes a model with integer weights, and measures it before and after on the same text. Afterwards, `model` holds the
+ * file's rounded parameters.
  * @throws MurmurError see `planGguf`, `heldOutText`, `openAwareTraining` and `writeGguf`; the signal's reason
  */
 export async function quantizeModel(
@@ -77,7 +78,7 @@ export async function quantizeModel(
   }
 }
 
-/** The training, if there are steps, and what to measure on. */
+/** Opens the quantization-aware training, if there are steps, and chooses the examples to measure on. */
 async function prepare(
   model: OpenedLanguageModel,
   init: QuantizeInit,

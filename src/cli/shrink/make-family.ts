@@ -19,24 +19,32 @@ export interface MakeFamilyInit {
   remove: readonly number[]
   weights: WeightFormat
   threads: number
-  /** For which each smaller model learns from the whole one. */
+  /** The number of distillation steps, in which each smaller model learns from the whole one. */
   steps: number
-  /** Where other peers can help with that. @default trains alone */
+  /** The network on which other peers can help with the distillation. @default trains alone */
   network?: NetworkInit | undefined
-  /** Text on this machine. @default see `heldOutText` */
+  /** The files of text to distil and measure on. @default see `heldOutText` */
   data?: readonly string[] | undefined
-  /** The family that is in the folder, whose variants are kept where their files are intact. Without it, all are made anew. */
+  /**
+   * The family that is already in the folder. Its variants are reused if their files are intact; without it, all are
+   * made anew.
+   */
   earlier?: Family | undefined
   /** Called for each smaller model once others can help. */
   onInvitation(invitation: string): void
-  /** @param task such as "measuring minus-30" @param done part of it */
+  /**
+   * Reports progress.
+   * @param task a description such as "measuring minus-30"
+   * @param done the share of the task that is done, from 0 to 1
+   */
   onProgress(task: string, done: number): void
 }
 
 /**
- * Makes smaller models from one, and writes `family.json` after each.
- * @throws MurmurError `USAGE` for a model that cannot be pruned, or another one or text than the earlier family's; see `heldOutText` and
- *   `writeVariant`; the signal's reason
+ * Runs `murmur shrink`: prunes and distils a model into smaller variants, which form a family together with it. Writes
+ * `family.json` after each variant.
+ * @throws MurmurError `USAGE` for a model that cannot be pruned, or another one or text than the earlier family's; see
+ * `heldOutText` and `writeVariant`; the signal's reason
  */
 export async function makeFamily(
   model: OpenedLanguageModel,
@@ -74,7 +82,7 @@ export async function makeFamily(
   return family
 }
 
-/** The family with what is there of it. */
+/** Returns the family to add variants to: the intact ones of an earlier command, or none. */
 async function begun(
   model: LanguageModel,
   { source: from, tokens }: HeldOutText,
@@ -90,18 +98,18 @@ async function begun(
   }
   await removeRetraining(folder)
   const empty = { ...family, variants: [] }
-  await writeFamily(folder, empty) // by which the next command knows the folder, should this one be interrupted
+  await writeFamily(folder, empty) // so that the next command recognizes the folder after an interrupt
   return empty
 }
 
-/** In place of one of the same size, or between its neighbours. */
+/** Inserts a variant in the order of size, or replaces the one of the same size. */
 function put(variants: Variant[], variant: Variant): void {
   const place = variants.findIndex(({ removed }) => removed >= variant.removed)
   const isThere = variants[place]?.removed === variant.removed
   variants.splice(place < 0 ? variants.length : place, isThere ? 1 : 0, variant)
 }
 
-/** Losses on different texts cannot be compared, so a family has one. */
+/** Refuses to continue a family of another model, precision or text. Losses on different texts cannot be compared. */
 function requireSame(folder: string, earlier: Family, wanted: Omit<Family, 'variants'>): void {
   const { source, weights, text } = earlier
   const isSameText = text.source === wanted.text.source
@@ -112,6 +120,7 @@ function requireSame(folder: string, earlier: Family, wanted: Omit<Family, 'vari
 }
 
 async function intactOf(folder: string, { variants }: Family, signal: AbortSignal): Promise<Variant[]> {
+  // A file that cannot be read is not intact, so its variant is made anew.
   const hashes = await Promise.all(variants.map(({ file }) => hashFile(join(folder, file), signal).catch(() => '')))
   signal.throwIfAborted()
   return variants.filter(({ sha256 }, i) => hashes[i] === sha256)

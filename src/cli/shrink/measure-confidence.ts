@@ -11,13 +11,17 @@ interface MeasureConfidenceInit {
   sequences: readonly Int32Array[]
 }
 
-/** Tokens of each answer and the text before it, where the model has room for so many. */
+/** The tokens of each prompt and its answer together, if the model's context has room for so many. */
 const LONGEST = 96
 
-/** Answers that are written at a time. */
+/** The number of answers that are generated at a time. */
 const TOGETHER = 8
 
-/** Measures how sure a smaller model may be of what it writes. @throws MurmurError see `openGenerator`; the signal's reason */
+/**
+ * Calibrates a pruned model's confidence: it generates text, and the whole model checks each token. A server uses the
+ * curve to decide when to escalate a request.
+ * @throws MurmurError see `openGenerator`; the signal's reason
+ */
 export async function measureConfidence(
   smaller: LanguageModel,
   whole: LanguageModel,
@@ -27,7 +31,7 @@ export async function measureConfidence(
   const context = Math.min(LONGEST, smaller.model.context)
   const count = Math.floor(context / 3)
   const longest = Math.max(...sequences.map(tokens => tokens.length))
-  // Examples may all be shorter than that, and nothing follows a whole one.
+  // If all examples are shorter than a prompt, they are halved, because nothing follows a whole one.
   const length = longest < context - count ? Math.ceil(longest / 2) : context - count
   const prompts = sequences.flatMap(tokens =>
     Array.from({ length: Math.floor(tokens.length / length) }, (_, i) => [

@@ -13,13 +13,16 @@ interface MeasureInit {
   weights: WeightFormat
   threads: number
   sequences: readonly ScoredSequence[]
-  /** @param done part of the measurement */
+  /** Reports progress. @param done the share of the measurement that is done, from 0 to 1 */
   onProgress(done: number): void
 }
 
 type Measured = Pick<Variant, 'parameters' | 'memory' | 'loss' | 'tokensPerSecond'>
 
-/** Measures a model as `murmur generate` holds it. @throws MurmurError see `requireNetwork`; the signal's reason */
+/**
+ * Measures a model's loss, speed and memory as `murmur generate` would run it.
+ * @throws MurmurError see `requireNetwork`; the signal's reason
+ */
 export async function measureVariant(
   { settings, model, memory }: LanguageModel,
   { weights, threads, sequences, onProgress }: MeasureInit,
@@ -43,7 +46,7 @@ export async function measureVariant(
   }
 }
 
-/** @throws MurmurError `USAGE` for a model whose keys and values cannot be kept */
+/** Returns the decoder's description of a model. @throws MurmurError `USAGE` for a model that cannot use a KV cache */
 export function requireNetwork({ settings, model }: Pick<LanguageModel, 'settings' | 'model'>): Network {
   const network = networkOf(settings, model.vocabulary)
   if (network) return network

@@ -14,7 +14,10 @@ interface PrunerInit {
   onProgress(task: string, done: number): void
 }
 
-/** Removes what matters least from a model. How much each part matters is found out once, when it is first needed. */
+/**
+ * Removes the attention heads and feed-forward units that matter least from a model. Their importance is measured once,
+ * when it is first needed.
+ */
 export class Pruner {
   readonly #model: OpenedLanguageModel
   readonly #init: PrunerInit
@@ -47,7 +50,7 @@ export class Pruner {
     throw new MurmurError({ code: 'USAGE', message, details: { share, most } })
   }
 
-  /** @param share of all heads and of all feed-forward units */
+  /** Returns a pruned copy of the model. @param share the share of all heads and of all feed-forward units to remove */
   async prune(share: number, signal: AbortSignal): Promise<Transformer> {
     this.#importance ??= await this.#measure(signal)
     return pruneModel(this.#transformer, chooseUnits(this.#branches, this.#importance, share))

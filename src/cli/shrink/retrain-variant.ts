@@ -14,20 +14,20 @@ import { retrainModel } from '../retrain-model.ts'
 export interface RetrainVariantInit {
   name: string
   folder: string
-  /** The whole model. */
+  /** The file of the whole model, which the variant learns from. */
   teacher: Pick<Variant, 'file' | 'sha256'>
   steps: number
   threads: number
   data?: readonly string[] | undefined
-  /** Where other peers can help. @default trains alone */
+  /** The network on which other peers can help. @default trains alone */
   network?: NetworkInit | undefined
   onInvitation(invitation: string): void
   onProgress(task: string, done: number): void
 }
 
 /**
- * Lets a variant learn from the whole model. An interrupted run continues in its folder, which is gone once it has ended: with the same
- * teacher, steps and text, as any other run would make another model.
+ * Distils the whole model into a pruned variant. An interrupted run resumes from its folder, which is deleted at the
+ * end. It resumes only with the same teacher, steps and text, as any other run would make another model.
  * @throws MurmurError see `retrainModel`
  */
 export async function retrainVariant(
@@ -67,7 +67,10 @@ async function removeFrom(folder: string, isUnwanted: (entry: string) => boolean
   await Promise.all(unwanted.map(entry => rm(join(folder, entry), { recursive: true })))
 }
 
-/** This site's text of a run, and how it is read; for a model from elsewhere the tokenizer is the teacher's. */
+/**
+ * Returns the data settings for distillation: this site's text of the model's run, and how it is read. For a pretrained
+ * model it returns only the paths, and the tokenizer is the teacher's.
+ */
 export async function dataOf(
   { run, path }: OpenedLanguageModel,
   paths: readonly string[] | undefined,

@@ -21,10 +21,10 @@ export interface WriteVariantInit {
   threads: number
   /** The identity of the whole model. */
   source: string
-  /** That it is compared with; undefined for itself. */
+  /** The whole model that the variant is compared with; undefined when the whole model itself is written. */
   whole: LanguageModel | undefined
   text: HeldOutText
-  /** The text that it learned from after it was pruned; undefined if from none. */
+  /** The text that the variant learned from after it was pruned; undefined if it was not retrained. */
   learned: Partial<TextConfig> | undefined
   onProgress(task: string, done: number): void
 }
@@ -32,7 +32,10 @@ export interface WriteVariantInit {
 /** What is known of a variant before it is written. */
 export type PlannedVariant = Pick<Variant, 'name' | 'removed' | 'steps'>
 
-/** Writes a variant, and measures what its file holds. @throws MurmurError see `writeGguf`; the signal's reason */
+/**
+ * Writes one variant of a family of pruned models as a GGUF file, and measures the model that the file holds.
+ * @throws MurmurError see `writeGguf`; the signal's reason
+ */
 export async function writeVariant(
   model: LanguageModel,
   variant: PlannedVariant,

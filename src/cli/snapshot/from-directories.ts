@@ -13,7 +13,8 @@ import type { CommandContext } from '../command.ts'
 import { fetchShards } from '../fetch-shards.ts'
 
 /**
- * A snapshot of the newest checkpoints of peers on this machine, which may go on training.
+ * Takes a snapshot from the newest checkpoints of peers on this machine, which may go on training. Whole models are
+ * averaged, and the shards of a split model are put together.
  * @param places run directories of one run, or folders with run directories
  */
 export async function snapshotOfDirectories(
@@ -42,10 +43,10 @@ export async function snapshotOfDirectories(
   return { specification, state: meanState([opened, ...rest].map(({ state }) => state)), peers: paths, find }
 }
 
-/** The run directories in a folder such as that of a demo; any other place stands for itself. */
+/** Returns the run directories in a folder such as that of a demo. Any other place stands for itself. */
 async function runsIn(place: string): Promise<string[]> {
   if (await isDirectory(runPaths(place).checkpoints)) return [place]
-  const names = await readdir(place).catch(() => []) // opening it reports what is wrong
+  const names = await readdir(place).catch(() => []) // opening its checkpoint later reports what is wrong
   const folders = names.map(name => join(place, name))
   const areRuns = await Promise.all(folders.map(folder => isDirectory(runPaths(folder).checkpoints)))
   const runs = folders.filter((_, i) => areRuns[i])

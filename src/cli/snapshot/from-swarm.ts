@@ -19,15 +19,15 @@ import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { CommandContext } from '../command.ts'
 
-/** Most peers whose parameters are fetched: near consensus more of them change little. */
+/** The most peers whose parameters are fetched. Near consensus, more of them change the mean little. */
 const MOST_PEERS = 16
 
-/** Milliseconds to hear of the first peer. */
+/** The milliseconds to wait for the first peer's heartbeat. */
 const SILENCE_MS = 30_000
 
 const POLL_MS = 100
 
-/** A snapshot of the peers of a running swarm, which trains on meanwhile. */
+/** Takes a snapshot of a running swarm, which trains on meanwhile: the mean of its peers' parameters. */
 export async function snapshotOfSwarm(
   { clock, output, signal }: CommandContext,
   text: string,
@@ -51,7 +51,7 @@ export async function snapshotOfSwarm(
     await withDeadline(clock, SILENCE_MS, `looking for a peer of run ${run}`, signal, async inner => {
       while (statuses.size === 0) await clock.sleep(POLL_MS, inner)
     })
-    await clock.sleep(2000 * specification.heartbeat.interval, signal) // the others
+    await clock.sleep(2000 * specification.heartbeat.interval, signal) // two heartbeats, to hear the other peers
     const transport = withSparseState(observing.transport, specification)
     const peers = [...statuses].filter(([, { state }]) => state !== 'joining').map(([peer]) => peer)
     const file = await fetchTokenizer({ transport, clock }, specification, peers, signal)
