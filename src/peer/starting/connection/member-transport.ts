@@ -4,8 +4,8 @@ import { type Libp2pTransportInit, libp2pTransport } from '../../../network/libp
 import type { PeerId, Transport } from '../../../network/transport.ts'
 
 /**
- * The real mesh, started, as a member of a run sees it: only other members reach its protocols and topics.
- * @param ticketOf the ticket for the peer that this is; undefined for a public run
+ * Starts a libp2p transport for a member of a run: only other members reach its protocols and topics.
+ * @param ticketOf returns this peer's ticket, given its id; undefined for a public run
  * @throws MurmurError see `libp2pTransport` and `RunAccess.guard`
  */
 export async function memberTransport(

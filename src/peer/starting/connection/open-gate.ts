@@ -11,7 +11,9 @@ export interface AdmissionOptions {
 }
 
 /**
- * A gate that follows the lists of `--allow` and `--deny`, and files that they name.
+ * Opens a gate that admits peers by the lists of `--allow` and `--deny`. An entry `@path` names a file, which is read
+ * again whenever it changes.
+ * @returns undefined if there is neither list
  * @throws MurmurError `USAGE`, `STORAGE_FAILED`
  */
 export async function openGate(options: AdmissionOptions, signal: AbortSignal): Promise<AdmissionGate | undefined> {
@@ -39,7 +41,7 @@ function isFile(entry: string): boolean {
   return entry.startsWith('@')
 }
 
-/** Comments begin with `#`. */
+/** Returns the entries of a list file, one a line, without the comments that begin with `#`. */
 async function linesOf(path: string): Promise<string[]> {
   const text = await readEditedFile(path).catch((error: unknown) => {
     throw storageError('read', path, error)

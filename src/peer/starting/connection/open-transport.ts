@@ -16,50 +16,60 @@ import { memberTransport } from './member-transport.ts'
 
 /** How a peer finds others and is found. */
 export interface NetworkInit {
-  /** Multiaddrs to listen on. */
+  /** The multiaddrs to listen on. */
   listen: readonly string[]
-  /** Multiaddrs to announce instead. */
+  /** The multiaddrs to announce instead of those that the peer listens on. */
   announce: readonly string[]
-  /** Multiaddrs of peers that introduce others. */
+  /** The multiaddrs of peers that introduce others. */
   bootstrap: readonly string[]
-  /** Finds peers on the local network by multicast. */
+  /** Whether to find peers on the local network by multicast. */
   mdns: boolean
-  /** Uses a relay where this peer cannot be dialled. */
+  /** Whether to use a relay where this peer cannot be dialled. */
   relay: boolean
-  /** Accepts browsers, and relays between them and peers that do not. @default accepts none */
+  /** With this gate, the peer accepts browsers, and relays between them and peers that do not. @default accepts none */
   webSockets?: WebSocketGate
 }
 
 export interface TransportInit {
-  /** Where libp2p's own metrics go. */
+  /** The registry that gets libp2p's own metrics. */
   metrics?: Registry
   /** Decides which peers may connect, open streams and publish to this one. @default admits all */
   admission?: AdmissionGate
 }
 
 export interface OwnAccess {
-  /** The ticket for the peer that this is; undefined for a public run. */
+  /** Returns this peer's ticket, given its id; undefined for a public run. */
   ticketOf(peer: PeerId): Ticket | undefined
-  /** Called when the run revokes it. */
+  /** Called when this peer's access to the run is revoked. */
   onExcluded?(error: MurmurError): void
-  /** For protocols that judge peers by themselves, and are open to those outside the run. */
+  /**
+   * Called with the transport that lacks the run's guard, for protocols that judge peers by themselves and are open to
+   * peers outside the run.
+   */
   onStarted?(unguarded: Transport): Promise<void>
 }
 
-/** Held while an enrolled site waits for a round, under the directory's identity and on its port. */
+/**
+ * Returns the path of the lock that `join --stay` holds while it waits for a round, since it then uses the directory's
+ * identity and port.
+ */
 export const waitingLock = ({ root }: RunPaths): string => join(root, 'waiting.lock')
 
-/** It lets go within a second of seeing the directory locked. */
+/**
+ * How often, and how many times, to look at that lock. `join --stay` releases it within a second of seeing the
+ * directory locked.
+ */
 const WAITING = { lookMs: 100, looks: 600 }
 
-/** Waits in a locked directory until `join --stay` has given up the site's identity and port. */
+/** Waits until `join --stay` has given up the site's identity and port. Call it after locking the directory. */
 export async function awaitRoom(paths: RunPaths): Promise<void> {
   for (let look = 0; look < WAITING.looks && (await isLocked(waitingLock(paths))); look++)
     await systemClock.sleep(WAITING.lookMs)
 }
 
 /**
- * The real mesh, as a peer of a run sees it.
+ * Starts the libp2p transport of a run directory's peer, with the directory's identity, revocations and former ports.
+ * Only members of the run reach its protocols and topics.
  * @throws MurmurError see `libp2pTransport` and `RunAccess.guard`
  */
 export async function openTransport(
@@ -80,7 +90,10 @@ export async function openTransport(
   return transport
 }
 
-/** The real mesh, started, outside any run. @throws MurmurError see `libp2pTransport` */
+/**
+ * Starts a libp2p transport that belongs to no run, and checks no tickets.
+ * @throws MurmurError see `libp2pTransport`
+ */
 export async function openUnguarded(init: Libp2pTransportInit, resources: AsyncDisposableStack): Promise<Transport> {
   const transport = await libp2pTransport(init)
   resources.defer(() => transport.stop())
@@ -88,7 +101,7 @@ export async function openUnguarded(init: Libp2pTransportInit, resources: AsyncD
   return transport
 }
 
-/** The same as a directory's own peer, at the addresses that it has in a run. */
+/** Starts an unguarded transport for a site between rounds, with the identity and ports that it has in a run. */
 export async function openWaiting(
   paths: RunPaths,
   { relay, ...network }: NetworkInit,
@@ -102,7 +115,7 @@ export async function openWaiting(
   return transport
 }
 
-/** Signs as this peer. */
+/** Returns a function that signs with the key of the directory's identity. */
 export function signerOf(paths: RunPaths): (data: Uint8Array) => Promise<Uint8Array> {
   return data => signAs(paths.identity, data)
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../../core/clock.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 
-/** Longer than it takes to connect directly: every connection between two homes begins relayed. */
+/** The time that a connection gets to become direct. Every connection between two homes begins relayed. */
 const GRACE_MS = 15_000
 
 interface Components {
@@ -11,7 +11,7 @@ interface Components {
   transport: Pick<Transport, 'connected' | 'pathTo'>
 }
 
-/** Says once that traffic stays on a relay, which is slower and costs its operator bandwidth. */
+/** Warns once if traffic stays on a relay, which is slower and costs its operator bandwidth. */
 export async function warnIfRelayed({ clock, telemetry, transport }: Components, signal: AbortSignal): Promise<void> {
   const isRelayed = (peer: PeerId): boolean => transport.pathTo?.(peer) === 'relayed'
   let staying: PeerId[] = []

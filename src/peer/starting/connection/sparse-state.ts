@@ -6,12 +6,16 @@ import { rulesOf } from '../../common-model/rules.ts'
 import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
 
 /**
- * The same messages as `STATE_PROTOCOL`. Releases with sparse/1.0.0 or secure/1.0.0 cannot follow the model that they would get, and overlook a
- * conflict in that protocol. One in this protocol makes them ask for an upgrade.
+ * The messages of `STATE_PROTOCOL` under a higher version, for sparse and secure runs. Releases with sparse/1.0.0 or
+ * secure/1.0.0 cannot follow the model that they would get, and overlook a version conflict in those protocols. A
+ * conflict in this one makes them ask for an upgrade.
  */
 const SPARSE_STATE_PROTOCOL = declareProtocol({ ...STATE_PROTOCOL, id: '/murmuration/state/3.0.0' })
 
-/** The transport on which a run's parameters are served and fetched. */
+/**
+ * Returns a transport that serves and fetches parameters under `SPARSE_STATE_PROTOCOL` if the run is sparse or secure,
+ * and otherwise the given one.
+ */
 export function withSparseState(transport: Transport, { averaging }: RunSpecification): Transport {
   const { isReplicated, isMasked } = rulesOf({ averaging })
   if (!isReplicated && !isMasked) return transport

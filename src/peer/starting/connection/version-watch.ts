@@ -12,7 +12,10 @@ import { STATE_PROTOCOL } from '../joining/state-protocol.ts'
 
 const isEssential = (protocol: string): boolean => findProtocol(protocol)?.isEssential === true
 
-/** In a ring, a star or a large swarm a peer never tries everybody, so it also gives up after this much. */
+/**
+ * A peer also gives up once conflicts have lasted this long and over this many attempts, because in a ring, a star or a
+ * large swarm it never tries every member.
+ */
 const PATIENCE = { ms: 60_000, attempts: 8 }
 
 const MOST_REMEMBERED = 256
@@ -21,7 +24,7 @@ interface VersionWatchComponents {
   transport: Transport
   clock: Pick<Clock, 'now'>
   telemetry: Telemetry
-  /** Live peers that have the swarm's parameters. */
+  /** Returns the live peers that have the swarm's parameters. */
   members(): readonly PeerId[]
 }
 
@@ -36,15 +39,15 @@ interface VersionWatchInit {
  * decide this, and a peer that has once trained with another only warns.
  */
 export class VersionWatch {
-  /** The transport that the peer must use. */
+  /** The given transport, wrapped so that conflicts are seen. The peer must use this one. */
   readonly transport: Transport
   readonly #c: VersionWatchComponents
   readonly #init: VersionWatchInit
   readonly #incompatible = new AbortController()
   readonly #conflicting = new Map<PeerId, true>()
-  /** Those that were there when this peer arrived. */
+  /** The peers that were there when this one arrived. */
   #earlier: readonly PeerId[] = []
-  /** Conflicts that are judged once that is known. */
+  /** The conflicts seen during the join. They are judged once `#earlier` is known. */
   #whileJoining: Map<PeerId, unknown> | undefined = new Map()
   #isEstablished = false
   #hearsIntroducer = false
@@ -129,7 +132,7 @@ export class VersionWatch {
 
   #isOutsider(): boolean {
     if (this.#isEstablished) return false
-    // A founder that restarts does not give way to one peer.
+    // A founder that restarts does not stop because of a single peer with another version.
     if (!this.#init.introducer && !this.#init.joins && this.#conflicting.size < 2) return false
     if (this.#c.members().every(peer => this.#conflicting.has(peer))) return true
     return this.#attempts >= PATIENCE.attempts && this.#c.clock.now() - this.#firstAt >= PATIENCE.ms

@@ -9,8 +9,8 @@ interface Components {
 }
 
 /**
- * Says that a peer has found none of those whom it came to join: it would else train alone in silence.
- * @param timeout seconds in which it should have heard of one
+ * Warns if a peer has found none of those that it came to join, since it would otherwise train alone in silence.
+ * @param timeout the seconds in which it should have heard of one
  */
 export async function warnIfAlone(
   { clock, telemetry, membership }: Components,

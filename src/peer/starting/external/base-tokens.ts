@@ -3,12 +3,12 @@ import { tokenTexts } from '../../../compute/data/tokenizer-json.ts'
 import { readGgufHeader } from '../../../pretrained/gguf/gguf-header.ts'
 import { PREFIX } from '../../../pretrained/gguf/gguf-tokens.ts'
 
-/** Bytes of JSON. The list of tensors that holds the tokens may have twice as many. */
+/** The most bytes of JSON that the tokens may take. The list of tensors that holds them may be twice as large. */
 const LARGEST_VOCABULARY = 8 * 1024 * 1024
 
 /**
- * The tokens of a base that was imported from a model folder, by id. Undefined for other GGUF files, because llama.cpp spells some tokens
- * differently from transformers.
+ * Returns the tokens, by id, of a GGUF base that was imported from a model folder. Undefined if they are too large, and
+ * for other GGUF files, because llama.cpp spells some tokens differently from transformers.
  */
 export async function baseTokens(path: string): Promise<string[] | undefined> {
   await using file = await open(path, 'r')

@@ -3,8 +3,9 @@ import type { ParameterLayout } from '../../../core/layout.ts'
 type Visit = (offset: number, values: Float32Array) => Promise<void>
 
 /**
- * A loop's forward pass writes its own data's statistics into the model. Here their change travels in the gradient, as the built-in
- * trainer's does, and whoever reads the model gets the mean of all sites'.
+ * Holds a model's statistics, such as batch normalization's running means, equal at all sites that sum gradients. A
+ * loop's forward pass writes its own data's statistics into the model. Here their change travels in the gradient, as
+ * the built-in trainer's does, and whoever reads the model gets the mean of all sites'.
  */
 export class CommonStatistics {
   readonly #loop: Record<'read' | 'add', Visit>
@@ -24,12 +25,15 @@ export class CommonStatistics {
     }))
   }
 
-  /** Before the loop's first batch. */
+  /** Reads the loop's statistics as the common ones. Call it before the loop's first batch. */
   async start(): Promise<void> {
     for (const { offset, common } of this.#ranges) await this.#loop.read(offset, common)
   }
 
-  /** Shows `visit` each part of these values that holds statistics, beside the common ones. */
+  /**
+   * Calls `visit` with each range of `values` that holds statistics, and the common values of the same range.
+   * @param start the offset of `values` in the run's vector
+   */
   overlap(start: number, values: Float32Array, visit: (part: Float32Array, common: Float32Array) => void): void {
     for (const { offset, common } of this.#ranges) {
       const [from, to] = [Math.max(start, offset), Math.min(start + values.length, offset + common.length)]
@@ -37,13 +41,17 @@ export class CommonStatistics {
     }
   }
 
+  /** Writes into the gradient how far the loop's statistics have moved from the common ones. Call it before a sum. */
   async addTo(gradient: Float32Array): Promise<void> {
     await Promise.all(this.#ranges.map(({ offset, own }) => this.#loop.read(offset, own)))
     for (const { offset, common, own } of this.#ranges)
       for (let i = 0; i < own.length; i++) gradient[offset + i] = common[i]! - own[i]!
   }
 
-  /** Also after a failed sum: the loop's own change must not enter a second one. */
+  /**
+   * Moves the averaged change from the gradient into the common statistics and the loop's. Call it also after a failed
+   * sum, so that the loop's own change does not enter a second one.
+   */
   async takeFrom(gradient: Float32Array): Promise<void> {
     for (const { offset, common, own } of this.#ranges) {
       for (let i = 0; i < own.length; i++) {

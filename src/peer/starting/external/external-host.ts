@@ -40,10 +40,16 @@ import { roundingOf } from './rounding.ts'
 
 import { SpanMap } from './span-map.ts'
 
-/** Nats. Its validation data may have nothing in common with its partners' data, so an honest mean can be somewhat worse. */
+/**
+ * The nats by which a mean may be worse than the loop's own model. The loop's validation data may have nothing in
+ * common with its partners' data, so an honest mean can be somewhat worse.
+ */
 const LOSS_TOLERANCE = 0.5
 
-/** A step may fall between the two. With a partner's first moment over a faint second one, it would be huge. */
+/**
+ * The order in which Adam's moments are changed. A step may fall between the two, and would be huge with a partner's
+ * first moment over a faint second one.
+ */
 const MOMENTS = ['second', 'first'] as const
 
 /** An interrupted loop gets this long to end its step, which is half of the least time for a last checkpoint. */
@@ -59,15 +65,18 @@ interface HostComponents {
   trainer: ExternalTrainer
   clock: Clock
   need: MemoryNeed
-  /** Whether the run does. @default false */
+  /** Whether the run averages gradients. @default false */
   averagesGradients?: boolean
   averaging?: RunSpecification['averaging']
-  /** Steps between two checkpoints. */
+  /** The number of steps between two checkpoints. */
   checkpointEvery?: number
   scratch(length: number): LongVector
 }
 
-/** Presents an `ExternalTrainer` to the peer. Keeps no copy of the parameters, and lets no NaN pass in either direction. */
+/**
+ * Presents a user's own training loop (`ExternalTrainer`) to the peer as its trainer. It holds no copy of the
+ * parameters, and lets no NaN pass in either direction.
+ */
 export class ExternalHost implements PeerTrainer {
   readonly layout: ParameterLayout
   readonly description: TrainerDescription
@@ -75,12 +84,12 @@ export class ExternalHost implements PeerTrainer {
   readonly round: PeerTrainer['round']
   readonly addMoments: PeerTrainer['addMoments']
   readonly siteState: PeerTrainer['siteState']
-  /** Of the latest step. */
+  /** What the loop measured in its latest step. */
   readings: readonly Reading[] = []
   readonly notes: LoopNotes = {}
   onNotes: (() => void) | undefined
   readonly recover?: () => Promise<void>
-  /** Where they are summed with the gradient. Must be started before the peer. */
+  /** The common statistics, in runs that sum them with the gradient. They must be started before the peer. */
   readonly statistics: CommonStatistics | undefined
   readonly #isSecure: boolean
   readonly #averaging: HostComponents['averaging']
@@ -91,16 +100,16 @@ export class ExternalHost implements PeerTrainer {
   readonly #clock: Clock
   readonly #spans: SpanMap
   readonly #arena = createArena()
-  /** In the run's order. */
+  /** The gradient in the order of the run's vector, in runs that average gradients. */
   readonly #gradient: Float32Array<SharedArrayBuffer> | undefined
   readonly #turns = new Semaphore(1)
-  /** A validation must not see the parameters that `score` has put in. */
+  /** Runs evaluations one at a time, since a validation must not see the parameters that `score` has put in. */
   readonly #evaluations = new Semaphore(1)
   readonly #rests = new LoopRests()
   readonly #finished = new AbortController()
   #diverged = new AbortController()
   readonly #checkpointEvery: number | undefined
-  /** How its last `run` has left the loop, unless the peer has replaced its model since. */
+  /** The state in which its last `run` left the loop, or `replaced` if the peer has written another model since. */
   #loop: 'new' | 'resting' | 'interrupted' | 'replaced' = 'new'
   #reports = 0
   #previousEnd: number | undefined
@@ -205,7 +214,10 @@ export class ExternalHost implements PeerTrainer {
     if (this.paged.step < until && !over.aborted) this.#finished.abort('the loop has finished')
   }
 
-  /** @returns whether the loop has stopped because it was asked to, and not because it has finished */
+  /**
+   * Runs the loop until it rests for a pause or a checkpoint, or ends.
+   * @returns whether the loop has stopped because it was asked to, and not because it has finished
+   */
   async #runToRest(
     steps: Omit<Parameters<ExternalTrainer['run']>[0], 'from'>,
     onStep: (report: StepReport) => void,
@@ -242,13 +254,14 @@ export class ExternalHost implements PeerTrainer {
     const saveOwnState = async (): Promise<void> => {
       if (loop === 'new') return
       const saving = trainer.onCheckpoint?.(step, { isReplaced: loop === 'replaced' })
-      // Any other loop may be busy for long, and a peer that is told to stop has little time.
+      // // Only a resting loop is awaited. Any other may be busy for long, and a peer that must stop has little time.
       if (loop === 'resting') await saving
       else saving?.catch(discard("saving the loop's state"))
     }
     return { step, saveOwnState, release }
   }
 
+  /** Stops a loop that trains on after an interruption. Returns its last step, or undefined if that is not known. */
   async #halt(): Promise<number | undefined> {
     let halting: Promise<number | undefined> | undefined
     return await withDeadline(this.#clock, HALT_MS, 'halting the loop', undefined, async signal => {
@@ -259,7 +272,10 @@ export class ExternalHost implements PeerTrainer {
       .catch(discard('halting the loop'))
   }
 
-  /** Needs only `read`, `write` and `evaluate` of the loop. Exchanges wait meanwhile, as they do for the built-in trainer's validation. */
+  /**
+   * Evaluates `parameters` in the loop between two steps, using only its `read`, `write` and `evaluate`. Exchanges wait
+   * meanwhile, as they do for the built-in trainer's validation.
+   */
   score(
     parameters: LongVector,
     { captures, whileHeld }: ScoreInit,
@@ -302,7 +318,10 @@ export class ExternalHost implements PeerTrainer {
     return this.#arena.floats(length)
   }
 
-  /** Stamped when it is asked for: the loop does not stop for it, so parts of it may be a step newer. */
+  /**
+   * Copies a range of the parameters, stamped with the step at the time of the call. The loop does not stop for it, so
+   * some values may be a step newer.
+   */
   async snapshot(offset: number, into: Float32Array, signal?: AbortSignal): Promise<Stamp> {
     const step = this.paged.step
     await this.#turns.run(async () => {
@@ -356,7 +375,10 @@ export class ExternalHost implements PeerTrainer {
     this.#trainer.scaleSteps?.(scaling)
   }
 
-  /** Both moments in the run's order, and then the step, as float32: sites may differ in sharding and precision. */
+  /**
+   * Returns both moments in the order of the run's vector, and then the step. All are float32, because sites may differ
+   * in sharding and precision.
+   */
   async saveOptimizer(): Promise<Uint8Array | undefined> {
     const state = sharedFloats(2 * this.layout.length + 1).fill(this.paged.step, -1)
     return (await this.readMoments(0, this.#momentsIn(state))) ? new Uint8Array(state.buffer) : undefined
@@ -383,7 +405,7 @@ export class ExternalHost implements PeerTrainer {
     this.onNotes?.()
   }
 
-  /** Without optimizer and data position, which belong to the loop. */
+  /** Returns the parameters and the step, without optimizer and data position, which belong to the loop. */
   async save(): Promise<TrainerState> {
     const parameters = new Float32Array(this.layout.length)
     return { ...bareState((await this.snapshot(0, parameters)).step), parameters }

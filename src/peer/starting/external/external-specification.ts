@@ -7,7 +7,7 @@ import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specificat
 import type { ExternalModel } from './external-trainer.ts'
 import { averagedTensors, encodeTensorList } from './tensor-list.ts'
 
-/** The other sections of run.yaml describe the built-in training loop. */
+/** The sections of run.yaml that apply to a user's own loop. The others describe the built-in training loop. */
 const SECTIONS = [
   'name',
   'time',
@@ -21,12 +21,12 @@ const SECTIONS = [
   'limits',
 ]
 
-/** Steps between checkpoints. Longer than the built-in default, because GPUs step faster. */
+/** The steps between two checkpoints. More than the built-in default, because GPUs step faster. */
 const PERIOD = 1000
 
 /**
- * The specification of a new run of a user's own model.
- * @param settings keys of run.yaml, such as `{'averaging.algorithm': 'diloco'}`
+ * Returns the specification of a new run that a user's own training loop starts.
+ * @param settings values by keys of run.yaml, such as `{'averaging.algorithm': 'diloco'}`
  * @throws MurmurError `SPECIFICATION_INVALID`, `MODEL_INVALID`
  */
 export function externalSpecification(
@@ -40,7 +40,8 @@ export function externalSpecification(
     checkpoint: { every: PERIOD },
     evaluation: { every: EVALUATION_STEPS.external },
   }
-  // A key that the chosen variant lacks is then refused, wherever it stands in the dictionary.
+  // // Keys that choose a variant, such as the algorithm, go first. A key that the chosen variant lacks is then
+  // refused, wherever it stands in the dictionary.
   const entries = Object.entries(settings).toSorted(([a], [b]) => rankOf(a) - rankOf(b))
   return parseSpecification(JSON.stringify(defaults), { overrides: entries.map(overrideOf) })
 }

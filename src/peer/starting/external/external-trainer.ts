@@ -7,8 +7,10 @@ export interface ExternalTensor {
   name: string
   shape: readonly number[]
   /**
-   * A `statistic`, such as a running variance, gets the plain mean and no say in trust. A `constant` is not averaged. Once a tensor
-   * has a role, no quantization block spans two tensors. @default 'trained'
+   * How the tensor is averaged. A `statistic`, such as a running variance, gets the plain mean, and does not count when
+   * partners are judged. A `constant` is not averaged. Once a tensor has a role, no quantization block spans two
+   * tensors.
+   * @default 'trained'
    */
   role?: 'trained' | 'statistic' | 'constant' | undefined
 }
@@ -16,7 +18,7 @@ export interface ExternalTensor {
 /** A tensor that training does not change. */
 interface FixedTensor {
   shape: readonly number[]
-  /** At most 64 of its values, which must agree within 1% unless it is copied. */
+  /** At most 64 of its values. They must agree with the run's within 1%, unless the tensor is copied. */
   sample: readonly number[]
   /** Its values in the trainer's own encoding, as base64. With them, joiners copy the run's tensor. */
   data?: string | undefined
@@ -26,17 +28,23 @@ interface FixedTensor {
 export interface ExternalModel {
   /** The tensors that are averaged. */
   readonly tensors: readonly ExternalTensor[]
-  /** Samples of what does not travel, such as frozen weights. Those that two peers both name must agree within 1%. @default none */
+  /**
+   * Samples of values that are never sent, such as frozen weights. Those that two peers both name must agree within 1%.
+   * @default none
+   */
   readonly constants?: Readonly<Record<string, readonly number[]>> | undefined
-  /** Such as masks and permutations, by name. @default none */
+  /** The tensors that training does not change, such as masks and permutations, by name. @default none */
   readonly fixed?: Readonly<Record<string, FixedTensor>> | undefined
-  /** What its outputs mean, in order. @default unchecked */
+  /** What the model's outputs mean, in order. @default unchecked */
   readonly labels?: readonly string[] | undefined
-  /** What its inputs mean, in order. @default unchecked */
+  /** What the model's inputs mean, in order. @default unchecked */
   readonly features?: readonly string[] | undefined
-  /** Its tokenizer's vocabulary, in the order of the ids. @default unchecked */
+  /** The vocabulary of the model's tokenizer, in the order of the ids. @default unchecked */
   readonly tokens?: readonly string[] | undefined
-  /** A hash of that tokenizer's chat template, in at most 64 characters. Another one than the run's gives a warning. @default it has none */
+  /**
+   * A hash of the tokenizer's chat template, in at most 64 characters. One that differs from the run's gives a warning.
+   * @default it has none
+   */
   readonly chatTemplate?: string | undefined
 }
 
@@ -44,11 +52,18 @@ interface ExternalPlan {
   /** The step after which the loop ends. */
   steps?: number | undefined
   examples?: number | undefined
-  /** Whether the loop starts at the step that `onReady` names, so that a late one can skip some. @default it makes all */
+  /**
+   * Whether the loop starts at the step that `onReady` names, so that a late joiner can skip steps.
+   * @default it makes all steps
+   */
   skips?: boolean | undefined
-  /** Whether it resumes at the step that `onReady` names. Where gradients are summed, that is then the other sites' step. @default false */
+  /**
+   * Whether the loop resumes at the step that `onReady` names. Where gradients are summed, that is then the other
+   * sites' step.
+   * @default false
+   */
   resumes?: boolean | undefined
-  /** Whether it also goes back to a lower `from` of `run`. @default as `skips` */
+  /** Whether the loop also goes back to an earlier step when `run` gives it a lower `from`. @default as `skips` */
   rewinds?: boolean | undefined
 }
 
@@ -62,12 +77,12 @@ export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
 
 interface ExternalSteps {
   from: number
-  /** May be Infinity. */
+  /** The last step to make. May be Infinity. */
   until: number
   /**
-   * Given under `all-reduce`. Await it before each update: it replaces the gradient, laid out like the tensors, by the mean of all sites'.
-   * If the round fails, the gradient is unchanged, or zero in a secure run. A loop with several optimizers or loss scaling names each sum, and
-   * leaves out the rest of a step that `isSkipped`.
+   * Replaces the gradient, laid out like the tensors, by the mean of all sites'. Given under `all-reduce`; await it
+   * before each update. If the averaging round fails, the gradient is unchanged, or zero in a secure run. A loop with
+   * several optimizers or loss scaling names each sum, and leaves out the rest of a step that `isSkipped`.
    */
   averageGradient?: ((gradient: Float32Array, sum?: SumInit) => Promise<void>) | undefined
 }
@@ -75,7 +90,10 @@ interface ExternalSteps {
 /** What a loop may tell its peer at any time. */
 export interface LoopListener {
   note(notes: LoopNotes): void
-  /** Its parameters must not be shared. The peer writes the common model and calls `recover`, or else fails. Under `pairwise`, a reload at all sites holds. */
+  /**
+   * Says that the loop's parameters must not be shared. The peer writes the common model and calls `recover`, or else
+   * fails. Under `pairwise`, weights that all sites have reloaded stay.
+   */
   discard(cause: 'nan' | 'reload'): void
 }
 
@@ -85,29 +103,41 @@ export interface LoopListener {
  * loop may queue a change until its step ends, as long as `read` includes it. Their arrays are valid only until they resolve.
  */
 export interface ExternalTrainer extends ExternalModel {
-  /** Shown to others, such as `pytorch cuda`. @default 'external' */
+  /** The backend's name as others see it, such as `pytorch cuda`. @default 'external' */
   readonly backend?: string | undefined
-  /** Name of the pretrained model under a LoRA adapter. */
+  /** The name of the pretrained model under a LoRA adapter. */
   readonly base?: string | undefined
-  /** Of the whole model, frozen ones included. A new run chooses its averaging by it. @default those in `tensors` */
+  /**
+   * The number of parameters of the whole model, frozen ones included. A new run chooses its averaging by it.
+   * @default those in `tensors`
+   */
   readonly totalParameters?: number | undefined
   /** Given if the loop has trained already: its parameters are then newer than the peer's checkpoint. */
   readonly progress?: { step: number; tokens: number } | undefined
-  /** Given with `steps`, the loop keeps pace with the other sites (docs/guides/sites.md). */
+  /** The loop's planned length. If it has `steps`, the loop keeps pace with the other sites (docs/guides/sites.md). */
   readonly plan?: ExternalPlan | undefined
-  /** The types of trained tensors that drop what 16 bits cannot hold, by name. @default `read` returns exactly what was written */
+  /**
+   * The 16-bit type of each trained tensor that rounds the values written to it, by name.
+   * @default `read` returns exactly what was written
+   */
   readonly rounded?: Readonly<Record<string, 'bfloat16' | 'float16'>> | undefined
   /** Whether `run` calls `averageGradient`, which `all-reduce` needs. @default false */
   readonly gradients?: boolean | undefined
   /** Copies a bias-corrected moment of the optimizer, with zeros where it has none. Needs `mixMoment`. */
   readMoment?: ((moment: keyof Moments, offset: number, into: Float32Array) => void | Promise<void>) | undefined
-  /** Moves that moment `share` of the way to these values. */
+  /** Moves a moment of the optimizer `share` of the way to these values. */
   mixMoment?:
     | ((moment: keyof Moments, offset: number, values: Float32Array, share: number) => void | Promise<void>)
     | undefined
-  /** See `ParameterHost.addMoments`. `readMoment` must include a delta that still waits. @default pairs use `mixMoment` */
+  /**
+   * Adds a delta to a moment: see `ParameterHost.addMoments`. `readMoment` must include a delta that still waits.
+   * @default pairs use `mixMoment`
+   */
   addMoment?: ((moment: keyof Moments, offset: number, delta: Float32Array) => void | Promise<void>) | undefined
-  /** How to clip, and what Adam's second moment takes, from the next step on. `norms` needs steps that report `gradientNorm`. */
+  /**
+   * Sets how to clip, and what Adam's second moment takes, from the next step on. `norms` needs steps that report
+   * `gradientNorm`.
+   */
   scaleSteps?: ((scaling: StepScaling) => void) | undefined
   read(offset: number, into: Float32Array): void | Promise<void>
   add(offset: number, delta: Float32Array, scale: number): void | Promise<void>
@@ -119,8 +149,10 @@ export interface ExternalTrainer extends ExternalModel {
   /** Asks `run` to resolve soon, with the loop at rest between two steps. @default its signal fires when it reports a step */
   pause?(): void
   /**
-   * For a loop that trains on after the signal of `run` has fired: stops it between two steps, until the next `run`. Gives up waiting
-   * when this signal fires. @returns its last step, if it has made any in that `run`. @default the loop rests when `run` resolves
+   * Stops a loop that trains on after the signal of `run` has fired: between two steps, and until the next `run`. Gives
+   * up waiting when this signal fires.
+   * @returns the loop's last step, if it has made any in that `run`
+   * @default the loop rests when `run` resolves
    */
   halt?(signal: AbortSignal): Promise<number | undefined>
   /** Whether the loop begins a step after `onReady`, or with `progress` even sooner, without waiting for `run`. @default false */
@@ -130,9 +162,14 @@ export interface ExternalTrainer extends ExternalModel {
    * has just written another model (`isReplaced`). @default the loop saves nothing
    */
   onCheckpoint?: ((step: number, model: { isReplaced: boolean }) => Promise<void>) | undefined
-  /** Goes with each kept model, and comes back on a rollback. @default it has none */
+  /**
+   * The loop's own state, which is stored beside each saved model, and comes back on a rollback. @default it has none
+   */
   readonly siteState?: SiteState | undefined
-  /** The validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a catch-up that is worse than its own parameters. */
+  /**
+   * Returns the validation loss, alone or with metrics for the report. With it, the peer refuses a final mean or a
+   * catch-up that is worse than its own parameters.
+   */
   evaluate?: ((signal?: AbortSignal) => number | ExternalEvaluation | Promise<number | ExternalEvaluation>) | undefined
   /** Whether `evaluate` may measure the starting model before `onReady`. @default false */
   readonly evaluatesFirst?: boolean | undefined
@@ -153,8 +190,8 @@ export interface ExternalTrainer extends ExternalModel {
 
 export interface ExternalEvaluation {
   loss: number
-  /** Validation examples. @default unknown */
+  /** The number of validation examples. @default unknown */
   count?: number | undefined
-  /** Means by name. `exactMatch` is a share, and has a column of its own in the report. */
+  /** The mean of each metric, by name. `exactMatch` is a share, and has a column of its own in the report. */
   metrics?: Record<string, number> | undefined
 }

@@ -4,9 +4,10 @@ import { readRunSpecification, runPaths } from '../../../run/checkpoint/run-dire
 import { decodeTensorList, encodeTensorList, listPath, type TensorList } from './tensor-list.ts'
 
 /**
- * A founder's model as it was described when the run in its directory began, so that the run keeps its id. A script may draw its fixed
- * tensors anew at each start, or edit its chat template. Earlier releases described no tokenizer, or not even tensor roles, and sampled
- * frozen tensors that are never used. Another model is returned as it is.
+ * Returns a founder's model as it was described when the run in its directory began, so that the run's id stays the
+ * same. A script may draw its fixed tensors anew at each start, or edit its chat template. Earlier releases described
+ * no tokenizer, or not even tensor roles, and sampled frozen tensors that are never used. A model that differs in any
+ * other way is returned as it is.
  */
 export async function asFounded<Model extends TensorList>(own: Model, directory: string): Promise<Model> {
   const paths = runPaths(directory)
@@ -14,7 +15,7 @@ export async function asFounded<Model extends TensorList>(own: Model, directory:
   if (specification?.model.kind !== 'external') return own
   const { sha256 } = specification.model
   const path = listPath(paths.root, specification)
-  const content = await readFile(path).catch(() => undefined)
+  const content = await readFile(path).catch(() => undefined) // Without it, only `own` can match the run's hash.
   const stored = (content && decodeTensorList(content, path)) || undefined
   const fixed = Object.entries(own.fixed ?? {}).map(([name, tensor]) => {
     const first = stored?.fixed?.[name]

@@ -1,9 +1,12 @@
 import { abortable } from '../../../core/abortable.ts'
 import { discard } from '../../../core/debug-log.ts'
 
-/** Keeps a user's loop still between two steps: for any number of readers, or for one task that may change its parameters. */
+/**
+ * Holds a user's training loop still between two steps, which is called a rest: for any number of readers (`hold`), or
+ * for one task that may change its parameters (`during`).
+ */
 export class LoopRests {
-  /** Set while the running loop can be asked to stop soon. */
+  /** Asks the running loop to stop soon. Set only while it can be asked. */
   onWanted: (() => void) | undefined
   #isResting = false
   #waiting: (() => void) | undefined
@@ -28,7 +31,10 @@ export class LoopRests {
     }
   }
 
-  /** Makes steps once nobody holds the loop. Also waits for those who hold it afterwards, since a round would change what they read. */
+  /**
+   * Runs `steps` once nobody holds the loop. Also waits for those who hold it afterwards, since an averaging round
+   * would change what they read.
+   */
   async run(steps: () => Promise<void>, signal: AbortSignal): Promise<void> {
     await this.end()
     while (this.#holds.size > 0 && !signal.aborted) await this.#released(signal)
@@ -47,14 +53,17 @@ export class LoopRests {
     await abortable(Promise.all(this.#holds), signal).catch(discard('waiting for a checkpoint'))
   }
 
-  /** @param signal ends the wait for a rest. A task that has begun is awaited */
+  /**
+   * Runs a task during the present or next rest.
+   * @param signal ends the wait for a rest. A task that has begun is awaited
+   */
   async during<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
     signal.throwIfAborted()
     const begun = Promise.withResolvers<{ result: Promise<T> }>()
     this.#waiting = () => {
       this.#waiting = undefined
       const result = task()
-      this.#task = result.catch(() => {})
+      this.#task = result.catch(() => {}) // The caller gets the error through `result`.
       begun.resolve({ result })
     }
     if (this.#isResting) this.#waiting()
@@ -67,13 +76,13 @@ export class LoopRests {
     }
   }
 
-  /** The loop has stopped, and waits to be run again. */
+  /** Begins a rest, and starts the waiting task. Call it when the loop has stopped, and waits to be run again. */
   begin(): void {
     this.#isResting = true
     this.#waiting?.()
   }
 
-  /** Resolves when the loop may train, or be given another model. */
+  /** Ends the rest. Resolves when the loop may train, or be given another model. */
   async end(): Promise<void> {
     this.#isResting = false
     await this.#task

@@ -8,14 +8,14 @@ export interface Span {
   offset: number
   own: number
   length: number
-  /** The run's vector holds the values times this. @default 1 */
+  /** The factor by which the run's vector holds the values. @default 1 */
   scale?: number
 }
 
-/** Rounding to bfloat16 changes a value by up to 0.4%. */
+/** The relative difference up to which two samples agree. Rounding to bfloat16 changes a value by up to 0.4%. */
 const TOLERANCE = 0.01
 
-/** A PEFT model under the names that murmur gives to a LoRA adapter. */
+/** Returns a PEFT model under the tensor names that murmur gives to a LoRA adapter. */
 export function withAdapterNames({ tensors, constants = {} }: ExternalModel): ExternalModel {
   const rename = (name: string): string =>
     name.replace(/^(base_model\.model\.)?(transformer\.)?/, '').replace(/(\.lora_[AB])\.[^.]+(\.weight)$/, '$1$2')
@@ -53,7 +53,10 @@ export function matchTensors(run: ParameterLayout, { tensors }: ExternalModel): 
   return spans
 }
 
-/** @throws MurmurError `MODEL_MISMATCH` with the first constant that differs */
+/**
+ * Checks that the constants which both the run and this trainer name, such as samples of frozen weights, agree.
+ * @throws MurmurError `MODEL_MISMATCH` with the first constant that differs
+ */
 export function requireSameConstants(run: ExternalModel, own: ExternalModel): void {
   const here = new Map(Object.entries(own.constants ?? {}))
   for (const [name, expected] of Object.entries(run.constants ?? {})) {
@@ -66,7 +69,7 @@ export function requireSameConstants(run: ExternalModel, own: ExternalModel): vo
 }
 
 /**
- * The data of the run's fixed tensors that this trainer has too.
+ * Returns, by name, the data to copy into those of the run's fixed tensors that this trainer has too.
  * @throws MurmurError `MODEL_MISMATCH` with the first one that differs and cannot be copied
  */
 export function matchFixed(run: ExternalModel, own: ExternalModel): Record<string, string> {
@@ -125,8 +128,8 @@ export function matchTokens({ tokens: expected }: ExternalModel, { tokens: found
 }
 
 /**
- * The same where the run's tokens are its base's. Only the ids that both sides have are compared, because transformers appends tokens to some
- * bases as it loads them.
+ * Compares tokens as `matchTokens` does, in a run whose tokens are those of its base. Only the ids that both sides have
+ * are compared, because transformers appends tokens to some bases as it loads them.
  * @throws MurmurError `MODEL_MISMATCH`
  */
 export function matchBaseTokens(run: ExternalModel, own: ExternalModel): string[] {
@@ -142,7 +145,7 @@ export const templatesDiffer = (run: ExternalModel, own: ExternalModel): boolean
 const firstDifference = (found: readonly string[], expected: readonly string[]): number =>
   (found.length > expected.length ? found : expected).findIndex((_, i) => found[i] !== expected[i])
 
-/** Names in a message. */
+/** The most names that an error message lists. */
 const SHOWN = 12
 
 const quoted = (name: string | undefined): string =>

@@ -8,23 +8,32 @@ import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { rulesOf } from '../../common-model/rules.ts'
 import { shardsPerPiece } from '../../ending/shard-groups.ts'
 
-/** Of Node and libp2p. They are taken already when free memory is measured. */
+/** The memory of Node and libp2p themselves. It is already taken when free memory is measured. */
 const PROCESS_BYTES = 250e6
 
-/** Copies of the model on disk beside the kept checkpoints: the next checkpoint, and two for joiners or the final mean. */
+/**
+ * The copies of the model on disk beside the retained checkpoints: the next checkpoint, and two for joiners or the
+ * final mean.
+ */
 const TEMPORARY_COPIES = 3
 
-/** The final mean holds three vectors of a piece, and the last piece's until they are collected. */
+/**
+ * The bytes for each value of a piece, the unit in which the final mean averages a large model. It holds three vectors
+ * of a piece, and the last piece's until they are garbage-collected.
+ */
 const PIECE_BYTES = 16
 
 interface NeedInit {
   specification: Pick<RunSpecification, 'averaging' | 'checkpoint'>
   layout: ParameterLayout
-  /** Bytes. */
+  /** The free memory and disk space, in bytes. */
   free: { memory: number; disk: number }
 }
 
-/** What a peer takes beside the user's loop. Vectors are counted as they are reserved, which is before they are filled or fetched. */
+/**
+ * Counts the memory that a peer takes beside the user's training loop, so that a shortage is reported before training.
+ * Vectors are counted as they are reserved, which is before they are filled or fetched.
+ */
 export class MemoryNeed {
   readonly #telemetry: Telemetry
   readonly #init: NeedInit
@@ -40,7 +49,7 @@ export class MemoryNeed {
     this.add(rulesOf(init.specification).isReplicated ? sparseBytes(length) : PIECE_BYTES * piece)
   }
 
-  /** @throws MurmurError `USAGE` before training, if the need exceeds the free memory */
+  /** Counts further bytes. @throws MurmurError `USAGE` before `announce`, if the need exceeds the free memory */
   add(bytes: number): void {
     const { specification, layout, free } = this.#init
     this.#bytes += bytes
@@ -55,6 +64,7 @@ export class MemoryNeed {
     })
   }
 
+  /** Records the need of memory and disk, and warns if the disk is short. Call it once the peer has joined. */
   announce(): void {
     const { specification, layout, free } = this.#init
     this.#isAnnounced = true

@@ -48,7 +48,10 @@ interface Place {
   introducer?: PeerId | undefined
 }
 
-/** A built-in peer prints its invitation before it has opened its base and data, and only then knows its tensors. */
+/**
+ * How to wait for the list of the run's tensors. A built-in peer prints its invitation before it has opened its base
+ * and data, and knows its tensors only after that.
+ */
 const LIST_WAIT = { everyMs: 1000, attempts: 600 }
 
 export const OTHER_TEMPLATE =
@@ -64,7 +67,10 @@ function requireExternalRun(specification: RunSpecification): void {
   requireCombinable({ ...runFeatures(specification), external: true })
 }
 
-/** Checks a user's own trainer against the run. @throws MurmurError `MODEL_MISMATCH`, `STATE_UNAVAILABLE`, `USAGE` */
+/**
+ * Checks a user's own training loop against the run's tensors, and wraps it as the peer's trainer.
+ * @throws MurmurError `MODEL_MISMATCH`, `STATE_UNAVAILABLE`, `USAGE`
+ */
 export async function openExternal(
   trainer: ExternalTrainer,
   place: Place,
@@ -135,7 +141,10 @@ export async function serveAdapterList(
   await serveFile({ transport, clock: systemClock }, 'tensors', () => (list ??= describe()))
 }
 
-/** The run's list: the trainer's own if that is the run's, else a peer's. It is kept for a restart. */
+/**
+ * Returns the list of the run's tensors: the stored one, else the trainer's own if it has the run's hash, else a
+ * peer's. The list is stored for a restart.
+ */
 async function keepList(
   trainer: ExternalTrainer,
   place: Place,
@@ -150,7 +159,7 @@ async function keepList(
       ? decodeTensorList(content, path)
       : undefined
   const own = model.kind === 'external' ? accept(encodeTensorList(trainer)) : undefined
-  const known = accept(await readFile(path).catch(() => undefined))
+  const known = accept(await readFile(path).catch(() => undefined)) // An unreadable list is obtained anew.
   if (known) return known
   if (!own) telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
   const list = own ?? (await fetchList(place, accept, signal))
@@ -184,7 +193,10 @@ async function fetchList(
   throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
 }
 
-/** A built-in peer may hold a quantised file of the same model, so only names can be compared. */
+/**
+ * Warns if the loop's base has another name than the run's. A built-in peer may hold a quantized file of the same
+ * model, so only names can be compared.
+ */
 function warnOfOtherBase({ base: own }: ExternalTrainer, { base }: RunSpecification, telemetry: Telemetry): void {
   if (!own || !base) return
   const stem = (name: string): string =>

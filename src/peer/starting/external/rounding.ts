@@ -4,7 +4,7 @@ import { elements } from '../../../pretrained/huggingface/safetensors.ts'
 import type { ExternalModel } from './external-trainer.ts'
 import type { Span } from './match-tensors.ts'
 
-/** To the nearest, and ties to even, as PyTorch does. */
+/** Functions that round in place to each 16-bit type: to the nearest value and ties to even, as PyTorch does. */
 const ROUND = {
   bfloat16(values: Float32Array): void {
     const bits = new Int32Array(values.buffer, values.byteOffset, values.length)
@@ -18,7 +18,10 @@ const ROUND = {
   },
 }
 
-/** @returns undefined if the trainer holds float32 values exactly */
+/**
+ * Returns a function that rounds a range of the run's vector as the trainer's 16-bit tensors would store it. Undefined
+ * if the trainer holds float32 values exactly.
+ */
 export function roundingOf(
   { tensors, rounded = {} }: ExternalModel & { rounded?: Readonly<Record<string, keyof typeof ROUND>> | undefined },
   spans: readonly Span[],

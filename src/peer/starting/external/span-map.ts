@@ -2,7 +2,10 @@ import type { Span } from './match-tensors.ts'
 
 type Visit = (own: number, values: Float32Array) => void | Promise<void>
 
-/** Values that are gathered for one call of the trainer: a call for each small tensor would wait for the loop's interpreter each time. */
+/**
+ * The most values that are gathered for one call of the trainer. A call for each small tensor would wait for the loop's
+ * interpreter each time.
+ */
 const GATHERED = 2 ** 20
 const LARGEST_FLOAT = 3.4e38
 
@@ -44,7 +47,9 @@ export class SpanMap {
       await write(batch.own, inPlace(batch, from) ?? gathered(batch, from))
   }
 
-  /** Their spans are cut to the range, and count from its start. */
+  /**
+   * Returns the batches that cover a range. Their spans are cut to the range, and their offsets count from its start.
+   */
   #batches(start: number, count: number): Batch[] {
     const batches: Batch[] = []
     for (const whole of this.#spans) {

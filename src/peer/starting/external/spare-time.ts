@@ -2,15 +2,21 @@ import { cpus } from 'node:os'
 import type { Clock } from '../../../core/clock.ts'
 import { type ProcessorTime, processorTime } from '../../../core/processor-time.ts'
 
-/** A busy machine still exchanges. On a large idle one, exchanges would run back to back, and the loop has to add each of them. */
+/**
+ * The bounds on the cores that count as idle. A busy machine must still exchange. On a large idle one, exchanges would
+ * run back to back, and the loop has to add each of them.
+ */
 const CORES = { least: 0.5, most: 8 }
 
-/** Reading the counters takes milliseconds on a machine with many cores. */
+/** The least time between two readings of the idle counters, which take milliseconds on a machine with many cores. */
 const SAMPLE_MS = 1000
 
 const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0)
 
-/** For `every: auto`. The loop computes elsewhere, so exchanges get their share of the idle cores instead of this process's time. */
+/**
+ * Returns the measure of processor time that `averaging.every: auto` uses beside a user's own loop. The loop computes
+ * in another process, so exchanges get their share of the idle cores instead of this process's time.
+ */
 export function spareTime(clock: Clock, readIdleMs: () => number = idleMs): () => ProcessorTime {
   let sample = { at: clock.now(), idle: readIdleMs(), spare: 0, cores: CORES.least }
   return () => {

@@ -20,8 +20,9 @@ const sample = z.array(z.number()).max(MAX_SAMPLE)
 const meanings = z.array(z.string()).optional()
 
 /**
- * Every rule that judges a partner goes by norms of the parameter vector. At this scale a variance of 1e20 adds nothing to them, while
- * a mean of values above 1e-14 is the same to the bit.
+ * The factor by which statistics are held in the parameter vector. Every rule that judges a partner goes by norms of
+ * that vector. At this scale a variance of 1e20 adds nothing to them, while a mean of values above 1e-14 is the same to
+ * the bit.
  */
 const STATISTIC_SCALE = 2 ** -80
 
@@ -42,7 +43,11 @@ export const tensorListSchema = z.object({
 /** A run's tensors in the order of its parameter vector. Joiners fetch it, because it is too long for the specification. */
 export type TensorList = z.output<typeof tensorListSchema>
 
-/** @throws MurmurError `MODEL_INVALID` */
+/**
+ * Encodes a model's list of tensors as JSON. Its hash names the model in the specification of a run that a user's own
+ * loop starts.
+ * @throws MurmurError `MODEL_INVALID`
+ */
 export function encodeTensorList(model: ExternalModel): Uint8Array {
   const { constants, fixed, labels, features, tokens, chatTemplate } = model
   const { data, error } = tensorListSchema.safeParse({
@@ -54,7 +59,7 @@ export function encodeTensorList(model: ExternalModel): Uint8Array {
     tokens,
     chatTemplate,
   })
-  // Without what version 2 added, the list and so the run's id stay those of earlier releases.
+  // // A list that uses nothing of version 2 is written as earlier releases wrote it, so that the run's id is the same.
   const isFirstVersion = !(data && hasRoles(data)) && !(fixed || labels || features || tokens)
   if (data) return Buffer.from(JSON.stringify(isFirstVersion ? data : { version: 2, ...data }))
   throw new MurmurError({ code: 'MODEL_INVALID', message: `Cannot average these tensors: ${z.prettifyError(error)}` })
@@ -65,12 +70,12 @@ export const averagedTensors = ({ tensors }: ExternalModel): ExternalModel['tens
 
 const hasRoles = ({ tensors }: ExternalModel): boolean => tensors.some(({ role }) => role)
 
-/** Undefined if the content is damaged. @throws MurmurError `FORMAT_TOO_NEW` */
+/** Decodes a list of tensors, or returns undefined if it is damaged. @throws MurmurError `FORMAT_TOO_NEW` */
 export function decodeTensorList(content: Uint8Array, from: string): TensorList | undefined {
   return tensorListSchema.safeParse(parseStored('tensors', from, new TextDecoder().decode(content))).data
 }
 
-/** A built-in LoRA adapter as an external trainer must have it. */
+/** Describes a built-in LoRA adapter as the model that an external trainer must have to join its run. */
 export function adapterModelOf(
   { tensors }: ParameterLayout,
   { alpha, rank }: { alpha: number; rank: number },
@@ -79,6 +84,7 @@ export function adapterModelOf(
   return { tensors, constants: Object.fromEntries(layers.map(layer => [`${layer}.scaling`, [alpha / rank]])) }
 }
 
+/** Returns the layout of the run's parameter vector, with its shards, for a list of tensors. */
 export function layoutOfList(list: TensorList, { model, shards, averaging }: RunSpecification): ParameterLayout {
   const specs = list.tensors.map(({ part = 'model', role, ...tensor }) => ({
     ...tensor,
@@ -95,6 +101,6 @@ export function layoutOfList(list: TensorList, { model, shards, averaging }: Run
   return layoutAligned(specs, { shards, block: BOUND_BLOCK, statisticScale: needsTrueValues ? 1 : STATISTIC_SCALE })
 }
 
-/** Where a run directory keeps the list. */
+/** Returns the path at which a run directory stores the list. */
 export const listPath = (root: string, specification: RunSpecification): string =>
   join(root, `tensors-${runId(specification)}.json`)

@@ -7,10 +7,13 @@ import type { Status } from '../../../network/membership/status.ts'
 import { answer, ask } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 
-/** Milliseconds in which a joiner is to begin: it may have a large text to prepare. Later, its expert is free for others. */
+/**
+ * The milliseconds that a joiner has to begin, since it may have a large text to prepare. After that, its expert is
+ * free for others.
+ */
 const JOINING_MS = 15 * 60_000
 
-/** Joiners whose experts are remembered until they announce them, at most. */
+/** The most peers whose experts, hosted or assigned, are remembered. */
 const MOST_REMEMBERED = 1024
 
 const askSchema = z.strictObject({ experts: z.int().min(1) })
@@ -25,10 +28,10 @@ const PROTOCOL = declareProtocol({
 })
 
 interface ExpertAssignmentsInit {
-  /** This peer, and the indices of the experts that it hosts. */
+  /** This peer's id. `own` has the indices of the experts that it hosts. */
   id: PeerId
   own: readonly number[]
-  /** Of the model. */
+  /** The number of experts in the model. */
   experts: number
   /** Milliseconds after which a silent peer counts as lost. */
   timeout: number
@@ -48,7 +51,7 @@ export class ExpertAssignments {
   readonly #clock: Clock
   readonly #experts: number
   readonly #timeout: number
-  /** By peer: what it hosts, or is going to. */
+  /** The shards that each peer hosts, or has been told to host. */
   readonly #hosted = new Map<PeerId, Hosted>()
 
   constructor(clock: Clock, { id, own, experts, timeout }: ExpertAssignmentsInit) {
@@ -66,7 +69,10 @@ export class ExpertAssignments {
     this.#remember(peer, state === 'leaving' ? [] : shards, this.#clock.now() + this.#timeout)
   }
 
-  /** The same as before for a peer that asks again and has not come yet. */
+  /**
+   * Returns the expert that a joiner should host. An earlier answer to the same joiner does not count as a host, so it
+   * gets that expert again if nothing has changed.
+   */
   assign(peer: PeerId): number {
     this.#hosted.delete(peer)
     const now = this.#clock.now()
@@ -87,7 +93,7 @@ export class ExpertAssignments {
 
 /**
  * Asks a peer which expert to host.
- * @param experts of the model
+ * @param experts the number of experts in the model
  * @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`, `MESSAGE_INVALID`, `CHANNEL_BROKEN`, `TIMED_OUT`
  */
 export async function askForExpert(

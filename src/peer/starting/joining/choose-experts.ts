@@ -5,14 +5,21 @@ import type { Status } from '../../../network/membership/status.ts'
 import { StatusObserver } from '../../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 
-/** @throws MurmurError `USAGE`, if a user gives an expert all text of a machine where nothing sorts texts by experts */
+/**
+ * Refuses `--own-text`, which gives one expert all text of a machine. Call it for a model that does not route whole
+ * texts to experts.
+ * @throws MurmurError `USAGE`
+ */
 export function refuseOwnText(ownText: boolean | undefined): void {
   if (!ownText) return
   const message = '--own-text needs sequence-routed experts: set `route: sequence`, or leave it out'
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** How many peers of a run host each of some shards. Listens to them for two heartbeats, before this one announces itself. */
+/**
+ * Returns how many peers of a run host each of some shards. It listens to them for two heartbeats, before this peer
+ * announces itself.
+ */
 export async function countHosts(
   { transport, clock }: { transport: Transport; clock: Clock },
   { run, shards: open, heartbeat }: { run: string; shards: readonly string[]; heartbeat: number },
@@ -33,7 +40,7 @@ export async function countHosts(
   return open.map(shard => all.filter(name => name === shard).length)
 }
 
-/** The one of some shards that the fewest peers of a run host; of several, one that depends on this peer's id. */
+/** Returns the one of some shards that the fewest peers of a run host. This peer's id breaks a tie. */
 export async function leastHosted(...asked: Parameters<typeof countHosts>): Promise<string> {
   const [[{ transport }, { shards: open }], counts] = [asked, await countHosts(...asked)]
   const fewest = open.filter((_, i) => counts[i] === Math.min(...counts))

@@ -20,18 +20,21 @@ import { transferTimeout } from './state-protocol.ts'
 type DownloadComponents = SwarmMemberComponents & { member: SwarmMember; pace: Pace; common: CommonModel }
 type DownloadInit = Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'>
 
-/** Peers to ask, the best first. */
+/** Returns the peers to ask, the best first. */
 type Sources = () => PeerId[]
 
-/** Milliseconds in which a joiner finds a peer that sends the parameters, beside the time that they take. */
+/** The milliseconds in which a joiner must find a peer that sends the parameters, beside the time of the transfer. */
 const FIND_MS = 120_000
 
-/** Members that send beside the first, and the length from which a model is worth their copies. */
+/** The most members that send beside the first, and the number of values from which a model is worth their copies. */
 const MIRRORS = { most: 3, values: 2 ** 20 }
 
-/** Fetches the shards that a peer hosts, be they a whole model, experts, a stage or a slice. */
+/**
+ * Fetches from the swarm the shards that a peer hosts when it joins or catches up: a whole model, experts, a stage or a
+ * slice.
+ */
 export class Download {
-  /** Hosted shards that an earlier session did not host: its values of them are not the swarm's. */
+  /** The hosted shards that the earlier session did not host. This peer's values of them are not the swarm's. */
   readonly added: readonly string[]
   /** The shards that came with the last fetch. */
   taken: readonly string[] = []
@@ -46,7 +49,11 @@ export class Download {
     this.added = components.member.hosts.filter(name => init.resumed?.hosts?.includes(name) === false)
   }
 
-  /** @param holders of the wanted model; none if any peer's will do */
+  /**
+   * Returns the peers to fetch from, as a function that follows the membership.
+   * @param first peers to prefer
+   * @param holders the peers that hold the wanted model; none if any peer's will do
+   */
   sources(first: readonly PeerId[], holders: readonly PeerId[]): Sources {
     const { member } = this.#c
     const invited = this.#isNew ? [this.#init.introducer!] : []
@@ -63,7 +70,10 @@ export class Download {
     }
   }
 
-  /** The caller releases the parameters. @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason */
+  /**
+   * Fetches the hosted shards into a new vector, which the caller must release.
+   * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason
+   */
   async fetch(sources: Sources, signal: AbortSignal): Promise<FetchedState & { parameters: LongVector }> {
     const { trainer } = this.#c
     if (!trainer.paged) {
@@ -75,12 +85,12 @@ export class Download {
     return { ...(await filling(parameters, this.#fetch(parameters, { sources, alone: [] }, signal))), parameters }
   }
 
-  /** It then has the pretrained or initial weights, as the swarm may still have. */
+  /** Whether this peer is at step 0. It then has the pretrained or initial weights, as the swarm may still have. */
   get #isUntrained(): boolean {
     return this.#c.member.progress.step === 0
   }
 
-  /** @param alone shards that no other peer hosts */
+  /** Fetches the hosted shards, except those in `alone`, which no other peer hosts. */
   async #fetch(
     into: LongVector,
     { sources: candidates, alone }: { sources: Sources; alone: readonly string[] },
@@ -118,7 +128,10 @@ export class Download {
     )
   }
 
-  /** For the built-in trainer, which may host experts. */
+  /**
+   * Fetches for the built-in trainer, which may host experts. An expert that no peer sends, or that is implausibly
+   * large, is not taken.
+   */
   async #fetchHosted(
     parameters: Float32Array<SharedArrayBuffer>,
     sources: Sources,
@@ -128,7 +141,7 @@ export class Download {
     const { membership, layout: whole, hosting } = this.#c.member
     const { experts } = hosting
     const alone = experts?.unshared() ?? []
-    // Shards that are not hosted, or not by others, stay as they are.
+    // // Shards that this peer does not host, or that it alone hosts, retain their values.
     const keepsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length
     if (keepsSome || this.#isUntrained) await trainer.snapshot(0, parameters, signal)
     const restore = await this.#saveExperts(parameters, signal)
@@ -141,7 +154,7 @@ export class Download {
     const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.added.includes(name))
     await experts?.begin(unknown, parameters, signal)
     const kept = [...alone, ...fetched.missing]
-    // No witness contradicts the only host of an expert.
+    // // No other peer can contradict the only host of an expert, so the expert's size is checked instead.
     for (const { name } of oversizedExperts(whole, parameters)) {
       restore(name)
       kept.push(name)
@@ -154,7 +167,7 @@ export class Download {
 
   /**
    * Copies this peer's own experts, which measuring a loss overwrites in the trainer.
-   * @returns what puts one of them back into `parameters`
+   * @returns a function that puts one of them back into `parameters`
    */
   async #saveExperts(parameters: Float32Array, signal: AbortSignal): Promise<(expert: string) => void> {
     const { trainer, member } = this.#c
@@ -170,11 +183,15 @@ export class Download {
     }
   }
 
-  /** Waits as long as a live peer may be silent if this one knows who is there, and else for two heartbeats. */
+  /**
+   * Waits for the heartbeats of the peers to fetch from. With an introducer it waits at most as long as a live peer may
+   * be silent, and otherwise for two heartbeats.
+   */
   async awaitHosts(signal: AbortSignal): Promise<void> {
     const { member, pace } = this.#c
     const shards = this.#isNew ? member.hosts.filter(name => isExpert(name) || partOf(name) !== undefined) : this.added
-    // The introducer has all that is needed. But a short loop could end before the first heartbeat arrives, and wait for nobody.
+    // // The introducer has all that is needed. Other runs wait all the same, because a short loop could end before the
+    // first heartbeat arrives, and would then wait for nobody.
     if (this.#isNew && shards.length === 0 && pace.mode === 'free' && pace.sites === 'replaceable') return
     const { introducer, specification } = this.#init
     const { interval, timeout } = specification.heartbeat

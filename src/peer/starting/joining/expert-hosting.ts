@@ -10,17 +10,17 @@ interface ExpertHostingComponents {
   clock: Clock
   membership: Membership
   run: string
-  /** Its `shards` are those that this peer hosts. */
+  /** The model's layout, whose `shards` are those that this peer hosts. */
   layout: ParameterLayout
 }
 
-/** Which sequence-routed experts have hosts, and with what a new one begins. */
+/** Tells which sequence-routed experts have hosts, and gives a newly hosted expert its first values. */
 export class ExpertHosting {
   readonly #c: ExpertHostingComponents
   readonly #all: readonly string[]
   readonly #own: readonly string[]
 
-  /** @param experts of the model */
+  /** @param experts the number of experts in the model */
   constructor(components: ExpertHostingComponents, experts: number) {
     const { layout } = components
     this.#c = components
@@ -28,20 +28,20 @@ export class ExpertHosting {
     this.#own = layout.shards.map(({ name }) => name).filter(isExpert)
   }
 
-  /** Experts that no live peer hosts, this one included. */
+  /** Returns the experts that neither this peer nor any live one hosts. */
   orphans(): string[] {
     return this.#all.filter(name => !this.#own.includes(name) && this.#c.membership.hosts(name).length === 0)
   }
 
-  /** Experts that this peer alone hosts. */
+  /** Returns the experts that this peer alone hosts. */
   unshared(): string[] {
     return this.#own.filter(name => this.#c.membership.hosts(name).length === 0)
   }
 
   /**
-   * Gives experts the values of another one, which fit the trunk better than initial ones. They stay only in a new run, where all experts
-   * are alike, and after a reset.
-   * @param into the whole vector, which keeps its values where there is nothing to fetch
+   * Gives the named experts the values of another one, which fit the trunk (the shared layers) better than initial
+   * values do. Initial values stay only in a new run, where all experts are alike, and after a reset.
+   * @param into the whole vector, which is unchanged where there is nothing to fetch
    */
   async begin(names: readonly string[], into: Float32Array, signal: AbortSignal): Promise<void> {
     const { membership, layout } = this.#c

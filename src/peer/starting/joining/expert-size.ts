@@ -3,12 +3,13 @@ import type { ParameterLayout, Shard } from '../../../core/layout.ts'
 import { rootMeanSquare, sumOfSquares } from '../../../core/vector.ts'
 
 /**
- * The largest root mean square of an expert from another peer, in multiples of that of the trunk. No expert can serve as the measure: a
- * liar could multiply its copy with every renewal, or leave it to be taken over.
+ * The largest root mean square of an expert from another peer, in multiples of that of the trunk, which is all that
+ * belongs to no expert. No expert can serve as the measure: a Byzantine peer could multiply its copy with every
+ * renewal, or leave it to be taken over.
  */
 export const LARGEST_EXPERT = 100
 
-/** The experts of a vector that exceed `LARGEST_EXPERT`. */
+/** Returns the experts of a vector that exceed `LARGEST_EXPERT`. */
 export function oversizedExperts({ shards }: ParameterLayout, parameters: Float32Array): Shard[] {
   const valuesOf = ({ offset, length }: Shard) => parameters.subarray(offset, offset + length)
   const trunk = shards.filter(({ name }) => !isExpert(name))

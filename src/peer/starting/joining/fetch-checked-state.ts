@@ -7,11 +7,14 @@ import { type FetchedState, type FetchStateComponents, fetchState } from './fetc
 import { askWitnesses, type Witness } from './witnesses.ts'
 
 export interface FetchCheckedComponents extends FetchStateComponents, Pick<ParameterHost, 'scratch'> {
-  /** Other peers that have the swarm's parameters, and the shards that each of them hosts. */
+  /** Returns the other peers that have the swarm's parameters, and the shards that each of them hosts. */
   others(): readonly { peer: PeerId; shards: readonly string[] }[]
-  /** Loss on this peer's own data; undefined where it cannot be measured. */
+  /** Returns the loss on this peer's own data; undefined where it cannot be measured. */
   measure(parameters: LongVector): Promise<number | undefined>
-  /** Witnesses then decide instead of that loss: on data that no other site has, an untrained model can beat the swarm's. */
+  /**
+   * Whether sites have different data. Witnesses then decide instead of the loss, because on data that no other site
+   * has, an untrained model can beat the swarm's.
+   */
   hasDistinctData?: boolean
 }
 
@@ -19,19 +22,20 @@ export interface FetchCheckedComponents extends FetchStateComponents, Pick<Param
 interface Candidate {
   parameters: LongVector
   fetched: FetchedState
-  /** Peers with parameters like these, less those with others. */
+  /** The number of witnesses with parameters like these, less the number with others. */
   support: number
-  /** Local steps, as the peers with such parameters say. */
+  /** The median of the local steps that the sender and the agreeing witnesses report. */
   step: number
   witnesses: readonly Witness[]
 }
 
-/** Peers whose parameters are fetched at most. */
+/** The most peers whose parameters are fetched. */
 const MOST_FETCHED = 3
 
 /**
- * Fetches the swarm's parameters and asks other peers whether theirs are alike: what a peer says about its progress is believed as far as
- * they agree. Where most do not, one of those sends its own, and the loss on this peer's data decides.
+ * Fetches the swarm's parameters, and asks other peers (witnesses) whether theirs are alike. What the sender says about
+ * its progress is believed as far as they agree. Where most disagree, one of those sends its own parameters, and the
+ * loss on this peer's data decides.
  * @throws see `fetchState`
  */
 export async function fetchCheckedState(
@@ -69,6 +73,7 @@ async function check(
     components.layout.shards.map(shard => of.get(shard)).join(' ')
   const ask = (digest: string, sources: readonly PeerId[]): Promise<Witness[]> => {
     const peers = components.others().filter(({ peer }) => !sources.includes(peer))
+    // This rejects only when the signal fires, which is checked below.
     return askWitnesses({ ...components, peers }, arrived.promise, digest, signal).catch(() => [])
   }
   // Witnesses are asked at once, because they train on during a long download.
@@ -88,7 +93,10 @@ async function check(
   return { parameters, fetched, support: 2 * friends.length - witnesses.length, step, witnesses }
 }
 
-/** Peers that may have other parameters than these, those first that do: the others can stand in where all of them are busy. */
+/**
+ * Returns the peers that may have other parameters than the candidates. Those known to differ come first; the rest can
+ * stand in where all of them are busy.
+ */
 function withOthers({ others }: FetchCheckedComponents, candidates: readonly Candidate[]): PeerId[] {
   const witnesses = candidates.flatMap(candidate => candidate.witnesses)
   const known = new Set(candidates.flatMap(({ fetched }) => fetched.sources))

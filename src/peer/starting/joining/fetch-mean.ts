@@ -14,21 +14,22 @@ interface Components {
   clock: Clock
 }
 
-/** Parameters of some peers of a running swarm. */
+/** The mean of the parameters of some peers of a running swarm. */
 export interface SwarmMean extends Pick<FetchedState, 'step' | 'tokens' | 'counts'> {
   parameters: Float32Array<SharedArrayBuffer>
-  /** Whose mean it is. */
+  /** The peers whose parameters are in the mean. */
   peers: readonly PeerId[]
-  /** Peers that did not send theirs. */
+  /** The peers that did not send their parameters, and why. */
   failures: FetchedState['failures']
 }
 
-/** Milliseconds for one peer, beside the time that its parameters take. */
+/** The milliseconds that one peer gets, beside the time of the transfer. */
 const PEER_MS = 60_000
 
 /**
- * The mean of the parameters of some peers, fetched one after the other while they train. The hash of every shard is verified.
- * @param layout its `shards` are those to fetch
+ * Returns the mean of the parameters of some peers, fetched one after the other while they train. The hash of every
+ * shard is verified.
+ * @param layout a layout whose `shards` are those to fetch
  * @throws MurmurError `STATE_UNAVAILABLE` if none of them sent its parameters; the signal's reason
  */
 export async function fetchMean(

@@ -7,7 +7,7 @@ export type OnProgress = (done: number, total: number) => void
 
 const EVERY_MS = 1000
 
-/** Reports over which the rate is averaged. */
+/** The number of reports over which the rate is averaged. */
 const RATE_SAMPLES = 10
 
 /** Reports a transfer once a second, as "2.5 MB of 10 MB, 250 kB/s, 30s left". Shorter transfers report nothing. */

@@ -11,7 +11,7 @@ import { transferTimeout } from './state-protocol.ts'
 
 type Connect = (invitation: Invitation) => Promise<Transport>
 
-/** Seconds to find hosts, beside the time that their shards take. */
+/** The seconds in which to find hosts, beside the time of the transfer. */
 const DEADLINE_S = 120
 
 /**
@@ -32,7 +32,7 @@ export async function fetchShards(
     throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { expected: run, found: invited } })
   }
   const transport = await connect(invitation)
-  /** The best to ask first. Others may keep a copy of an expert that has no host. */
+  /** The peers heard of. Hosts are asked first, but others may keep a copy of an expert that has no host. */
   const peers = { hosts: new Set<PeerId>(), others: new Set<PeerId>() }
   const observer = new StatusObserver(
     { transport, clock: systemClock },

@@ -11,31 +11,31 @@ import { type Manifest, STATE_PROTOCOL } from './state-protocol.ts'
 import { describeShards } from './state-snapshot.ts'
 
 export interface FetchStateComponents extends SourcesComponents {
-  /** Its `shards` are those to fetch. */
+  /** The model's layout, whose `shards` are those to fetch. */
   layout: ParameterLayout
   run: string
-  /** Shards that the caller can do without. @default none */
+  /** Returns whether the caller can do without a shard. @default none is optional */
   optional?(shard: string): boolean
   onProgress?: OnProgress
   /** Whether the vector holds values already. Blocks that are the source's to the bit then do not travel. @default false */
   holdsValues?: boolean
   /** Peers that probably have the same values as the first candidate, and send some at the same time. @default none */
   mirrors?: readonly PeerId[]
-  /** Gets the hash of each shard. */
+  /** A map that is filled with the hash of each shard. */
   hashes?: Map<Shard, string>
   /** Called with the hashes that a source has announced, before it sends the values. */
   onOffer?(hashes: ReadonlyMap<Shard, string | undefined>, source: PeerId): void
 }
 
 export interface FetchedState {
-  /** Local steps and tokens of the most advanced source. */
+  /** The local steps of the most advanced source. `tokens` is likewise the highest that a source reports. */
   step: number
   tokens: number
   /** Tokens that each peer has trained on, as the sources have counted them. */
   counts: Readonly<Record<PeerId, number>>
-  /** Of a model that the sites share. */
+  /** The version of the values, where the sites share one model. */
   version?: LogCounts | undefined
-  /** See `Manifest`. */
+  /** The checksum of the values under all-reduce: see `Manifest`. */
   checksum?: Manifest['checksum']
   /** Each shard's hash, as this peer has computed it. */
   hashes?: readonly RangeHash[]
@@ -69,7 +69,7 @@ class StateFetch implements Wanted {
   readonly #components: FetchStateComponents
   readonly #into: LongVector
   readonly #missing: Set<Shard>
-  /** Of the shards that are whole in the vector. */
+  /** The hashes of the shards that are whole in the vector. */
   readonly #hashes: Map<Shard, string>
   readonly #sources: Sources
   readonly #state: FetchedState
@@ -143,7 +143,10 @@ class StateFetch implements Wanted {
     return this.#state.version !== undefined || typeof this.#state.checksum === 'number'
   }
 
-  /** Shards of two versions of a common model are no version of it, so those that differ are fetched again. */
+  /**
+   * Notes a manifest's version, and marks the shards that differ from it as missing again: shards from two versions of
+   * a common model do not add up to any version of it.
+   */
   #follow({ version, checksum, shards }: Manifest): void {
     const wasVersioned = this.#isVersioned
     if (version || this.#state.version) this.#state.version = version

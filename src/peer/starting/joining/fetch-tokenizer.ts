@@ -6,8 +6,10 @@ import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { fetchFile } from './file-protocol.ts'
 
 /**
- * The file of a running swarm's tokenizer, where it has one: the path in its specification is another machine's.
- * @param peers of the run
+ * Fetches and verifies the file of a running swarm's tokenizer, since the path in the specification is another
+ * machine's.
+ * @param peers peers of the run, of which the first is asked
+ * @returns undefined if the tokenizer has no file
  * @throws MurmurError `PEER_UNREACHABLE` without a peer; `TOKENIZER_INVALID`; see `fetchFile`
  */
 export async function fetchTokenizer(

@@ -10,13 +10,15 @@ import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
 
 const headerOf = (largest: number) => z.strictObject({ bytes: z.int().min(1).max(largest) })
 
-/** What the protocols of all files share. @param largest size in bytes */
+/** Returns the settings that the protocols of all files share. @param largest the file's largest size, in bytes */
 const fileOf = (name: string, largest: number) =>
   ({ id: `/murmuration/${name}/1.0.0`, schemas: { header: headerOf(largest) }, deadlineMs: 15_000 }) as const
 
 const MIB = 1024 * 1024
 
-/** The files that a peer fetches: of a run that it joins, and of a model that it asks. */
+/**
+ * The protocol of each file that a peer fetches: from a run that it joins, or from a model that it sends requests to.
+ */
 const FILES = {
   tokenizer: declareProtocol({ ...fileOf('tokenizer', LARGEST_TOKENIZER), discloses: 'setup', inSecureRun: 'allowed' }),
   router: declareProtocol({
@@ -38,7 +40,7 @@ const FILES = {
 
 type RunFile = keyof typeof FILES
 
-/** Bytes sent at a time. */
+/** The number of bytes sent at a time. */
 const CHUNK = 64 * 1024
 
 interface FileComponents {

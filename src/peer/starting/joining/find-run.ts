@@ -12,7 +12,7 @@ import { fetchRun } from './run-protocol.ts'
 export interface FindRunInit {
   /** Addresses to try beside those of the invitation. */
   bootstrap?: readonly string[]
-  /** Seconds to keep trying. @default 20 */
+  /** The seconds for which to go on trying. @default 20 */
   waitTimeout?: number | undefined
   /** Called once, if the first address does not lead to the run at once. */
   onWaiting?: ((message: string) => void) | undefined
@@ -21,7 +21,10 @@ export interface FindRunInit {
 
 const DEFAULT_WAIT_S = 20
 
-/** Head start of the inviting peer: it assigns experts, and its refusal is final. */
+/**
+ * The time in which only the inviting peer is asked. It is preferred because it assigns experts, and its refusal is
+ * final.
+ */
 const HEAD_START_MS = 3000
 
 const RETRY_MS = { first: 250, last: 2000 }
@@ -58,11 +61,11 @@ class RunSearch {
   readonly #c: Components
   readonly #invitation: Invitation
   readonly #signal: AbortSignal
-  /** Who answered at each address. */
+  /** The peer that answered at each address. */
   readonly #reached = new Map<string, PeerId>()
   /** Why the first address has not led to the run. */
   #obstacle: string
-  /** From a peer that may well be in the run, so it explains a failure better than a timeout does. */
+  /** A refusal from a peer that may well be in the run. It explains a failure better than a timeout does. */
   #refusal: unknown
 
   constructor(components: Components, invitation: Invitation, signal: AbortSignal) {
@@ -75,7 +78,7 @@ class RunSearch {
   async run(bootstrap: readonly string[], onWaiting: () => void): Promise<FoundRun> {
     const { address, run } = this.#invitation
     if (run === undefined) {
-      // Any other peer might be in another run.
+      // // Without a run id, only the invitation's own address is asked: any other peer might be in another run.
       return await this.#ask(await this.#dial(address)).catch((error: unknown) => {
         throw hasNoRun(error) ? withHint(error, address) : error
       })
@@ -132,7 +135,7 @@ class RunSearch {
     }
   }
 
-  /** Asks them concurrently, so that a silent one holds up no other. */
+  /** Asks all connected peers again and again. They are asked concurrently, so that a silent one holds up no other. */
   #askEveryNeighbour(): Promise<FoundRun> {
     const { promise, resolve } = Promise.withResolvers<FoundRun>()
     const asking = new Set<PeerId>()
@@ -173,11 +176,11 @@ const isRefusal = (error: unknown): boolean => isErrorCode(error, 'NOT_ADMITTED'
 
 const knowsTicket = ({ details: { reason } }: MurmurError): boolean => reason === 'expired' || reason === 'revoked'
 
-/** A bootstrap node, or a peer that is still starting. */
+/** Whether an error says that the peer serves no run: it is a bootstrap node, or still starting. */
 const hasNoRun = (error: unknown): error is MurmurError =>
   isErrorCode(error, 'PROTOCOL_MISMATCH') && !isVersionConflict(error)
 
-/** A bootstrap node's bare address is the likely cause of a peer without a run. */
+/** Adds a hint to the error of a peer without a run, whose likely cause is a bootstrap node's bare address. */
 function withHint(error: MurmurError, address: string): MurmurError {
   return new MurmurError({
     code: error.code,

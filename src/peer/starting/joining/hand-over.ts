@@ -17,8 +17,8 @@ const askSchema = z.strictObject({ run: z.string().max(128), shard: z.string().m
 const answerSchema = z.strictObject({ kept: z.boolean() })
 
 /**
- * The only host of an expert, a stage or a slice asks another peer to keep a copy, now and then and before it leaves. That one fetches the
- * shards and answers whether it has them.
+ * The protocol by which the only host of an expert, a stage or a slice asks another peer, its heir, to keep a copy: now
+ * and then, and before it leaves. The heir fetches the shards, and answers whether it has them.
  */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/keep/1.0.0',
@@ -33,18 +33,21 @@ interface HandOverComponents {
   clock: Clock
   telemetry: Telemetry
   membership: Pick<Membership, 'peers' | 'hosts'>
-  /** That of `serveState`, if the heir fetches from there. */
+  /** The reputation that `serveState` uses, if the heir fetches from there. The heir is marked in it as invited. */
   reputation?: Reputation
   run: string
 }
 
 /**
- * Milliseconds to hand a shard over, bytes a millisecond below which that is given up, and peers that are asked at most. A busy machine
- * needs several seconds, and a lost shard costs more than a slow exit.
+ * The limits of a hand-over: the milliseconds for each shard, the bytes a millisecond below which it is given up, and
+ * the most peers that are asked. A busy machine needs several seconds, and a lost shard costs more than a slow exit.
  */
 const HAND_OVER = { ms: 10_000, slowest: 1000, asked: 8 }
 
-/** Answers those hosts. @param keep fetches a shard from a peer; returns false if it does not want it */
+/**
+ * Answers hosts that ask this peer to keep a copy of a shard.
+ * @param keep fetches a shard from a peer; returns false if this peer does not want it
+ */
 export async function serveKeeping(
   { transport, clock, run: own }: Pick<HandOverComponents, 'transport' | 'clock' | 'run'>,
   keep: (shard: string, from: PeerId, signal: AbortSignal) => Promise<boolean>,
@@ -59,8 +62,9 @@ export async function serveKeeping(
 }
 
 /**
- * The members to ask for keeping a part, the best first: hosts of the part before it, so that each link carries one copy in each direction.
- * @param parts all of the model, in order
+ * Returns the members to ask to keep a copy of a stage, slice or expert, the best first. Hosts of the one before it are
+ * best, so that each link carries one copy in each direction.
+ * @param parts the names of all stages, slices or experts of the model, in order
  */
 export function heirsOf(membership: Pick<Membership, 'peers'>, part: string, parts: readonly string[]): PeerId[] {
   const before = parts.map((_, i) => parts.at(parts.indexOf(part) - 1 - i)!)
@@ -75,8 +79,9 @@ export function heirsOf(membership: Pick<Membership, 'peers'>, part: string, par
 }
 
 /**
- * Hands each part that no other peer hosts to one that trains on and has room for it. Never rejects.
- * @param held the shards of each part
+ * Hands each stage, slice or expert that no other peer hosts to a peer that trains on and has room for it. Never
+ * rejects.
+ * @param held the shards of each stage, slice or expert
  */
 export async function handOver(
   components: HandOverComponents,
@@ -97,13 +102,17 @@ export async function handOver(
         if (await offerPart(components, heir, shards, deadline)) return true
       }
       return false
-    }).catch(() => false)
+    }).catch(() => false) // The warning below reports it.
     if (!kept)
       warn(telemetry, 'shard-lost', `No other peer hosts ${name} or took it over: restart this peer to bring it back`)
   }
 }
 
-/** Names each shard, as earlier releases keep them one by one. Never rejects. @returns whether the peer has them now */
+/**
+ * Asks a peer to keep some shards. Each is named by itself, because earlier releases keep them one by one. Never
+ * rejects: a failure counts as a refusal.
+ * @returns whether the peer has them all
+ */
 export async function offerPart(
   components: Pick<HandOverComponents, 'transport' | 'run' | 'reputation'>,
   peer: PeerId,

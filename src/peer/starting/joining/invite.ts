@@ -21,19 +21,19 @@ import { readKnownMembers } from './known-members.ts'
 import { withAlternates } from './own-invitations.ts'
 
 export interface InviteInit {
-  /** Seconds since the Unix epoch when the access of all who come with the invitation ends. @default never */
+  /** When the access of all who come with the invitation ends, in seconds since the Unix epoch. @default never */
   expires?: number
-  /** The one peer that it is for. @default everybody who has it */
+  /** The one peer that the invitation is for. @default everybody who has it */
   peer?: PeerId
   /** Where peers or bootstrap nodes listen, or will. @default this peer's last addresses and those of some members */
   addresses?: readonly string[]
-  /** It is for all rounds, with `murmur join --stay`. @default false */
+  /** Whether the invitation is for all rounds, with `murmur join --stay`. @default false */
   stay?: boolean | undefined
 }
 
 export interface OwnInvitation {
   invitation: string
-  /** Names it, to revoke it. */
+  /** The serial by which the invitation can be revoked. */
   serial: string
 }
 
@@ -73,7 +73,10 @@ export async function excludeFromRun(directory: string, who: string): Promise<vo
   await saveRevocations(paths, revoke(key, run, (await readRevocations(paths))?.revoked ?? [], who))
 }
 
-/** @throws MurmurError `USAGE` if the directory lacks the key */
+/**
+ * Returns the key in a directory, and the id of the run or mesh that it signs for.
+ * @throws MurmurError `USAGE` if the directory lacks the key
+ */
 export async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: string }> {
   const [key, specification] = [await readRunKey(paths), await readRunSpecification(paths)]
   if (key) return { key, run: specification ? runId(specification) : meshId(key) }
@@ -89,7 +92,7 @@ async function knownAddresses(paths: RunPaths): Promise<string[]> {
   return withAlternates(own.address, [...members.slice(0, 1), ...addressesOf(own), ...members])
 }
 
-/** Where the peer can be reached, or could when it last ran. */
+/** Returns the peer's stored invitation, which says where it can be reached, or could when it last ran. */
 export async function lastInvitation({ invitations: path, root }: RunPaths): Promise<Invitation> {
   await refuseNewer('invitations', path)
   try {

@@ -13,16 +13,19 @@ const MAX_MEMBERS = 8
 /** A member that was silent for this long makes room for another. */
 const SILENT_MS = 60_000
 
-/** Members choose their addresses, and users paste invitations into a shell. */
+/** The addresses that are safe to pass on. Members choose their addresses, and users paste invitations into a shell. */
 const PLAIN_ADDRESS = /^\/(ip|dns)[46]?\/[\w.:-]+\/tcp\/\d+\/p2p\/\w+(\/p2p-circuit\/p2p\/\w+)?$/
 
-/** The address of a peer that most others can use. */
+/** Returns the plain address of a peer that most others can use. */
 export const plainAddressOf = (peer: PeerId, addresses: readonly string[]): string | undefined =>
   addresses.filter(each => PLAIN_ADDRESS.test(each) && each.endsWith(`/${peer}`)).toSorted(byReach)[0]
 
 const fileOf = ({ root }: RunPaths): string => join(root, 'members.txt')
 
-/** Addresses of some members, the latest to join first. Only hints: a missing or damaged file is no error. */
+/**
+ * Returns the stored addresses of some members, the latest to join first. They are only hints, so a missing or damaged
+ * file is no error.
+ */
 export async function readKnownMembers(paths: RunPaths): Promise<string[]> {
   const text = await readFile(fileOf(paths), 'utf8').catch(() => '')
   return text.split('\n', MAX_MEMBERS).filter(line => PLAIN_ADDRESS.test(line))
@@ -31,7 +34,10 @@ export async function readKnownMembers(paths: RunPaths): Promise<string[]> {
 /** Milliseconds between attempts to reach a member of the last session. */
 const REDIAL_MS = { first: 1000, last: 15_000 }
 
-/** Until it is reached in any way: after a power cut it may start later, and be the only one whose address still holds. */
+/**
+ * Dials a member of the last session until it is connected in any way. After a power cut it may start later than this
+ * peer, and be the only one whose address still holds.
+ */
 export async function redial(
   { transport, clock }: { transport: Transport; clock: Clock },
   address: string,
@@ -39,7 +45,7 @@ export async function redial(
 ): Promise<void> {
   const peer = address.split('/').at(-1)!
   for (let ms = REDIAL_MS.first; !transport.connected().includes(peer); ms = Math.min(2 * ms, REDIAL_MS.last)) {
-    await transport.dial(address, signal).catch(() => {})
+    await transport.dial(address, signal).catch(() => {}) // It is dialled again after the pause.
     await clock.sleep(ms, signal)
   }
 }

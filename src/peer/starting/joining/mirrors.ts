@@ -7,7 +7,7 @@ import { STATE_PROTOCOL } from './state-protocol.ts'
 
 interface MirrorComponents extends ReceiverComponents {
   transport: Transport
-  /** A shard's hash at the main source, once that is known. */
+  /** Returns a shard's hash at the main source, once that is known. */
   wanted(shard: Shard): string | undefined
 }
 
@@ -18,8 +18,9 @@ interface Mirror {
 }
 
 /**
- * Further members that send the last shards while the main source sends the first, since uplinks are slower than downlinks. They need no
- * trust: the main source replaces every shard that lacks the hash of its own manifest.
+ * Fetches the last shards of a model from further members (mirrors) while the main source sends the first, since
+ * uplinks are slower than downlinks. Mirrors need no trust: the main source replaces every shard that lacks the hash of
+ * its own manifest.
  */
 export class Mirrors {
   readonly #c: MirrorComponents

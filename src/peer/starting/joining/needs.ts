@@ -16,29 +16,32 @@ export interface JoinerNeeds {
     kind: RunSpecification['data']['kind']
     /** How text is cut into tokens. */
     tokenizer?: string
-    /** The files that the run names, of which the joiner needs its own. None: the text ships with murmur. */
+    /** The files that the run names, of which the joiner needs its own. Empty if the text ships with murmur. */
     files: readonly string[]
   }
   model: {
     kind: RunSpecification['model']['kind']
     /** The file of a custom model, of which the joiner needs a copy. */
     file?: string
-    /** What the joiner trains of it. Undefined: the whole model. */
+    /** Whether the joiner trains a stage or a slice. Undefined if it trains the whole model. */
     part?: Division['kind']
   }
-  /** Files of further models, which the swarm sends to those that lack them. */
+  /** The files of frozen models, such as a base or a teacher, which the swarm sends to those that lack them. */
   models: readonly { key: string; file: string; bytes: number }[]
-  /** Undefined where the size of the model follows from files. Of a model in stages or slices: those of the largest one. */
+  /** The size of the model, or of its largest stage or slice. Undefined where the size follows from files. */
   parameters?: {
     count: number
-    /** To fetch from the swarm. */
+    /** The bytes to fetch from the swarm. */
     fetchBytes: number
-    /** For parameters, gradients and optimizer state; activations come on top. */
+    /** The bytes for parameters, gradients and optimizer state. Activations come on top. */
     memoryBytes: number
   }
 }
 
-/** @param tokenizer content of the run's tokenizer.json, if it has one and it is here already */
+/**
+ * Returns what a run needs from a joiner's machine, so that its user can be told before anything is downloaded.
+ * @param tokenizer the content of the run's tokenizer.json, if it has one and it is here already
+ */
 export async function joinerNeeds(specification: RunSpecification, tokenizer?: Uint8Array): Promise<JoinerNeeds> {
   const { data, model } = specification
   return {

@@ -7,10 +7,10 @@ import { readRevocations, saveRevocations } from '../../../run/access/run-key.ts
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 
 /**
- * A peer's access to its run, with the revocations in its run directory: those that `murmur invite` adds count at once, and those that
- * other members know are kept.
+ * Opens a peer's access control, with the revocations in its run directory. Those that `murmur invite` adds count at
+ * once, and those that other members know are stored.
  * @param onExcluded called when this peer itself is revoked
- * @param signal ends it
+ * @param signal ends the watching of the file
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function openAccess(

@@ -56,7 +56,7 @@ function missingData(specification: RunSpecification): string {
 
 /**
  * Finds a wrong path, an unknown format or a misspelt column before a base is downloaded.
- * @param fields that this user named for these files
+ * @param fields the fields that this user named for these files
  * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
  */
 export async function checkOwnData(
@@ -65,7 +65,7 @@ export async function checkOwnData(
   fields: Fields | undefined,
 ): Promise<void> {
   const { base, data } = run
-  // The files of other runs are checked for their fingerprint, which a joiner of a split model lacks.
+  // // In other runs, computing the files' fingerprint checks them. A joiner of a split model computes none.
   if (!(base || fields || divisionOf(run)) || !paths || data.kind !== 'text') return
   const places = { paths, validationPaths: validation, directory: process.cwd() }
   requireFields(await findTrainingFiles(places, withReading(data, reading)), fields)

@@ -6,7 +6,7 @@ import { formatInvitation, MAX_ADDRESSES } from '../../../run/access/invitation.
 
 export interface OwnInvitationsInit {
   run: string
-  /** Undefined for a public run. */
+  /** The ticket that admits the invited. Undefined for a public run. */
   ticket?: Ticket | undefined
   /** The address by which this peer joined. It is passed on if it reaches further than any of its own. */
   invitedAt?: string | undefined
@@ -15,9 +15,12 @@ export interface OwnInvitationsInit {
 }
 
 /**
- * One for each address, first the one that most others can use; none if this peer's own invitation is for it alone. A relay precedes
- * a direct address of the same reach, which may be behind a firewall: joiners go on to a direct connection where there is one.
- * The first invitation also names the introducers, so that it works after this peer has left, and both IP versions.
+ * Returns this peer's invitations: one for each address, first the one that most others can use. There are none if the
+ * invitation that it came with is for it alone.
+ *
+ * A relay precedes a direct address of the same reach, which may be behind a firewall: joiners go on to a direct
+ * connection where there is one. The first invitation also names the introducers, so that it works after this peer has
+ * left, and both IP versions.
  */
 export async function ownInvitations(
   transport: Pick<Transport, 'addresses' | 'relayedAddresses' | 'connected'>,
@@ -43,7 +46,10 @@ export async function ownInvitations(
   return [...new Set([first, ...own].map(address => formatInvitation(address, run, ticket)))]
 }
 
-/** The addresses of one invitation. A relay is implied by an address through it. */
+/**
+ * Returns the addresses of one invitation: `address` and the useful candidates. A relay that `address` goes through is
+ * implied, and left out.
+ */
 export function withAlternates(address: string, candidates: readonly string[]): string[] {
   const isImplied = (each: string): boolean =>
     relaysOf(address).includes(each) || (isHttps(each) && address.startsWith(`${each}/p2p/`))

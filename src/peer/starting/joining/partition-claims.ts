@@ -9,10 +9,10 @@ import { MAX_MESSAGE_BYTES, type PeerId, type Transport } from '../../../network
 const MAX_CLAIMS = 128
 
 const claimSchema = z.object({
-  /** Null for a peer that reads no data, such as a later pipeline stage. */
+  /** The claimed partition. Null for a peer that reads no data, such as a later pipeline stage. */
   partition: z.int().min(0).nullable(),
   settled: z.boolean(),
-  /** Rises with every change, since a request can overtake an earlier answer. */
+  /** A number that rises with every change, since a request can overtake an earlier answer. */
   revision: z.number(),
   addresses: z.array(z.string().max(256)).max(MAX_STATUS_ADDRESSES),
 })
@@ -25,7 +25,10 @@ const answerSchema = z.object({
   referrals: z.array(z.tuple([z.string().max(128), claimSchema])).max(MAX_CLAIMS),
 })
 
-/** Two peers swap claims, and the responder refers to the others that it knows. Released peers reject a status with a new field. */
+/**
+ * The protocol in which two peers swap claims, and the responder adds the others that it knows. Claims are not in the
+ * heartbeat, because earlier releases reject a status with a new field.
+ */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/partitions/1.0.0',
   schemas: { question: askSchema, answer: answerSchema },
@@ -34,7 +37,7 @@ const PROTOCOL = declareProtocol({
   inSecureRun: 'allowed',
 })
 
-/** Which data partition this peer and the others that it has heard of train on, or intend to. */
+/** Tracks which data partition this peer and the others that it has heard of train on, or intend to. */
 export class PartitionClaims {
   readonly others = new Map<PeerId, Claim>()
   readonly #transport: Transport
@@ -79,7 +82,7 @@ export class PartitionClaims {
     return true
   }
 
-  /** The claims of connected peers, newest first. A claim needs no expiry: it ends with the connection. */
+  /** Returns the claims of connected peers, newest first. A claim needs no expiry: it ends with the connection. */
   live(): [PeerId, Claim][] {
     const connected = new Set(this.#transport.connected())
     return [...this.others].filter(([peer]) => connected.has(peer)).reverse()

@@ -8,10 +8,13 @@ interface Reader {
   over: AbortController
 }
 
-/** Joiners that are sent something large: there are few places, which their hosts share. */
+/**
+ * The joiners to which this peer is sending something large. There are few places, so they are shared fairly among the
+ * hosts (network addresses) that joiners come from.
+ */
 export class Readers {
   readonly #clock: Clock
-  /** The latest last. */
+  /** The transfers under way, the latest last. */
   readonly #readers = new Set<Reader>()
 
   constructor(clock: Clock) {
@@ -35,7 +38,10 @@ export class Readers {
     }
   }
 
-  /** One host's joiners do not keep those of others out: the latest of them comes back later. */
+  /**
+   * Frees a place for a newcomer whose host has none, if another host has several: the latest of that host's joiners is
+   * cut off, and comes back later.
+   */
   async makeRoom(newcomer: Channel): Promise<void> {
     const readers = [...this.#readers]
     const placesOf = (host: string) => readers.filter(reader => reader.host === host).length

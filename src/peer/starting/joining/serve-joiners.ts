@@ -12,17 +12,18 @@ import { serveRun } from './run-protocol.ts'
 interface JoinersInit {
   transport: Transport
   specification: RunSpecification
-  /** Content of the run's tokenizer file, where it has one. */
+  /** The content of the run's tokenizer file, where it has one. */
   tokenizer: Uint8Array | undefined
-  /** What this peer has apart from its link. */
+  /** Returns this peer's resources, such as memory and speed, apart from its link. */
   own(): Omit<PeerResources, 'link'>
 }
 
-/** Answers what others ask before they join: the run's specification, its tokenizer, and what its peers have. */
+/** Answers what others ask before they join: the run's specification, its tokenizer, and its peers' resources. */
 export async function serveJoiners({ transport, specification, tokenizer, own }: JoinersInit): Promise<void> {
   if (tokenizer) await serveFile({ transport, clock: systemClock }, 'tokenizer', tokenizer)
   await serveRun(transport, canonicalSpecification(specification))
-  // Others are introduced to subscribers of the run's topic, and do not wait until a large model is open.
+  // // Peers are introduced to the subscribers of the run's topic. Subscribing early spares them the wait until a large
+  // model is open.
   await transport.subscribe(statusTopic(runId(specification)), () => 'ignore')
   await new ResourceServer({ transport, clock: systemClock, random: random(transport.id), own }).start()
 }

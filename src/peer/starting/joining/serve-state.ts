@@ -26,10 +26,10 @@ import { SharedSnapshot, type SnapshotComponents, type StateSnapshot } from './s
 export interface ServeStateComponents extends SnapshotComponents {
   transport: Transport
   run: string
-  /** Shards that it keeps for others. @default none */
+  /** The shards that this peer keeps for other hosts. @default none */
   kept?: KeptParts
   reputation: Reputation
-  /** False until this peer has the swarm's parameters: joiners have to wait. */
+  /** Returns whether this peer has the swarm's parameters. Until then, joiners have to wait. */
   ready(): boolean
 }
 
@@ -39,10 +39,12 @@ export async function serveState(components: ServeStateComponents): Promise<void
   await components.transport.handle(STATE_PROTOCOL.id, (channel, signal) => source.answer(channel, signal))
 }
 
-/** Milliseconds in which a joiner that has the manifest says what it wants: it holds one of few places. */
+/**
+ * The milliseconds in which a joiner that has the manifest must say what it wants, since it holds one of few places.
+ */
 const WANT_MS = 5000
 
-/** Bytes, more than a manifest's, after which a broken stream is not held against the joiner. */
+/** The bytes after which a broken stream is not held against the joiner. They are more than a manifest has. */
 const UNDER_WAY_BYTES = 64 * 1024
 
 class StateSource {
@@ -76,7 +78,7 @@ class StateSource {
     )
   }
 
-  /** A large model takes longer to copy and hash than a joiner waits in silence. */
+  /** Sends `preparing` until the work is done: a large model takes longer to copy and hash than a joiner waits. */
   async #reassure(channel: Channel, work: Promise<unknown>, signal: AbortSignal): Promise<void> {
     for (;;) {
       const isDone = await this.#within(ANSWER_TIMEOUT / 4, signal, () => Promise.allSettled([work])).catch(() =>

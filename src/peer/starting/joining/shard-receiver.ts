@@ -23,7 +23,7 @@ export interface ReceiverComponents {
   layout: ParameterLayout
   run: string
   into: LongVector
-  /** Of the shards that are whole in `into`. */
+  /** The hashes of the shards that are whole in `into`. */
   hashes: Map<Shard, string>
   onBytes(): void
 }
@@ -33,14 +33,16 @@ interface PartialShard {
   peer: PeerId
   snapshot: number | undefined
   sha256: string
-  /** Up to here, the buffer has the source's values. */
+  /** The number of bytes up to which the buffer has the source's values. */
   bytes: number
 }
 
 export const offerOf = (manifest: Manifest | undefined, shard: Shard): Manifest['shards'][number] | undefined =>
   manifest?.shards.find(({ name }) => name === shard.name)
 
-/** The joiner's end of one stream at a time. A shard enters the vector only when it is verified. */
+/**
+ * The joiner's end of `STATE_PROTOCOL`, for one stream at a time. A shard enters the vector only when it is verified.
+ */
 export class ShardReceiver {
   /** The shard that is being received, or was when its stream broke. */
   partial: PartialShard | undefined
@@ -51,7 +53,10 @@ export class ShardReceiver {
     this.#c = components
   }
 
-  /** @throws MurmurError `RUN_MISMATCH`, `VALUES_INVALID`, `TIMED_OUT` */
+  /**
+   * Asks a source for shards, and returns its manifest: the length and hash of each one that it offers.
+   * @throws MurmurError `RUN_MISMATCH`, `VALUES_INVALID`, `TIMED_OUT`
+   */
   async ask(channel: Channel, asked: Iterable<Shard>, signal: AbortSignal): Promise<Manifest | 'busy'> {
     const { run, layout, clock } = this.#c
     const within = <T>(ms: number, outer: AbortSignal, task: (inner: AbortSignal) => Promise<T>): Promise<T> =>
@@ -75,7 +80,7 @@ export class ShardReceiver {
     })
   }
 
-  /** Makes a shard of the manifest that of the vector. Only what differs travels. */
+  /** Receives a shard of the manifest, verifies it and writes it into the vector. Only what differs is sent. */
   async take(channel: Channel, shard: Shard, manifest: Manifest, signal: AbortSignal): Promise<void> {
     const { clock, hashes, into } = this.#c
     const { length, sha256 } = offerOf(manifest, shard)!
@@ -98,7 +103,7 @@ export class ShardReceiver {
     hashes.set(shard, sha256)
   }
 
-  /** A source expects a `want` for each shard. */
+  /** Asks for no values of a shard, because a source expects a `want` for each one. */
   decline(channel: Channel, { name, length }: Shard, signal: AbortSignal): Promise<void> {
     return withDeadline(this.#c.clock, ANSWER_TIMEOUT, `${name} of ${channel.peer}`, signal, inner =>
       stateMessages.send(channel, { type: 'want', shard: name, begin: length }, inner),

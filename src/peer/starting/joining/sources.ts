@@ -6,7 +6,9 @@ import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
 
 export interface SourcesComponents {
   transport: Transport
-  /** Peers to ask, the best first. Read again after each round, so that newly found peers count. */
+  /**
+   * Returns the peers to ask, the best first. Called again for each pass over them, so that newly found peers count.
+   */
   candidates(): readonly PeerId[]
   clock: Clock
 }
@@ -14,9 +16,9 @@ export interface SourcesComponents {
 /** Something large that several peers have. */
 export interface Wanted {
   protocol: string
-  /** Whether only the peer that began a part can complete it. @default any peer can */
+  /** Whether a broken transfer can be resumed only from the peer that began it. @default from any peer */
   sticky?: boolean
-  /** Bytes that are still missing. */
+  /** Returns the number of bytes that are still missing. */
   missing(): number
   /** Takes what one peer has of it; nothing if that peer is busy. */
   takeFrom(channel: Channel, signal: AbortSignal): Promise<'taken' | 'busy'>
@@ -28,16 +30,16 @@ export interface SourceFailure {
   reason: string
 }
 
-/** Milliseconds to open a stream. */
+/** The milliseconds in which a stream must open. */
 const OPEN_TIMEOUT = 30_000
 
 /**
- * Milliseconds between two rounds of asking, and rounds without progress before giving up: more where no peer could be reached at all, because
- * others may be found meanwhile.
+ * The milliseconds between two passes over the candidates, and the passes without progress before giving up. There are
+ * more where no peer could be reached at all, because others may be found meanwhile.
  */
 const ROUND = { pause: 1000, fruitless: 5, unreached: 30 }
 
-/** Attempts at a peer that cannot be reached or breaks off. A peer that sends wrong data gets no second one. */
+/** The most attempts at a peer that cannot be reached or breaks off. A peer that sends wrong data gets only one. */
 const MAX_ATTEMPTS = 3
 
 /** An attempt that brought this much starts the count anew: a long transfer may break many times, as at a relay's limit. */
@@ -46,12 +48,17 @@ const PROGRESS_BYTES = 512 * 1024
 /** Milliseconds for which such a source may then be unreachable, as while a router or relay restarts. */
 const OUTAGE_MS = 30_000
 
-/** Rounds for which a peer may go on starting: it publishes its run before it has compiled or tokenised anything. */
+/**
+ * The passes for which a peer may go on starting. It publishes its run before it has compiled or tokenized anything.
+ */
 const STARTING_ROUNDS = 60
 
-/** Peers that have the same thing. When one dies, what it has sent stays, and the rest comes from the next one. */
+/**
+ * Fetches something large, such as parameters or a model's file, from any of the peers that have it. When one dies,
+ * what it has sent stays, and the rest comes from the next one.
+ */
 export class Sources {
-  /** In order. */
+  /** The attempts that failed, in order. */
   readonly failures: SourceFailure[] = []
   /** The error of a peer that has another version of the protocol. */
   versionConflict: unknown
@@ -69,8 +76,8 @@ export class Sources {
   }
 
   /**
-   * Asks one after the other until nothing is missing. Waits for busy peers as long as the signal lets it, and a minute for those that are
-   * still starting.
+   * Asks one peer after the other until nothing is missing. Waits for busy peers as long as the signal lets it, and a
+   * minute for those that are still starting.
    * @returns false if there is no peer left to ask
    * @throws MurmurError `STORAGE_FAILED`, which no other peer can help; the signal's reason
    */
@@ -95,7 +102,7 @@ export class Sources {
     return this.#attempts.size > 0 && !this.#hasReached ? ROUND.unreached : ROUND.fruitless
   }
 
-  /** For what is `sticky`, asks the same peer again as long as its broken attempts make progress. */
+  /** Asks one peer. For a `sticky` transfer, asks it again as long as its broken attempts make progress. */
   async #takeFrom(peer: PeerId, signal: AbortSignal): Promise<'taken' | 'busy' | 'failed'> {
     for (;;) {
       const before = this.#wanted.missing()
@@ -153,10 +160,10 @@ export class Sources {
   }
 }
 
-/** A peer of this run without any version of the protocol does not serve it yet. */
+/** Whether the peer speaks no version of the protocol at all, which in a peer of this run means "not yet". */
 function isStarting(error: unknown): boolean {
   return isErrorCode(error, 'PROTOCOL_MISMATCH') && (error.details.spoken as readonly string[]).length === 0
 }
 
-/** Faults of a peer, not of the connection to it. */
+/** The error codes that are faults of a peer, not of the connection to it. Such a peer is not asked again. */
 const FINAL: ReadonlySet<string> = new Set(['RUN_MISMATCH', 'PROTOCOL_MISMATCH', 'MESSAGE_INVALID', 'VALUES_INVALID'])

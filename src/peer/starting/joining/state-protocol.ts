@@ -9,20 +9,23 @@ import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { float32 } from '../../../exchange/compression/float32.ts'
 import { messages } from '../../../network/messages.ts'
 
-/** Milliseconds without a sign of progress. */
+/** The milliseconds that may pass without a sign of progress. */
 export const ANSWER_TIMEOUT = 30_000
 
-/** Milliseconds for a shard of that many values. */
+/** Returns the milliseconds allowed for sending a shard of that many values. */
 export function transferTimeout(values: number): number {
   return ANSWER_TIMEOUT + float32.encodedLength(values) / SLOWEST_LINK
 }
 
-/** Milliseconds to copy and hash so many values at 2 MB/s. It bounds a peer that only claims to be at work. */
+/**
+ * Returns the milliseconds to copy and hash so many values at 2 MB/s. This bounds the wait for a peer that only claims
+ * to be at work.
+ */
 export const preparingMs = (values: number): number => Math.floor(values / 500)
 
 const BLOCKS = { most: 64, shortest: 4096 }
 
-/** The ranges in which two peers compare a shard, counted from its start. */
+/** Returns the ranges (blocks) in which two peers compare a shard, counted from its start. */
 export function blocksOf({ length }: Shard): { offset: number; length: number }[] {
   const size = Math.max(BLOCKS.shortest, Math.ceil(length / BLOCKS.most))
   return Array.from({ length: Math.ceil(length / size) }, (_, i) => ({
@@ -31,7 +34,10 @@ export function blocksOf({ length }: Shard): { offset: number; length: number }[
   }))
 }
 
-/** Short, since the hash of the whole shard is checked in the end. @param start of the shard in `values` */
+/**
+ * Returns a digest of each block of a shard. They are short, since the hash of the whole shard is checked in the end.
+ * @param start the offset of the shard in `values`
+ */
 export async function blockDigests(values: LongSource, start: number, shard: Shard, clock: Clock): Promise<string[]> {
   const digests: string[] = []
   for (const { offset, length } of blocksOf(shard)) {
@@ -41,7 +47,7 @@ export async function blockDigests(values: LongSource, start: number, shard: Sha
   return digests
 }
 
-/** Peers whose tokens a manifest lists, so that it stays within the size of a message. */
+/** The most peers whose tokens a manifest lists, so that it stays within the size of a message. */
 export const MAX_COUNTS = 512
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/)
@@ -54,7 +60,7 @@ const ask = z.object({
   run: z.string().max(128),
   patient: z.boolean().optional(),
   snapshot,
-  /** `layout` is the `shardDigest`. */
+  /** The wanted shards. The `layout` of each is its `shardDigest`. */
   shards: z.array(z.object({ name: shardName, layout: sha256 })).max(MAX_SHARDS),
 })
 const refused = z.object({ type: z.literal('refused'), reason: z.enum(['busy', 'mismatch', 'not-finite']) })
@@ -67,7 +73,7 @@ const manifest = z.object({
   tokens: z.int().min(0),
   /** Tokens that the source and the peers that it knows of have trained on, those that left included. */
   counts: z.record(z.string().max(128), z.int().min(0)).optional(),
-  /** Where the sites share a model: the version that these values are. */
+  /** The version of these values, where the sites share one model. */
   version: logCounts.optional(),
   /** Under all-reduce: the `Claim.checksum` of these values; null if a step was under way during the copy. */
   checksum: z.int().min(0).nullish(),

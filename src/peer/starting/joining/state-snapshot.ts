@@ -18,7 +18,10 @@ import { allFinite } from '../../../core/vector.ts'
 import type { Manifest } from './state-protocol.ts'
 
 export interface ModelLender {
-  /** Copies the model for a joiner. @param copyShown copies `shown`, and returns its step */
+  /**
+   * Copies the model for a joiner.
+   * @param copyShown copies the parameters that others may see (`CommonModel.shown`), and returns their step
+   */
   lend(
     into: LongVector,
     copyShown: () => Promise<number>,
@@ -28,7 +31,7 @@ export interface ModelLender {
 /** One copy of all parameters, at one step, with its manifest. */
 export interface StateSnapshot {
   values: LongSource
-  /** Undefined if the parameters held NaN or infinity. */
+  /** The manifest, which lists the shards and their hashes. Undefined if the parameters held NaN or infinity. */
   manifest: Manifest | undefined
 }
 
@@ -36,10 +39,10 @@ export interface SnapshotComponents {
   parameters: Pick<ParameterHost, 'scratch'> & {
     snapshot(...range: Parameters<ParameterHost['snapshot']>): Promise<{ step: number }>
   }
-  /** Its `shards` are those that the manifest lists. */
+  /** The model's layout, whose `shards` are those that the manifest lists. */
   layout: ParameterLayout
   clock: Clock
-  /** @default the parameters are sent as they are */
+  /** Decides which model a joiner gets. @default the parameters are sent as they are */
   common?: ModelLender | undefined
   progress(): Pick<Manifest, 'tokens' | 'counts'>
 }
@@ -50,26 +53,26 @@ const FRESH = 30_000
 /** Milliseconds for which the copy outlives a broken transfer, so that its joiner can resume. */
 const RESUME_MS = 60_000
 
-/** Joiners served at once: each takes bandwidth from the averaging. */
+/** The most joiners that are served at once, since each takes bandwidth from the averaging. */
 const MAX_READERS = 2
 
-/** At a copy shard by shard. If a step ends during each of them, steps are short enough to wait for. */
+/** The attempts to copy shard by shard. If a step ends during each of them, steps are short enough to wait for. */
 const ATTEMPTS = 3
 
-/** Values hashed between two turns of the event loop: about half a millisecond. */
+/** The values that are hashed between two turns of the event loop, which takes about half a millisecond. */
 const SLICE = 128 * 1024
 
 interface Held {
   id: number
   made: Promise<StateSnapshot>
-  /** When it was ready. */
+  /** The time at which the copy was ready. */
   at?: number
   readers: number
 }
 
 /**
- * The one copy that all joiners share. It is made when a joiner asks and none is fresh, kept while a joiner reads it and
- * released after the last, unless a transfer is to be resumed.
+ * The one copy of a peer's parameters that all joiners share. It is made when a joiner asks and none is fresh, retained
+ * while a joiner reads it, and released after the last, unless a transfer is to be resumed.
  */
 export class SharedSnapshot {
   readonly #components: SnapshotComponents
@@ -91,8 +94,8 @@ export class SharedSnapshot {
   }
 
   /**
-   * Calls `read` with a coming copy that stays as it is meanwhile. Not while busy.
-   * @param resumed the copy of a broken transfer, which is used again if it is still there
+   * Calls `read` with the promise of a copy, which stays unchanged until `read` ends. Do not call it while `isBusy`.
+   * @param resumed the id of a broken transfer's copy, which is used again if it is still there
    */
   async read(read: (snapshot: Promise<StateSnapshot>) => Promise<void>, resumed?: number): Promise<void> {
     this.#expiry?.abort()
@@ -102,7 +105,7 @@ export class SharedSnapshot {
       this.#drop()
       const fresh: Held = { id, made: this.#make(id), readers: 0 }
       fresh.made
-        .catch(() => {})
+        .catch(() => {}) // The readers get the error.
         .then(() => {
           fresh.at = this.#components.clock.now()
         })
@@ -122,7 +125,7 @@ export class SharedSnapshot {
   #drop(): void {
     this.#current?.made.then(
       ({ values }) => release(values),
-      () => {},
+      () => {}, // A copy that failed holds nothing to release.
     )
     this.#current = undefined
   }
@@ -176,7 +179,7 @@ export class SharedSnapshot {
     return (await parameters.snapshot(0, values)).step
   }
 
-  /** A loop in another process trains on meanwhile, so later pages may be some steps newer. */
+  /** Copies the parameters of a loop in another process. It trains on meanwhile, so later pages may be steps newer. */
   async #copyPages(into: LongVector): Promise<number> {
     let step = 0
     const read = async (offset: number, page: Float32Array): Promise<void> => {
@@ -187,7 +190,7 @@ export class SharedSnapshot {
   }
 }
 
-/** The shards of a vector as a manifest lists them; undefined if it holds NaN or infinity. */
+/** Returns the shards of a vector as a manifest lists them; undefined if it holds NaN or infinity. */
 export async function describeShards({
   values,
   layout,

@@ -8,10 +8,10 @@ import { type Claim, PartitionClaims } from './partition-claims.ts'
 /** How long a peer looks for a member that has settled: after its first connection, and at most while it has none. */
 const SEARCH_MS = { connected: 3000, isolated: 60_000, poll: 250 }
 
-/** Bounds the negotiation, whatever other peers answer. */
+/** The longest that the negotiation takes, whatever other peers answer. */
 const NEGOTIATION_MS = 20_000
 
-/** Peers that a newcomer dials to negotiate. It takes the claims of the rest on hearsay. */
+/** The most peers that a newcomer dials to negotiate. It takes the claims of the rest on hearsay. */
 const MAX_DIALLED = 64
 
 const WATCH = { everyMs: 2000, attempts: 3 }
@@ -24,13 +24,13 @@ interface Components {
 
 interface PartitionInit {
   run: string
-  /** Partitions of the run. */
+  /** The number of partitions in the run. */
   count: number
-  /** Taken whatever others do; null for a peer that reads no data. @default negotiated */
+  /** The partition to take whatever others do; null for a peer that reads no data. @default negotiated */
   fixed?: number | null | undefined
-  /** Kept unless another has fewer peers. @default drawn from the peer's id */
+  /** The partition to take unless another has fewer peers. @default drawn from the peer's id */
   preferred?: number | undefined
-  /** Others are expected, so it waits for a first connection. @default false */
+  /** Whether others are expected, so that the peer waits for a first connection. @default false */
   expectsOthers?: boolean
 }
 

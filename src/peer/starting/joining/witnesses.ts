@@ -12,26 +12,30 @@ import { ask, serve } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { shardDigest } from './state-protocol.ts'
 
-/** Values in a row that are compared, and how many rows. */
+/** A comparison samples `ROWS` rows, each of `ROW` adjacent values. */
 const ROW = 16
 const ROWS = 32
 
-/** Peers that are asked at most, all at once. */
+/** The most peers that are asked, all at once. */
 const MOST_ASKED = 8
 
-/** Once this share of them has answered, the others get as long again: they may be dead. So many that a third of liars is in the minority. */
+/**
+ * Once this share of the asked peers has answered, the others get as long again, since they may be dead. The share is
+ * so high that a third of Byzantine peers is in the minority of the answers.
+ */
 const ENOUGH = 3 / 4
 
 /**
- * Peers that average differ by a hundredth of their size. Parameters that are further apart than this do not belong to the same training.
+ * The relative distance beyond which two sets of parameters do not belong to the same training. Peers that average
+ * differ by a hundredth of their size.
  */
 const FAR = 0.25
 
 const askSchema = z.strictObject({
   run: z.string().max(128),
-  /** `layout` is the `shardDigest`. */
+  /** The shards to compare. The `layout` of each is its `shardDigest`. */
   shards: z.array(z.strictObject({ name: z.string().max(256), layout: z.string().max(64) })).max(MAX_SHARDS),
-  /** The index of a shard, and a place in it. */
+  /** Each row is the index of a shard, and an offset in it. */
   rows: z.array(z.tuple([z.int().min(0), z.int().min(0)])).length(ROWS),
 })
 const answerSchema = z.strictObject({
@@ -40,8 +44,9 @@ const answerSchema = z.strictObject({
 })
 
 /**
- * A joiner compares the parameters that one peer sent it with those of others, at places that it names when their hashes are fixed. That costs
- * a few kilobytes, however large the model is.
+ * The protocol by which a joiner compares the parameters that one peer sent it with those of others, the witnesses. It
+ * names the places to compare only when the sender's hashes are fixed. That costs a few kilobytes, however large the
+ * model is.
  */
 export const WITNESS_PROTOCOL = declareProtocol({
   id: '/murmuration/witness/1.0.0',
@@ -57,13 +62,13 @@ interface ServingComponents {
   clock: Clock
   parameters: Pick<ParameterHost, 'snapshot'>
   run: string
-  /** Its `shards` are those that this peer hosts. */
+  /** The model's layout, whose `shards` are those that this peer hosts. */
   layout: ParameterLayout
   /** Whether this peer has the swarm's parameters. */
   ready(): boolean
 }
 
-/** Tells joiners single values of this peer's parameters. One at a time, as each may wait for the end of a step. */
+/** Tells joiners samples of this peer's parameters: one joiner at a time, as each may wait for the end of a step. */
 export async function serveWitness(components: ServingComponents): Promise<void> {
   const { transport, clock, parameters, run } = components
   const turns = new Semaphore(1)
@@ -86,7 +91,7 @@ export async function serveWitness(components: ServingComponents): Promise<void>
         Promise.all(
           offsets.map((offset, i) => parameters.snapshot(offset, values.subarray(i * ROW, (i + 1) * ROW), inner)),
         )
-      // A step may end while they are read. A GPU ends one during every attempt.
+      // // A step may end while the rows are read. They are read again only once, since a GPU ends a step every time.
       let stamps = await read()
       if (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
       const [{ step }] = stamps as [Stamp]
@@ -96,7 +101,7 @@ export async function serveWitness(components: ServingComponents): Promise<void>
 }
 
 interface AskingComponents extends Pick<ServingComponents, 'transport' | 'clock' | 'run' | 'layout'> {
-  /** Peers that may know better, and the shards that each of them hosts. */
+  /** The peers that may be asked, and the shards that each of them hosts. */
   peers: readonly { peer: PeerId; shards: readonly string[] }[]
 }
 
@@ -104,16 +109,18 @@ interface AskingComponents extends Pick<ServingComponents, 'transport' | 'clock'
 export interface Witness {
   peer: PeerId
   agrees: boolean
-  /** Between its values and those in question, relative to their size. */
+  /** The distance between the witness's values and those in question, relative to their size. */
   distance: number
-  /** Local steps that it has finished. */
+  /** The local steps that the witness has finished. */
   step: number
 }
 
 /**
- * Asks other peers whether their parameters are like these. Those that do not answer, or host none of the shards, are left out.
+ * Asks other peers whether their parameters are like these. Those that do not answer, or host none of the shards, are
+ * left out.
  * @param values the whole vector, which may still be on its way
- * @param digest of all values: nobody who chose them knew at which places they would be compared
+ * @param digest a digest of all values. It seeds the places, so whoever chose the values did not know where they would
+ * be compared
  */
 export async function askWitnesses(
   components: AskingComponents,
@@ -150,7 +157,7 @@ export async function askWitnesses(
     const alike = answers.filter(({ agrees }) => agrees === answer.agrees).length
     if (2 * alike > asked.length) enough.resolve() // the others, some of which may be dead, cannot change it
     if (answers.length === Math.ceil(ENOUGH * asked.length)) {
-      clock.sleep(answeredAt - begun, over.signal).then(enough.resolve, () => {})
+      clock.sleep(answeredAt - begun, over.signal).then(enough.resolve, () => {}) // rejects once the wait is over
     }
   })
   await Promise.race([Promise.allSettled(asking), enough.promise])
@@ -159,7 +166,7 @@ export async function askWitnesses(
   return [...answers]
 }
 
-/** Every place is as likely as any other. */
+/** Draws the rows to compare, with every place as likely as any other. */
 function drawRows(shards: readonly Shard[], random: Random): [number, number][] {
   const starts = shards.map(({ length }) => length - ROW + 1)
   const all = starts.reduce((sum, count) => sum + count, 0)

@@ -8,9 +8,9 @@ import { ANSWER_TIMEOUT, MODEL_PROTOCOL, modelMessages, PIECE, transferTimeout }
 
 export interface FetchModelInit {
   model: ModelFile
-  /** Gets the file; what an earlier attempt has left there stays. */
+  /** The file to append to. What an earlier attempt has left there stays. */
   into: Received
-  /** Called with the bytes that are there: thousands of times. */
+  /** Called thousands of times, with the number of bytes that are there. */
   onProgress(done: number): void
 }
 
@@ -31,9 +31,12 @@ class ModelFetch implements Wanted {
   readonly #components: SourcesComponents
   readonly #init: FetchModelInit
   readonly #sources: Sources
-  /** Whose bytes these are; undefined for those of an earlier attempt. */
+  /** The peers that sent the bytes in the file. `undefined` stands for an earlier attempt. */
   readonly #senders = new Set<PeerId | undefined>()
-  /** After a wrong hash each source sends the whole file, so that the one that lies is found. */
+  /**
+   * Whether the file may come from several peers. After a wrong hash each source sends the whole file, so that the one
+   * that lies is found.
+   */
   #mayMix = true
 
   constructor(components: SourcesComponents, init: FetchModelInit) {
@@ -107,7 +110,10 @@ class ModelFetch implements Wanted {
     }
   }
 
-  /** @throws MurmurError if the file is wrong, and one peer has sent all of it */
+  /**
+   * Checks the file's hash, and empties the file if it is wrong.
+   * @throws MurmurError if the file is wrong, and one peer has sent all of it
+   */
   async #check(signal: AbortSignal): Promise<void> {
     const { into, model } = this.#init
     const found = await into.hash(signal)
@@ -126,5 +132,5 @@ class ModelFetch implements Wanted {
   }
 }
 
-/** Ends the attempts at a peer. */
+/** Returns an error after which `Sources` does not ask the peer again. */
 const invalid = (message: string): MurmurError => new MurmurError({ code: 'MESSAGE_INVALID', message })

@@ -3,13 +3,13 @@ import { declareProtocol } from '../../../core/protocols.ts'
 import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { messages } from '../../../network/messages.ts'
 
-/** Milliseconds for an answer. */
+/** The milliseconds in which an answer must come. */
 export const ANSWER_TIMEOUT = 15_000
 
-/** Bytes of a piece, the last one excepted: what one deadline is for. */
+/** The bytes of every piece but the last. Each piece has a deadline of its own. */
 export const PIECE = 4 * 1024 * 1024
 
-/** Milliseconds for that many bytes. */
+/** Returns the milliseconds allowed for sending that many bytes. */
 export const transferTimeout = (bytes: number): number => ANSWER_TIMEOUT + bytes / SLOWEST_LINK
 
 const want = z.strictObject({

@@ -21,7 +21,7 @@ import { obtainStage, type ShardSupply, servedShards } from './staged-base.ts'
 
 export interface RunModelsComponents {
   transport: Transport
-  /** Peers to fetch a model from, the best first. */
+  /** Returns the peers to fetch a model from, the best first. */
   candidates: SourcesComponents['candidates']
   paths: RunPaths
   telemetry: Telemetry
@@ -35,7 +35,8 @@ export interface RunModelsComponents {
 const EVERY_MS = 1000
 
 /**
- * Opens the models that a run names and does not train. A file that this machine lacks comes from another peer, and is passed on.
+ * Opens the frozen models that a run names, such as its base and teacher. A file that this machine lacks comes from
+ * another peer, and is passed on.
  * @returns undefined for a run that names none
  * @throws MurmurError `MODEL_MISSING` if no peer can send one; see `ModelCache.obtain` and `openFrozenModels`
  */
@@ -50,7 +51,7 @@ export async function openRunModels(
   const shared = new Map<string, ServedFile | 'soon'>(named.map(({ file }) => [file.sha256, 'soon']))
   const { base, stages, stageBlocks } = specification
   const { index }: Partial<BaseFile> = base ?? {}
-  // Until the founder has cut its file, it cannot tell which hashes are shards of it.
+  // // Until the founder has cut its file into shards, it cannot tell which hashes are theirs, and answers "soon".
   let isCutting = index !== undefined && (await allowsCopies(paths, base!.sha256))
   await serveModels({ transport, clock, find: sha256 => shared.get(sha256) ?? (isCutting ? 'soon' : undefined) })
   await keepSources(paths.root, named, cache)

@@ -15,21 +15,24 @@ import {
 export interface ServeModelsComponents {
   transport: Transport
   clock: Clock
-  /** The model with this hash, if this peer may pass it on; `soon` while it fetches the file itself. */
+  /** Returns the model with this hash, if this peer may pass it on; `soon` while it fetches the file itself. */
   find(sha256: string): ServedFile | 'soon' | undefined
 }
 
 /** A file that joiners may have. */
 export interface ServedFile {
   bytes: number
-  /** The bytes from `begin` to before `end`, in chunks. */
+  /** Yields the bytes from `begin` to before `end`, in chunks. */
   read(begin: number, end: number): AsyncIterable<Uint8Array>
 }
 
-/** Joiners served at once: each takes bandwidth from the averaging. */
+/** The most joiners that are served at once, since each takes bandwidth from the averaging. */
 const MOST_READERS = 2
 
-/** Milliseconds in which a joiner says what it wants first. Later it has longer: a piece that was sent may still be in the network's buffers. */
+/**
+ * The milliseconds in which a joiner must say what it wants first. Later it has longer, since a piece that was sent may
+ * still be in the network's buffers.
+ */
 const WANT_MS = 5000
 
 /** Sends models to joiners, a few joiners at a time. Memory does not depend on the size of a model. */
@@ -56,7 +59,7 @@ class ModelSource {
     await this.#readers.serve(channel, signal, inner => this.#send(channel, model, want, inner))
   }
 
-  /** From the place that is wanted first to the end of the file. */
+  /** Sends the file piece by piece, from the place that is wanted first to its end. */
   async #send(channel: Channel, model: ServedFile, first: Want, signal: AbortSignal): Promise<void> {
     for (let want = first; ; want = await this.#receive(channel, signal, transferTimeout(PIECE))) {
       const { begin, sha256 } = want
@@ -68,7 +71,8 @@ class ModelSource {
       })
       if (begin + bytes === model.bytes) break
     }
-    // Until the joiner hangs up: a stream that is closed here is reset soon, even with the last piece on its way.
+    // // Waits until the joiner hangs up, which makes this reject. A stream that is closed here is reset soon, even
+    // with the last piece on its way.
     await this.#receive(channel, signal, transferTimeout(PIECE)).catch(() => {})
   }
 

@@ -3,12 +3,15 @@ import type { ReadableFile } from '../../../core/readable-file.ts'
 import { readAll } from '../../../pretrained/huggingface/safetensors-file.ts'
 import type { ServedFile } from './serve-models.ts'
 
-/** Bytes read at a time. */
+/** The number of bytes read at a time. */
 const CHUNK = 256 * 1024
 
 type Select = (file: ReadableFile) => ReadableFile
 
-/** A model's file on the disk, read as it is sent. @param select a part of it. @default all */
+/**
+ * Returns a model's file for `serveModels`, which is read from disk as it is sent.
+ * @param select picks the bytes of the file to serve. @default all
+ */
 export const servedFile = (path: string, bytes: number, select: Select = file => file): ServedFile => ({
   bytes,
   async *read(begin, end) {
@@ -16,7 +19,7 @@ export const servedFile = (path: string, bytes: number, select: Select = file =>
   },
 })
 
-/** The file is closed whenever somebody waits: a transfer that breaks off leaves nothing open. */
+/** Opens the file for one chunk only, so that a transfer that breaks off leaves nothing open. */
 async function readChunk(path: string, select: Select, position: number, length: number): Promise<Uint8Array> {
   const file = await open(path, 'r')
   try {

@@ -5,11 +5,11 @@ import { openNamedTokenizer } from '../../../run/model/run-tokenizer.ts'
 import { keptModel } from '../../../run/model-files/kept-model.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
-/** IDX files give their format only when they are opened. */
+/** The shape that is assumed where a run names none, because IDX files give theirs only when they are opened. */
 const MNIST = { size: [28, 28], classes: 10 } as const
 
 /**
- * About how many parameters a run trains. It reads no data, which `murmur invite` may lack.
+ * Returns about how many parameters a run trains. It reads no data, which `murmur invite` may lack.
  * @param places the folder that the tokenizer's path is relative to, and the file of a model that is a module
  */
 export async function countParameters(
@@ -27,7 +27,7 @@ export async function countParameters(
         }
       : { kind: data.kind, ...imageShape(data) }
   const transformer = transformerOf(model)
-  // Creating the model would load TensorFlow.js into the main thread, at every start.
+  // // Transformers are counted by formula: creating one would load TensorFlow.js into the main thread at every start.
   if (transformer && shape.kind === 'text') {
     const matrices = transformer.kind === 'llama' ? 3 : 2
     const rows = blocksOf(transformer).map(

@@ -14,8 +14,9 @@ import type { SwarmMemberInit } from '../../swarm-member.ts'
 type Place = Pick<RunRole, 'specification' | 'directory' | 'weights' | 'continues'>
 
 /**
- * Gives the trainer the site's pinned expert: that of the checkpoint which it resumes, of `--weights`, or of an earlier round.
- * A site that has none, such as a late joiner, keeps the trainer's new one.
+ * Gives the trainer the site's pinned expert, a second LoRA that only this site trains: that of the checkpoint which it
+ * resumes, of `--weights`, or of an earlier round. A site that has none, such as a late joiner, goes on with the
+ * trainer's new one.
  */
 export async function restoreExpert(
   { expert, layout: { tensors } }: Pick<Trainer, 'expert' | 'layout'>,
@@ -37,15 +38,17 @@ export async function restoreExpert(
   for await (const checkpoint of earlierCheckpoints(place, resumed?.step)) {
     const stored = await readExpert(stateFolderOf(checkpoint), tensors).catch(passOver)
     if (!stored) continue
-    // Another run may have another optimizer, and a new round resets the shared adapter's too.
+    // // Another run's optimizer state is reset: it may have another optimizer, and a new round resets the shared
+    // adapter's too.
     return await expert.write(stored.runId === runId(specification) ? stored : { ...stored, optimizerAge: 0 })
   }
-  // A snapshot names no hosts, and the run that this one continues may have had no experts.
+  // // No expert is expected after a swarm's snapshot, which names no hosts, or from an earlier run, which may have had
+  // none.
   if (resumed?.hosts && resumed.step > 0 && !continues)
     warn(telemetry, 'local-state-missing', "No expert lies beside this site's checkpoints, so it begins a new one")
 }
 
-/** The checkpoints whose expert would suit the model that the site starts from, the best first. */
+/** Yields the checkpoints whose expert would suit the model that the site starts from, the best first. */
 async function* earlierCheckpoints({ specification, directory }: Place, resumedStep = -1): AsyncGenerator<string> {
   const { root, checkpoints } = directory.paths
   for (const { name, step } of await listCheckpoints(checkpoints))

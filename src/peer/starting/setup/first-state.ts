@@ -13,7 +13,7 @@ import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import type { SwarmMemberInit } from '../../swarm-member.ts'
 import type { FirstWeights } from './first-weights.ts'
 
-// With what a peer begins: the checkpoint of its last session, or given weights.
+// // Gives a peer's trainer its first state: the checkpoint of its last session, or given weights.
 
 /** Continues from the newest checkpoint of the run, if there is one. */
 export async function resume(
@@ -28,7 +28,7 @@ export async function resume(
   for (const { message } of found.problems) {
     warn(telemetry, 'checkpoint-damaged', message)
   }
-  // The loop's latest state belongs to the damaged checkpoint.
+  // // The loop's latest state belongs to the damaged checkpoint, so the one beside this checkpoint is loaded.
   if (found.problems.length > 0) await trainer.siteState?.load(resolve(stateFolderOf(found.path)))
   await restoreCheckpoint(trainer, found.state)
   const { step, tokens, othersTokens, hosts, progress } = found.state
@@ -37,7 +37,7 @@ export async function resume(
   return { step, tokens, othersTokens, hosts, ...(progress && { progress }) }
 }
 
-/** A peer may host other experts than before, or another stage. */
+/** Whether the trainer's tensors may differ from its checkpoint's: a peer may host other experts, or another stage. */
 const mayDiffer = ({ layout }: PeerTrainer): boolean =>
   layout.shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
 
@@ -55,7 +55,10 @@ export async function restoreCheckpoint(
   }
 }
 
-/** What the trainer's parameters have in common with those of a checkpoint; the others keep their initial values. */
+/**
+ * Returns the trainer's state with all that it has in common with a checkpoint. Other tensors retain their initial
+ * values.
+ */
 export async function fittedState(
   state: TrainerState & Pick<CheckpointState, 'tensors' | 'hosts'>,
   trainer: PeerTrainer,
@@ -64,7 +67,7 @@ export async function fittedState(
   const initial = await trainer.save()
   const { parameters, optimizer } = initial
   const known = new Set(state.tensors.map(({ name }) => name))
-  // All slices have tensors of the same names.
+  // // All slices have tensors of the same names, so only the hosted shards tell them apart.
   const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
   if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
   copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
@@ -76,9 +79,10 @@ export async function fittedState(
   return { ...state, parameters, optimizer, ...(state.step === 0 && { batches: initial.batches }) }
 }
 
-/** The stage or slice that a peer with these shards hosts. */
+/** Returns the index of the stage or slice that a peer with these shards hosts. */
 const partIn = (shards: readonly string[] = []): number | undefined => partOf(shards[0] ?? '')
 
+/** Gives the trainer the parameters of `--weights`, or only warns if it has resumed from a checkpoint. */
 export async function loadWeights(
   weights: FirstWeights,
   trainer: PeerTrainer,
@@ -97,5 +101,5 @@ export async function loadWeights(
   telemetry.record({ type: 'state', state: 'starting', detail: beginsWithText(weights.path) })
 }
 
-/** Later rounds look for this text in the events, also in those of earlier releases. */
+/** Returns the event text for given weights. Later rounds look for it, also in the events of earlier releases. */
 export const beginsWithText = (path: string): string => `begins with the weights of ${path}`

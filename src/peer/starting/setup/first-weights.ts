@@ -16,11 +16,11 @@ import { openCheckpoint } from '../../../run/checkpoint/open-checkpoint.ts'
 
 /** Parameters to begin with, instead of random ones. */
 export interface FirstWeights {
-  /** Where they are from, for messages. */
+  /** The path that the weights come from, for messages. */
   readonly path: string
   /** Reasons why they may not suit the run. */
   readonly warnings?: readonly string[]
-  /** The site's pinned expert that belongs to them. `read` never gives it, because what that gives will travel. */
+  /** The site's pinned expert that belongs to the weights. `read` never gives it, since what that gives is shared. */
   readonly expert?: StateVector | undefined
   /** Fills `into` with the values of the layout's tensors. @throws MurmurError if they do not fit */
   read(layout: ParameterLayout, into: Float32Array): Promise<void>
@@ -62,7 +62,7 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
 
 const isB = ({ name }: { name: string }): boolean => name.endsWith('.lora_B.weight')
 
-/** Makes up for another LoRA alpha, so that the run begins with the same function. */
+/** Scales the B matrices to make up for another LoRA alpha, so that the run begins with the same function. */
 function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
   return {
     path: weights.path,
@@ -77,7 +77,8 @@ function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
 async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeights> {
   const { settings: values, read } = await describeGguf(path)
   const settings = readFields(createModel.settings, { path, values })
-  // Tensors that depend on the context have other shapes, and each expert starts from the same weights.
+  // // The context is not compared, since tensors that depend on it have other shapes anyway. Nor are experts, which
+  // all start from the same weights.
   const matters = (key: string): boolean =>
     !['context', 'declaredContext'].includes(key) && (key in settings || model.kind === 'llama')
   const key = differingSettings(settings, model).find(matters)

@@ -6,8 +6,9 @@ import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { type OwnData, settleRun } from '../../training/progress/settle-run.ts'
 
 /**
- * The specification with the hashes of the files that this user names in it, which all peers of the run need: models and a tokenizer.
- * @param directory what relative paths are relative to
+ * Returns the specification with the hashes of the files that this user names in it, and that all peers of the run
+ * need: models and a tokenizer.
+ * @param directory the folder that relative paths start from
  * @throws MurmurError see `identifyModels`, `identifyTokenizer`, `requireTokens`
  */
 export async function identifyContents(
@@ -21,7 +22,10 @@ export async function identifyContents(
   return specification
 }
 
-/** The same with all else that names a run and depends on those files. @throws MurmurError see `identifyContents`, `settleRun` */
+/**
+ * Does what `identifyContents` does, and also fills in the settings that depend on those files and on the data.
+ * @throws MurmurError see `identifyContents`, `settleRun`
+ */
 export async function identifyFiles(
   given: RunSpecification,
   directory: string,

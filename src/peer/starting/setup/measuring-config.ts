@@ -4,7 +4,7 @@ import { keptModel } from '../../../run/model-files/kept-model.ts'
 import { openFrozenModels } from '../../../run/model-files/open-frozen-models.ts'
 
 /**
- * The settings of a trainer that only measures a model: what it learned from a teacher, it knows without it.
+ * Returns the settings of a trainer that only evaluates a model, and so needs no teacher for distillation.
  * @throws MurmurError `MODEL_MISSING` without the base of an adapter on this machine
  */
 export async function measuringConfig(role: TrainerRole, machine: TrainerMachine): Promise<TrainerConfig> {

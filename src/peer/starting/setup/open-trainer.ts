@@ -7,7 +7,11 @@ import { partOf } from '../../../core/part-layout.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import { tokenisingReport } from './tokenising-report.ts'
 
-/** A trainer in a thread of its own, which records what it is, and can judge long answers for the report. @throws MurmurError see `workerTrainer` */
+/**
+ * Opens the built-in trainer in a thread of its own, and records its description and warnings. An adapter's trainer
+ * also gets the means to judge long answers for the report.
+ * @throws MurmurError see `workerTrainer`
+ */
 export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, signal: AbortSignal): Promise<Trainer> {
   const trainer = await workerTrainer(config, {
     signal,

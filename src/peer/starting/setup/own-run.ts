@@ -31,14 +31,17 @@ import { type FirstWeights, openFirstWeights } from './first-weights.ts'
 import { identifyFiles } from './identify-files.ts'
 
 export interface OwnRunInit extends FounderInit, RoundRequest, Pick<RunPeerInit, 'privacy' | 'hosts' | 'external'> {
-  /** Weights to begin with, instead of random ones: opened, or their path. That of a kept round begins the next round there. */
+  /**
+   * The weights to begin with instead of random ones, either already opened or as a path. The path of a stored round
+   * makes the next round begin from its model.
+   */
   weights?: string | FirstWeights
-  /** What the path of the tokenizer is relative to. @default the working directory */
+  /** The folder that the tokenizer's path is relative to. @default the working directory */
   tokenizerFolder?: string | undefined
   mayLackData?: boolean
-  /** No other peer starts the same run by itself. */
+  /** Whether no other peer starts the same run by itself, so that its id may be random. */
   isUnique?: boolean
-  /** The site demands secure aggregation. */
+  /** Whether the site demands secure aggregation. */
   secure?: boolean | undefined
   announcement?: Announcement | undefined
 }
@@ -55,7 +58,10 @@ type OwnRun = Pick<
   | 'averagingWarning'
 > & { router: Uint8Array | undefined; files: SiteData }
 
-/** The run of this user's own specification, in its directory. */
+/**
+ * Prepares the run that this user's own specification describes: completes the specification, decides whether it
+ * resumes a run, continues one or begins a round, and locks the run's directory.
+ */
 export async function openOwnRun(
   given: RunSpecification,
   init: OwnRunInit,
@@ -73,7 +79,7 @@ export async function openOwnRun(
     place,
     signal,
   )
-  // Checked before anything is written.
+  // // The weights are checked before anything is written.
   const kept = typeof init.weights === 'string' ? keptRoundAt(init.directory, init.weights) : undefined
   const path = kept ? undefined : init.weights
   const from = typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept
@@ -95,7 +101,7 @@ export async function openOwnRun(
   const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
   const last = stored.at(-1)
   const isBehind = text !== undefined && number > (last?.round ?? 1)
-  // A run that came to nothing, often by a mistake, binds its successor to nothing.
+  // // A run that came to nothing, often by a mistake, is not in `history`, and so binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   requireMasksKept(local, earlier)
   const start = {
@@ -119,7 +125,7 @@ export async function openOwnRun(
     foreignWeights,
     announced,
   })
-  // Another training than one with the same settings from random weights.
+  // // A first run from given weights gets another id than one with the same settings from random weights.
   const branches = isUnique && weights !== undefined && last === undefined
   const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked
   const { specification, continues, continuedBy, ...placed } =
@@ -151,7 +157,7 @@ export async function openDirectory(path: string, resources: AsyncDisposableStac
   return directory
 }
 
-/** From now on other peers on this machine leave this one its share of the cores. */
+/** Registers this peer, so that other peers on this machine leave it its share of the cores. */
 export async function joinMachine(resources: AsyncDisposableStack): Promise<void> {
   const registration = await registerPeer()
   resources.defer(() => registration?.release())

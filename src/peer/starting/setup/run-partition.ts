@@ -13,14 +13,17 @@ interface PartitionRole {
   directory: RunDirectory
   transport: Transport
   telemetry: Telemetry
-  /** @default negotiated with the other peers */
+  /** The partition of the data to train on. @default negotiated with the other peers */
   partition?: number | undefined
-  /** The stage or slice that it hosts: only the first reads data. */
+  /** The index of the stage or slice that the peer hosts. Only the first reads data. */
   part?: number | undefined
   quorum?: number | undefined
 }
 
-/** The partition of this session: that of the last one, unless the swarm needs another more. Claimed until `resources` are disposed of. */
+/**
+ * Returns the partition of the data that this session trains on: that of the last session, unless the swarm needs
+ * another more. It stays claimed until `resources` are disposed of.
+ */
 export async function claimPartition(
   { specification, directory, partition, part, quorum = 1, ...components }: PartitionRole,
   resources: AsyncDisposableStack,

@@ -76,7 +76,7 @@ export async function startExternal(
   return { trainer, resumed: { ...progress, ...(modelVersion && { progress: { sites: [], modelVersion } }) } }
 }
 
-/** With a router that knows this peer's own text, if that is a cluster of its own. */
+/** Returns the role's experts. With `--own-text`, their router also knows this peer's text as a cluster of its own. */
 async function ownExperts(
   role: TrainerRole,
   machine: TrainerMachine,

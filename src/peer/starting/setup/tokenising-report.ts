@@ -2,9 +2,9 @@ import type { Tokenising } from '../../../compute/data/tokenise.ts'
 import type { Clock } from '../../../core/clock.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 
-/** Milliseconds between two reports. Shorter work gets none. */
+/** The milliseconds between two reports. Shorter work gets none. */
 const EVERY_MS = 1000
-/** Less is done with its first report: the time went into loading the tokenizer. */
+/** A smaller corpus is not reported once it is done: the time went into loading the tokenizer. */
 const LEAST_BYTES = 100_000
 
 /** Records the progress of tokenising a corpus, once a second. */
