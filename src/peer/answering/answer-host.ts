@@ -31,19 +31,22 @@ export interface AnswerHostComponents {
   places: GuestPlaces
 }
 
-/** Milliseconds in which a question must have arrived. */
+/** The milliseconds in which a request must have arrived. */
 const ASKING_MS = 20_000
 
-/** Milliseconds for a part to leave: an asker that reads nothing keeps no place. */
+/** The milliseconds in which one message must be sent, so that an asker that reads nothing loses its place. */
 const SENDING_MS = 20_000
 
-/** Milliseconds for a whole answer: an asker that reads slowly gives its place back at some time. */
+/** The milliseconds for a whole answer, so that an asker that reads slowly gives its place back at some time. */
 const ANSWERING_MS = 1_800_000
 
-/** Questions that a peer, and all peers of a host, may ask in a minute. */
+/** The most requests that one peer, and all peers at one network address, may send in a minute. */
 const MOST_QUESTIONS = { ofPeer: { most: 120, ms: 60_000 }, ofHost: { most: 600, ms: 60_000 } }
 
-/** Lets other peers use this one's model. */
+/**
+ * Serves other peers' inference requests with this peer's model: it generates tokens after their prompts, or scores
+ * (reviews) tokens that they have generated.
+ */
 export class AnswerHost {
   readonly #c: AnswerHostComponents
   readonly #model: Omit<Offer, 'context' | 'free'>
@@ -84,7 +87,7 @@ export class AnswerHost {
     }
   }
 
-  /** Without tokens if there are more than the model's context. */
+  /** Receives a request. Its tokens are left out if it needs more than the model's context. */
   async #receive(channel: Channel, signal: AbortSignal): Promise<{ question: Question; tokens?: number[] }> {
     const question = await questionMessages.receive(channel, ['continue', 'review'], signal)
     const { length } = question
@@ -150,7 +153,7 @@ export class AnswerHost {
   }
 }
 
-/** The same transport, on which nobody asks too often. */
+/** Wraps the transport so that it refuses streams beyond `MOST_QUESTIONS`. */
 function moderate({ transport, clock }: Pick<AnswerHostComponents, 'transport' | 'clock'>): Transport {
   const ofPeer = new Quota(clock, MOST_QUESTIONS.ofPeer)
   const ofHost = new Quota(clock, MOST_QUESTIONS.ofHost)

@@ -5,8 +5,8 @@ import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
 import { modelHash } from '../../run/model-files/converted-folder.ts'
 
 /**
- * Finds a peer that computes some blocks of a model.
- * @param context longest sequence, in tokens
+ * Finds a peer that computes some transformer blocks of a model for this one during inference.
+ * @param context the longest sequence, in tokens
  * @throws MurmurError see `BorrowedBlocks.open`
  */
 export async function borrowBlocks(

@@ -8,15 +8,16 @@ import { layersOf, type ModelStage, type StagedModel } from '../../pretrained/bl
 
 export interface BorrowStagesComponents {
   clock: Clock
-  /** Each lends one stage. They may come in any order, and several may lend the same stage. */
+  /** The peers that each lend one stage. They may come in any order, and several may lend the same stage. */
   lenders: readonly Lender[]
   /** Called when a host begins to compute a stage, also in place of a lost one. */
   onHost(stage: ModelStage, loan: Pick<Loan, 'peer' | 'trained'>): void
 }
 
 /**
- * Finds a host for each stage after the first, and borrows from them until `resources` are disposed of.
- * @param room without a `context`, it is the longest that the model and all hosts take
+ * Lets a site generate with a model that is split into pipeline stages: finds a host to compute each stage after the
+ * first, and borrows from them until `resources` are disposed of.
+ * @param room the sequences to reserve. Without a `context`, it is the longest that the model and all hosts take
  * @throws MurmurError `USAGE` if no host lends a stage; see `BorrowedBlocks.open`
  */
 export async function borrowStages(

@@ -12,13 +12,16 @@ import { sharedChat } from '../../run/adapters/trained-chat.ts'
 import { fetchFile, serveFile } from '../starting/joining/file-protocol.ts'
 import { MOST_TOKENS } from './offer.ts'
 
-/** How a model reads and writes text: all that a peer needs that has no model of its own. */
+/**
+ * A model's tokenizer, chat template and special tokens. They are all that a peer without a model of its own needs to
+ * send requests to a remote one.
+ */
 export type Language = Pick<LanguageModel, 'tokenizer' | 'chat' | 'begins' | 'ends'>
 
 const tokens = z.array(z.int().min(0).max(MOST_TOKENS)).max(64)
 
 const schema = z.object({
-  /** `Tokenizer.id` */
+  /** The tokenizer's `Tokenizer.id`. */
   id: z.string().min(1).max(128),
   tokenizer: z.custom<TokenizerJson>(value => typeof value === 'object' && value !== null),
   chat: z.object({ jinja: z.string(), bos_token: z.string().optional(), eos_token: z.string().optional() }).optional(),
@@ -26,7 +29,7 @@ const schema = z.object({
   ends: tokens,
 })
 
-/** Tells peers that ask how this one's model reads and writes. */
+/** Sends the `Language` of this peer's model to peers that ask. */
 export async function serveLanguage(
   components: { transport: Transport; clock: Clock },
   { tokenizer, chat, begins, ends }: Language,
@@ -36,7 +39,7 @@ export async function serveLanguage(
   await serveFile(components, 'language', Buffer.from(JSON.stringify(content)))
 }
 
-/** @throws MurmurError `MESSAGE_INVALID`; see `fetchFile` */
+/** Fetches the `Language` of a peer's model. @throws MurmurError `MESSAGE_INVALID`; see `fetchFile` */
 export async function fetchLanguage(
   components: { transport: Transport; clock: Clock },
   peer: PeerId,

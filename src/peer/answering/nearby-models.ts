@@ -8,9 +8,9 @@ import { askForOffer, type Offer } from './offer.ts'
 export interface NearbyModel {
   readonly peer: PeerId
   readonly offer: Offer
-  /** Milliseconds of the way there and back. */
+  /** The round-trip time to the peer, in milliseconds. */
   readonly roundTripMs: number
-  /** How this peer reaches it, and where that is recorded: it may be in several meshes. */
+  /** The transport that reaches the model, and the telemetry for its answers. This peer may be in several meshes. */
   readonly asker: Asker
 }
 
@@ -25,16 +25,16 @@ export interface NearbyModelsComponents extends Asker {
   onFound?(model: NearbyModel): void
 }
 
-/** Milliseconds between two questions to a peer that offers a model. */
+/** The milliseconds between two queries of a peer that offers a model. */
 const EVERY_MS = 5000
 
-/** The same for one that offers none: it may have just started, and begins to do so. */
+/** The growing pause between two queries of a peer that offers none. It may have just started, and offer one soon. */
 const PAUSE_MS = { first: 250, longest: 60_000 }
 
-/** Peers that are asked, at most. */
+/** The most peers that are asked. */
 const MOST_PEERS = 64
 
-/** Asks the connected peers regularly which models they offer. */
+/** Asks the connected peers regularly which models they offer for inference. */
 export class NearbyModels {
   readonly #c: NearbyModelsComponents
   readonly #models = new Map<PeerId, NearbyModel>()
@@ -46,7 +46,7 @@ export class NearbyModels {
     this.#c = components
   }
 
-  /** Idempotent. */
+  /** Begins to ask. A second call does nothing. */
   start(): void {
     if (this.#started) return
     this.#started = true
@@ -68,7 +68,7 @@ export class NearbyModels {
     return [...this.#models.values()]
   }
 
-  /** Those for whom there was no room get that of a peer that has left. */
+  /** Follows every connected peer for which there is room, so that one that was left out takes a freed place. */
   #followAll(): void {
     for (const peer of this.#c.transport.connected()) this.#follow(peer)
   }
@@ -89,7 +89,7 @@ export class NearbyModels {
   async #askRegularly(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { clock, transport, telemetry } = this.#c
     for (let pause = PAUSE_MS.first; ; ) {
-      const found = await askForOffer(this.#c, peer, signal).catch(() => undefined)
+      const found = await askForOffer(this.#c, peer, signal).catch(() => undefined) // Most peers offer no model.
       signal.throwIfAborted()
       if (found) this.#learn({ peer, ...found, asker: { transport, telemetry } })
       else this.#models.delete(peer)

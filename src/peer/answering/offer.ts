@@ -8,24 +8,26 @@ import type { PeerId, Transport } from '../../network/transport.ts'
 
 const EMPTY = new Uint8Array()
 
-/** More tokens than any vocabulary has. */
+/** A bound on token ids, which is more than any vocabulary has. */
 export const MOST_TOKENS = 2 ** 24
 
-/** More tokens than any model here reads. The longest answer depends on it. */
+/** A bound on the context, which is more than any model here reads. It also bounds the longest answer. */
 const LONGEST_CONTEXT = 2 ** 20
 
-/** What a peer says of the model with which it answers others. Shown to people, so it has no control characters. */
+/**
+ * What a peer says of the model that it serves to others. The name is shown to people, so it has no control characters.
+ */
 const offer = z.object({
   model: z.string().regex(/^\P{C}{1,128}$/u),
   parameters: z.int().min(1),
-  /** Longest sequence, in tokens. */
+  /** The longest sequence, in tokens. */
   context: z.int().min(1).max(LONGEST_CONTEXT),
   tokens: z.object({ size: z.int().min(1).max(MOST_TOKENS), sha256: z.string().regex(/^[0-9a-f]{64}$/) }),
-  /** Questions that it would take now. */
+  /** The number of requests that the peer would take at present. */
   free: z.int().min(0),
 })
 
-/** An empty question, and the offer. */
+/** The protocol that asks for a peer's offer: an empty message, and the offer in reply. */
 const OFFER_PROTOCOL = declareProtocol({
   id: '/murmuration/offer/1.0.0',
   schemas: { offer },
@@ -36,7 +38,7 @@ const OFFER_PROTOCOL = declareProtocol({
 
 export type Offer = z.infer<typeof offer>
 
-/** Whether the model reads and writes the same tokens. */
+/** Whether the offered model has the same vocabulary. */
 export function hasTokens({ tokens }: Offer, { size, sha256 }: TokenSet): boolean {
   return tokens.sha256 === sha256 && tokens.size === size
 }
@@ -49,7 +51,11 @@ export async function serveOffer(link: { transport: Transport; clock: Clock }, o
   })
 }
 
-/** @returns the offer, and the milliseconds of the way there and back @throws MurmurError `PROTOCOL_MISMATCH` if it offers nothing; see `Transport.open` */
+/**
+ * Asks a peer which model it offers.
+ * @returns the offer, and the round-trip time in milliseconds
+ * @throws MurmurError `PROTOCOL_MISMATCH` if it offers nothing; see `Transport.open`
+ */
 export async function askForOffer(
   { transport, clock }: { transport: Transport; clock: Clock },
   peer: PeerId,

@@ -12,19 +12,20 @@ import { REMEDY } from '../../pretrained/load-model.ts'
 import { modelHash } from '../../run/model-files/converted-folder.ts'
 
 export interface LentBlocksInit {
-  /** @default the second half */
+  /** The layers to lend. @default the second half */
   layers?: BlockRange | undefined
   weights: WeightFormat
-  /** @default 1 */
+  /** The number of threads that compute them. @default 1 */
   threads?: DecoderInit['threads']
-  /** Of all borrowers together. */
+  /** The most sequences of all borrowers together. */
   sequences: number
-  /** Longest sequence, in tokens. @default the model's */
+  /** The longest sequence, in tokens. @default the model's */
   context?: number | undefined
 }
 
 /**
- * Opens some layers of a model to lend them. Their parameters alone are read.
+ * Opens some layers of a model to lend them, which is to compute them for other machines during inference. Only their
+ * parameters are read.
  * @throws MurmurError `USAGE` for layers that cannot be lent, or more memory than is free; see `requireDivisible`
  */
 export async function openLentBlocks(
@@ -43,7 +44,7 @@ export async function openLentBlocks(
   return { offer: { model, ...range, width: network.width, sequences, context }, blocks }
 }
 
-/** The first layer stays where the text is: its input are the tokens themselves. */
+/** Checks the range to lend. The first layer stays with the borrower, since its input would reveal the tokens. */
 function lendable(layers: BlockRange | undefined, all: number): BlockRange {
   const half = Math.ceil(all / 2)
   const { first, count } = layers ?? { first: half, count: all - half }

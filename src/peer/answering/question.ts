@@ -5,18 +5,18 @@ import { messages } from '../../network/messages.ts'
 import type { Channel } from '../../network/transport.ts'
 import { MOST_TOKENS } from './offer.ts'
 
-/** Milliseconds after which a host that has nothing yet sends an empty part. */
+/** The milliseconds after which a host that has no new token sends an empty chunk, to show that it is alive. */
 export const SIGN_OF_LIFE_MS = 1000
 
-/** Tokens in one part, at most. */
+/** The most tokens in one chunk of an answer. */
 export const MOST_IN_PART = 256
 
 const MOST_ALTERNATIVES = 32
 
 const token = z.int().min(0).max(MOST_TOKENS)
-/** Of a sequence, which follows as numbers of four bytes. */
+/** The length of a sequence, whose tokens follow as numbers of four bytes. */
 const length = z.int().min(1).max(MOST_TOKENS)
-/** Rounding may make a certain token a little more than certain. */
+/** Rounding may lift the log-probability of a certain token a little above 0. */
 const logProbability = z.number().max(0.01)
 const probable = z.object({ token, logProbability })
 
@@ -54,12 +54,13 @@ const reviewed = z.object({
 const end = z.object({ type: z.literal('end') })
 
 /**
- * The messages by which a peer lets the model of another one continue or review tokens. One stream, in this order (bulk in brackets):
+ * The messages by which a peer asks another one's model to generate after some tokens (`continue`), or to score them
+ * (`review`). One stream, in this order (bulk in brackets):
  *
  *     asker      continue [tokens] | review [tokens]
  *     host                             refused | (generated | reviewed)*  end
  *
- * While it computes, the host sends an empty part now and then. Whoever leaves resets the stream.
+ * While it computes, the host sends an empty chunk now and then. Whoever leaves resets the stream.
  */
 export const ANSWER_PROTOCOL = declareProtocol({
   id: '/murmuration/answer/1.0.0',
@@ -80,7 +81,7 @@ export async function sendTokens(channel: Channel, tokens: readonly number[], si
   await channel.sendBulk([new Uint8Array(Uint32Array.from(tokens).buffer)], signal)
 }
 
-/** @throws MurmurError `MESSAGE_INVALID` for a token that is not in the vocabulary */
+/** Receives a sequence of tokens. @throws MurmurError `MESSAGE_INVALID` for one that is not in the vocabulary */
 export async function receiveTokens(
   channel: Channel,
   { length, vocabulary }: { length: number; vocabulary: number },

@@ -18,25 +18,25 @@ export interface RemoteAnswerInit {
   host: NearbyModel
   question: Question
   tokens: readonly number[]
-  /** Milliseconds that the host took for a token before. @default unknown */
+  /** The milliseconds that the host took for a token in earlier answers. @default unknown */
   msPerToken: number | undefined
 }
 
-/** Milliseconds for a question to arrive, beside the way there and back. */
+/** The milliseconds in which a request must be sent, beside the round trips. */
 const ASKING_MS = 10_000
 
 /** How many round trips, and signs of life, may fail to come before a host counts as gone. */
 const MISSED = 8
 
 /**
- * Milliseconds in which all tokens up to one must have come: some in any case, and for each token, those of the question included, several
- * times what the host took before.
+ * The time by which each token must have come: `ms`, plus `factor` times the host's earlier time for every token so
+ * far, those of the request included. `unknownMs` stands in for a host that has not been timed.
  */
 const ALLOWED = { ms: 20_000, factor: 8, unknownMs: 250 }
 
 /**
- * What a host makes of a question, part by part, on a stream of its own. A host that sends more than was asked for, too slowly or nothing
- * at all fails.
+ * Sends an inference request to a host on a stream of its own, and yields the answer chunk by chunk. A host fails if it
+ * sends more than was asked for, too slowly, or nothing at all.
  * @throws MurmurError `BUSY`, `TIMED_OUT`, `MESSAGE_INVALID`, `CHANNEL_BROKEN`; see `Transport.open`
  */
 export async function* remoteAnswer(
@@ -64,7 +64,7 @@ export async function* remoteAnswer(
         answerMessages.receive(channel, [expected, 'refused', 'end'], inner),
       ).catch(error => {
         if (received < most || signal.aborted) throw error
-        return { type: 'end' } as const // it failed when it had said everything
+        return { type: 'end' } as const // All tokens have come, so a failure after them does no harm.
       })
       if (part.type === 'refused') throw refusal(host, part)
       if (part.type === 'end') {
@@ -77,11 +77,11 @@ export async function* remoteAnswer(
       requireTokens(host, part)
       const since = clock.now()
       if (part.tokens.length > 0) yield part
-      begun += clock.now() - since // who reads slowly does not make the host late
+      begun += clock.now() - since // The time that the caller takes does not count against the host.
     }
   } finally {
     if (ended) channel.close().catch(error => channel.abort(error))
-    else channel.abort(new Error('The answer is no longer needed')) // its place there is free again
+    else channel.abort(new Error('The answer is no longer needed')) // This frees its place at the host.
   }
 }
 
@@ -108,7 +108,7 @@ function refusal({ peer }: NearbyModel, { reason, retryAfter }: Refusal): Murmur
   return new MurmurError({ code: 'BUSY', message, details: { peer, retryAfter } })
 }
 
-/** The schema bounds numbers, but does not know the vocabulary. */
+/** Checks that all tokens are in the host's vocabulary, which the schema does not know. */
 function requireTokens({ peer, offer }: NearbyModel, part: Part): void {
   const tokens = part.type === 'reviewed' ? part.tokens.map(({ best }) => best) : part.tokens.flatMap(tokensOf)
   const { size } = offer.tokens

@@ -8,7 +8,7 @@ import type {
 } from '../../compute/generate/token-generator.ts'
 import { MurmurError } from '../../core/errors.ts'
 
-/** Generates with the models of other peers alone. */
+/** The generator of a server without a model of its own: it passes every request to other peers' models. */
 export class RemoteGenerator implements TokenGenerator {
   readonly #models: LargerModels
   #context = 0
@@ -22,7 +22,10 @@ export class RemoteGenerator implements TokenGenerator {
     return this.#isOpen
   }
 
-  /** While no model is in reach, that of the last ones: a question then fails for the right reason. */
+  /**
+   * The longest context of the models in reach. While there is none, it stays that of the last ones, so that a request
+   * fails for the right reason.
+   */
   get context(): number {
     this.#context = this.#models.context || this.#context
     return this.#context
@@ -42,7 +45,7 @@ export class RemoteGenerator implements TokenGenerator {
   }
 
   forget(): void {
-    // Nothing is kept here.
+    // // There is no local cache to clear.
   }
 
   async close(): Promise<void> {

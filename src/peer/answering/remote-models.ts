@@ -19,25 +19,28 @@ export interface RemoteModelsComponents {
 }
 
 export interface RemoteModelsInit {
-  /** Those that travel. */
+  /** The vocabulary of the tokens that are sent. Only models with the same one are asked. */
   tokens: TokenSet
-  /** Only models with more parameters are asked. */
+  /** The size of the local model. Only models with more parameters are asked. */
   parameters: number
 }
 
-/** Tokens of an answer by which hosts are compared: how long it gets is not known before. */
+/** The length of answer, in tokens, by which hosts are compared, since the true one is not known beforehand. */
 const COMPARED_TOKENS = 100
 
 /** Milliseconds for which a busy host that names no time is not asked. */
 const BUSY_MS = 2000
 
-/** Larger models that other peers offer. The one is asked first that will probably have answered first. */
+/**
+ * Sends inference requests to the larger models that other peers offer. The host that will probably answer soonest is
+ * asked first, and another takes over if it fails.
+ */
 export class RemoteModels implements LargerModels {
   readonly #c: RemoteModelsComponents
   readonly #init: RemoteModelsInit
   readonly #reputation: Reputation
   readonly #pace = new TokenLatency()
-  /** Until when a host has no room. */
+  /** The time until which each busy host is not asked. */
   readonly #busy = new Map<PeerId, number>()
 
   constructor(components: RemoteModelsComponents, init: RemoteModelsInit) {
@@ -61,7 +64,7 @@ export class RemoteModels implements LargerModels {
     throw new Error('Expected a review or a failure') // `atHosts` ends with one or the other
   }
 
-  /** Hosts answer, the best one first, until one has not failed. */
+  /** Yields the answer of one host after the other, the best first, until one ends without failing. */
   async *#atHosts<T>(
     length: number,
     answer: (host: NearbyModel) => AsyncIterable<T>,
@@ -71,7 +74,7 @@ export class RemoteModels implements LargerModels {
     let failure: Error | undefined
     for (;;) {
       signal.throwIfAborted()
-      // Those that failed lately are asked only where another one failed now.
+      // // Hosts that failed lately are asked only after another has failed at this request.
       const host = this.#best(this.#reliable(), length, tried) ?? (failure && this.#best(this.#larger(), length, tried))
       if (!host) throw failure ?? this.#nobody(length)
       tried.add(host.peer)
@@ -85,7 +88,10 @@ export class RemoteModels implements LargerModels {
     }
   }
 
-  /** @param tokens so far: those that come are added, and another host goes on from there */
+  /**
+   * Generates at one host.
+   * @param tokens the sequence so far. New tokens are appended, so that another host can go on from there
+   */
   async *#continue(
     host: NearbyModel,
     { prompt, count, seed, ends = [], alternatives = 0, temperature, topK, topP }: GenerationInit,
@@ -148,7 +154,7 @@ export class RemoteModels implements LargerModels {
       this.#reputation.delivered(peer)
       if (question.type === 'continue') this.#pace.measured(peer, answered - 1, clock.now() - firstAt)
     } catch (error) {
-      // An asker whose patience is over did not leave: the host was too slow for it, and would be the first again.
+      // // An asker that timed out has not left. The host was too slow, and unless that counts, would be first again.
       const hasLeft = signal.aborted && !isErrorCode(signal.reason, 'TIMED_OUT')
       outcome = hasLeft ? 'cancelled' : isErrorCode(error, 'BUSY') ? 'busy' : failureOf(error)
       if (isErrorCode(error, 'BUSY')) this.#avoidWhileBusy(peer, error)
@@ -167,18 +173,18 @@ export class RemoteModels implements LargerModels {
     this.#busy.set(peer, now + (typeof retryAfter === 'number' ? 1000 * retryAfter : BUSY_MS))
   }
 
-  /** Larger models with the same tokens. */
+  /** Returns the larger models that have the same vocabulary. */
   #larger(): NearbyModel[] {
     const { tokens, parameters } = this.#init
     return this.#c.nearby.all().filter(({ offer }) => hasTokens(offer, tokens) && offer.parameters > parameters)
   }
 
-  /** But for those of peers that failed lately. */
+  /** Returns the larger models, without those of peers that failed lately. */
   #reliable(): NearbyModel[] {
     return this.#larger().filter(({ peer }) => !this.#reputation.isResting(peer))
   }
 
-  /** The host that will probably have answered first; those with a free place go first. */
+  /** Returns the host that will probably answer soonest. Those with a free place go first. */
   #best(models: readonly NearbyModel[], length: number, tried: ReadonlySet<PeerId>): NearbyModel | undefined {
     const now = this.#c.clock.now()
     const ready = models.filter(
@@ -189,7 +195,7 @@ export class RemoteModels implements LargerModels {
     return ready.toSorted((one, other) => rank(one) - rank(other))[0]
   }
 
-  /** Why there is no host at all. */
+  /** Returns the error that explains why no host can be asked. */
   #nobody(length: number): MurmurError {
     const now = this.#c.clock.now()
     const busy = this.#reliable().filter(({ offer }) => offer.context >= length)

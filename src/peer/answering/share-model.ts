@@ -5,7 +5,7 @@ import { AnswerHost, type AnswerHostComponents } from './answer-host.ts'
 import { answeringGroup } from './answering-group.ts'
 import { type Language, serveLanguage } from './language.ts'
 
-/** A model with all that another peer needs to ask it. */
+/** A model with all that another peer needs to send it requests. */
 export interface SharedModel extends Language {
   name: string
   parameters: number
@@ -14,7 +14,7 @@ export interface SharedModel extends Language {
 
 export type SharingComponents = Omit<AnswerHostComponents, 'generator'>
 
-/** Lets other peers use a model. */
+/** Lets other peers send inference requests to a model, and fetch its tokenizer and chat template. */
 export async function shareModel(components: SharingComponents, model: SharedModel): Promise<void> {
   const { name, parameters, tokenizer, generator } = model
   await serveLanguage(components, model)
@@ -22,7 +22,7 @@ export async function shareModel(components: SharingComponents, model: SharedMod
   await new AnswerHost({ ...components, generator }, offer).start()
 }
 
-/** The same at a peer that trains: those that ask are members of its run. */
+/** Shares a model as `shareModel` does, at a peer that trains. Those that ask are members of its run. */
 export async function shareTrained(components: SharingComponents, model: SharedModel, run: string): Promise<void> {
   await shareModel(components, model)
   // Peers with a topic in common are introduced to each other.

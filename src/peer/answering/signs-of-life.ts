@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 
-/** The same items, and `undefined` whenever none came for some time. */
+/** Yields the source's items, and `undefined` whenever none has come for `ms`, so that a sender can show life. */
 export async function* withSignsOfLife<T>(
   source: AsyncIterable<T>,
   clock: Pick<Clock, 'sleep'>,
@@ -27,7 +27,7 @@ async function settles(promise: Promise<unknown>, clock: Pick<Clock, 'sleep'>, m
   try {
     return (await Promise.race(both)) !== TOO_LATE
   } catch {
-    return true // who awaits the promise hears of it
+    return true // Whoever awaits the promise gets the error.
   } finally {
     settled.abort(TOO_LATE)
   }

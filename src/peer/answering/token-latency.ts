@@ -1,21 +1,21 @@
 import { remember } from '../../core/remember.ts'
 
-/** Weight of the newest answer. */
+/** The weight of the newest answer in the moving average. */
 const NEWEST = 0.3
 
-/** Peers remembered, at most. */
+/** The most peers that are remembered. */
 const MOST_PEERS = 1024
 
-/** Milliseconds from one token of an answer to the next, by peer. */
+/** A moving average, for each peer, of the milliseconds from one token of its answers to the next. */
 export class TokenLatency {
   readonly #ms = new Map<string, number>()
 
-  /** Undefined before the first answer of more than a token. */
+  /** Returns a peer's milliseconds a token; undefined before its first answer of more than one token. */
   of(peer: string): number | undefined {
     return this.#ms.get(peer)
   }
 
-  /** Tokens came, after the first one, in so many milliseconds. */
+  /** Records that this many tokens followed an answer's first one within `ms`. */
   measured(peer: string, tokens: number, ms: number): void {
     if (tokens === 0) return
     const before = this.#ms.get(peer) ?? ms / tokens
