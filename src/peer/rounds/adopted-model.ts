@@ -35,10 +35,11 @@ import type { Announcer } from './announcer.ts'
 import { archiveRound, copySiteFiles } from './replace-run.ts'
 import { resultOf } from './round-result.ts'
 
-// A site that missed a round fetches its result from any other. Only parameters travel: those whose hash the key has signed, and the
-// result of the announced round, which an organizer that was away needs before it can sign.
+// // An enrolled site that missed a round fetches its result from any other. Only parameters travel: those of the
+// adopted model, whose hash the organizer's key has signed, and the result of the announced round, which an organizer
+// that was away needs before it can sign.
 
-/** Values that are received at a time. */
+/** The number of values that are received at a time. */
 const PAGE = 2 ** 20
 
 const wish = z.object({ credential: z.base64().max(256), parameters: modelHash })
@@ -56,9 +57,9 @@ const ADOPTED_PROTOCOL = declareProtocol({
 type AdoptedModel = NonNullable<Announcement['adopted']>
 
 /**
- * What an announcement says about a finished round.
- * @param until the last round whose own result it replaces
- * @returns undefined for a model that may not travel
+ * Describes a finished round's model for an announcement.
+ * @param until the last round whose own result the model replaces
+ * @returns undefined for a model that may not be sent
  */
 export async function describeAdopted(kept: FinishedRound, until: number): Promise<AdoptedModel | undefined> {
   const { model, parameters } = await resultOf(kept)
@@ -69,7 +70,10 @@ export async function describeAdopted(kept: FinishedRound, until: number): Promi
 
 const moving = (channel: Channel) => progressClock(clock, () => channel.bytesSent + channel.bytesReceived)
 
-/** @param transport the announcer's, as its transfers are audited */
+/**
+ * Sends the adopted model, or the announced round's result, to enrolled sites that ask, one at a time.
+ * @param transport the announcer's transport, wrapped so that its transfers are audited
+ */
 export async function serveAdopted(announcer: Announcer, transport: Transport, paths: RunPaths): Promise<void> {
   const find = async (peer: PeerId, asked: z.output<typeof wish>): Promise<LongSource | undefined> => {
     if (!(await announcer.judge(peer, asked.credential))) return undefined
@@ -103,9 +107,9 @@ async function* bytesOf(parameters: LongSource): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * Makes the announced model the one that the directory offers, and fetches it if the site lacks it. A site that has never trained gets its
- * first model with a round.
- * @returns the round that it has fetched
+ * Makes the announced model the one that the directory offers, and fetches it if the site lacks it. A site that has
+ * never trained fetches nothing: it gets its first model by joining a round.
+ * @returns the number of the round that was fetched, if one was
  */
 export async function takeAdopted(
   announcer: Announcer,
@@ -121,7 +125,10 @@ export async function takeAdopted(
   return round
 }
 
-/** Fetches a finished round from any site, and keeps it below `rounds/`. @returns its number; undefined if no site has sent it */
+/**
+ * Fetches a finished round from any site, and stores it below `rounds/`.
+ * @returns the round's number; undefined if no site has sent it
+ */
 export async function fetchModel(
   announcer: Announcer,
   paths: RunPaths,
@@ -157,7 +164,7 @@ async function fetchRound(announcer: Announcer, init: FetchInit, signal: AbortSi
   const { tensors, batches, parameters: earlier } = await readPagedCheckpoint(like.checkpoint!, { runId: like.run })
   const parameters = scratchVector(paths.root, earlier.length)
   try {
-    const isWhole = await receive(announcer, init, parameters, signal).catch(() => false)
+    const isWhole = await receive(announcer, init, parameters, signal).catch(() => false) // The next site is asked.
     signal.throwIfAborted()
     if (!isWhole || (await hashLong(parameters, clock)) !== adopted.parameters) return undefined
     const run = runId(specification)

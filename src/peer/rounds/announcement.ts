@@ -11,30 +11,31 @@ import { adoptedSchema } from '../../run/checkpoint/kept-rounds.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
 
-// The newest announcement says all that a site needs, so one that missed some skips them.
+// // An announcement is the organizer's signed message to the enrolled sites: which round is open, which model is
+// current, and who is removed. The newest one says all that a site needs, so a site that missed some skips them.
 
-/** Two specifications and a full list of revocations. */
+/** The most bytes of an announcement: enough for two specifications and a full list of revocations. */
 export const MOST_ANNOUNCED_BYTES = 512 * 1024
 
 const announcementSchema = z.object({
-  /** Higher ones replace lower ones, so an old announcement cannot be replayed. */
+  /** The announcement's number. Higher ones replace lower ones, so an old announcement cannot be replayed. */
   sequence: z.int().min(1),
   round: z
     .object({
       number: z.int().min(1),
       run: z.string().regex(/^[0-9a-f]{32}$/),
-      /** Canonical. */
+      /** The round's specification, in canonical form. */
       specification: z.string(),
-      /** Holds the specification in the signed text: see `UPGRADE_NOTICE`. */
+      /** The field that holds the specification in the signed text: see `UPGRADE_NOTICE`. */
       settings: z.string().optional(),
       addresses: z.array(z.string()).max(MAX_ADDRESSES),
-      /** Milliseconds since the Unix epoch, until which sites get a ticket. */
+      /** The time until which sites get a ticket, in milliseconds since the Unix epoch. */
       deadline: z.number().min(0).max(8e15),
-      /** Fewer sites do not begin, and a model of fewer is not signed. */
+      /** The least number of sites. Fewer do not begin the round, and a model of fewer is not signed. */
       minimum: z.int().min(1),
-      /** It has finished, or was called off. */
+      /** Whether the round has finished, or was called off. */
       isOver: z.boolean(),
-      /** Sites have trained it to its end, so it cannot be resumed. */
+      /** Whether sites have trained the round to its end, so that it cannot be resumed. */
       isFinished: z.boolean().optional(),
     })
     .optional(),
@@ -42,7 +43,7 @@ const announcementSchema = z.object({
   adopted: adoptedSchema.extend({ specification: z.string(), parameters: modelHash }).optional(),
   /** A first model that too few sites finished. The next round starts from it, for lack of another. */
   unsigned: modelHash.optional(),
-  /** Peers and tickets. */
+  /** The ids of removed peers, and the serials of revoked tickets. */
   removed: z.array(z.string()),
 })
 
@@ -52,7 +53,7 @@ export type AnnouncedRound = NonNullable<Announcement['round']>
 export interface SignedAnnouncement {
   text: string
   signature: string
-  /** Another holder of the key has signed a different one with the same sequence. */
+  /** Whether another holder of the key has signed a different announcement with the same sequence. */
   isDisputed?: boolean | undefined
 }
 
@@ -62,8 +63,9 @@ const fileOf = ({ root }: RunPaths): string => join(root, 'announcement.json')
 const statement = (text: string): string => `murmuration announcement 1\n${text}`
 
 /**
- * Sites of release 0.6.0 report no state, and hand no protection to a script. They would ignore a new protocol version in silence, but
- * with this in the place of a round's specification they exit with "upgrade murmur".
+ * The text that is signed in the place of a round's specification. Sites of release 0.6.0 report no state, and hand no
+ * protection to a script. They would ignore a new protocol version in silence, but this makes them exit with "upgrade
+ * murmur".
  */
 const UPGRADE_NOTICE = '{"version":6}'
 
@@ -75,14 +77,17 @@ function contentOf(text: string): Announcement | undefined {
 
 export type KnownAnnouncement = Announcement & SignedAnnouncement
 
-/** @returns undefined unless the key has signed it */
+/** Returns the content of an announcement, or undefined unless the key has signed it. */
 export function verified(signed: SignedAnnouncement, publicKey: Uint8Array): KnownAnnouncement | undefined {
   const content =
     isSignedBy(publicKey, statement(signed.text), decodeBase64(signed.signature)) && contentOf(signed.text)
   return content ? { ...content, ...signed } : undefined
 }
 
-/** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+/**
+ * Returns the announcement that a directory has stored, if any.
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
+ */
 export async function readAnnouncement(paths: RunPaths): Promise<KnownAnnouncement | undefined> {
   const signed = await readStored('announcement', fileOf(paths), stored)
   const content = signed && contentOf(signed.text)
@@ -93,7 +98,10 @@ export function saveAnnouncement(paths: RunPaths, { text, signature, isDisputed 
   return writeStored('announcement', fileOf(paths), { text, signature, isDisputed })
 }
 
-/** Signs the next announcement: the last one with these changes, and with all whom this directory knows to be removed. */
+/**
+ * Signs and stores the next announcement: the last one with these changes, and with all whom this directory knows to be
+ * removed.
+ */
 export async function announce(
   paths: RunPaths,
   key: SigningKey,

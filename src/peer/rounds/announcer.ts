@@ -38,15 +38,19 @@ import { hasDeparted, noteEnrolledSite, readEnrolledSites, readMetSites, readRem
 import { type Enrolment, readAdmission, saveAdmission } from './enrolment.ts'
 import { MOST_NAMED_SITES, type SiteResult, type SiteState, siteResult, siteState } from './site-state.ts'
 
-/** Milliseconds: between two looks, after which a site is asked again, and the longest pause between two dials. */
+/**
+ * The milliseconds between two looks at the directory and the connections, after which a site is asked again, and of
+ * the longest pause between two dials.
+ */
 const MS = { look: 500, again: 60_000, redial: 30_000 }
 
-/** Sites that are dialled, at two addresses each. The others hear it from these. */
+/** The most sites that are dialled, at two addresses each. The others hear the announcement from these. */
 const MOST_DIALLED = 32
 
+/** What a site says about itself with each question and answer. */
 const card = z.object({
   credential: z.base64().max(256),
-  /** Absent from a command that only visits. */
+  /** The site's name. Absent from a command that only visits. */
   name: z.string().regex(PEER_NAME).optional(),
   address: z.string().max(512).optional(),
   relayed: z.string().max(512).optional(),
@@ -54,13 +58,13 @@ const card = z.object({
   finished: siteResult.optional(),
   /** Sites that have left, perhaps this one. The organizer is rarely there when one leaves, so the others pass it on. */
   departures: z.array(departure).max(MOST_NAMED_SITES).optional(),
-  /** Of its announcement. */
+  /** The sequence number of the site's announcement, whose signature follows. */
   sequence: z.int().min(0),
   signature: z.base64().max(88).optional(),
 })
 const question = card.extend({ wantsTicket: z.string().max(32).optional() })
 const answer = z.union([
-  /** The key's signature, if its holder answers: any other member could lie. */
+  /** A refusal. It carries the key's signature if a holder of the key answers, since any other member could lie. */
   z.object({ refused: z.base64().max(88) }),
   card.extend({ bytes: z.int().min(1).max(MOST_ANNOUNCED_BYTES).optional(), ticket: z.string().max(256).optional() }),
 ])
@@ -81,17 +85,18 @@ const removal = (peer: PeerId): string => `murmuration removed 1\n${peer}`
 export interface AnnouncerInit {
   paths: RunPaths
   enrolment: Enrolment
-  /** Undefined for a command that only visits: it is not listed as a site, and takes no ticket. */
+  /** The site's name. Undefined for a command that only visits: it is not listed as a site, and takes no ticket. */
   name?: string | undefined
-  /** Asked twice a second. @default ready */
+  /** Returns the site's state. It is asked twice a second. @default ready */
   state?(): SiteState
   finished?: SiteResult | undefined
 }
 
 /**
- * Passes the newest announcement among the enrolled sites, while they wait and while they train. With each question and answer goes a card,
- * which says who the site is and whether it can train. A site asks again as soon as its own card changes. What it hears is stored in the run
- * directory, which other commands read and change meanwhile.
+ * Passes the organizer's newest announcement among the enrolled sites (`join --stay`), while they wait for a round and
+ * while they train. With each question and answer goes a card, which says who the site is and whether it can train. A
+ * site asks again as soon as its own card changes. What it hears is stored in the run directory, which other commands
+ * read and change meanwhile.
  */
 export class Announcer implements AsyncDisposable {
   /** Set once a holder of the key has said that this site is removed, or has taken note that it left. */
@@ -113,7 +118,10 @@ export class Announcer implements AsyncDisposable {
   readonly #busy = new Map<string, Promise<void>>()
   #running: Promise<void> = Promise.resolve()
 
-  /** @param transport without the guard of a run @throws MurmurError `NOT_ADMITTED` if the ticket is expired or another peer's */
+  /**
+   * @param transport a transport without the guard of a run
+   * @throws MurmurError `NOT_ADMITTED` if the ticket is expired or another peer's
+   */
   constructor({ transport, clock }: { transport: Transport; clock: Clock }, init: AnnouncerInit) {
     const ticket = init.enrolment.ticketOf(transport.id)
     requireUsable(ticket, transport.id, clock.date())
@@ -138,7 +146,7 @@ export class Announcer implements AsyncDisposable {
     this.#running = (async () => {
       while (!signal.aborted) {
         await this.#look().catch(discard('looking for announcements')) // whoever uses the files reports their damage
-        await this.#clock.sleep(MS.look, signal).catch(() => {})
+        await this.#clock.sleep(MS.look, signal).catch(() => {}) // It rejects only on disposal, which ends the loop.
       }
     })()
   }
@@ -154,7 +162,10 @@ export class Announcer implements AsyncDisposable {
     await withDeadline(this.#clock, ms, 'hearing the sites', signal, all).catch(() => signal.throwIfAborted())
   }
 
-  /** Waits until the sites that were met have this directory's announcement, or the time is over. @returns how many have it */
+  /**
+   * Waits until the sites that were met have this directory's announcement, or the time is over.
+   * @returns how many sites have it
+   */
   async tell(ms: number, signal: AbortSignal): Promise<number> {
     const { signature } = (await readAnnouncement(this.#init.paths)) ?? {}
     const enrolled = new Set((await readEnrolledSites(this.#init.paths)).map(({ peer }) => peer))
@@ -173,17 +184,20 @@ export class Announcer implements AsyncDisposable {
     return this.#shown.has(peer)
   }
 
-  /** The sites that have shown their card to this process. */
+  /** Returns the sites that have shown their card to this process. */
   heard(): PeerId[] {
     return [...this.#shown.keys()]
   }
 
-  /** Those that are connected. */
+  /** Returns the connected peers that have shown themselves to be enrolled sites. */
   sites(): PeerId[] {
     return this.transport.connected().filter(peer => this.knows(peer))
   }
 
-  /** @returns the serial of the peer's ticket; undefined if it has no valid one, and null if it is removed or has left */
+  /**
+   * Checks a peer's credential.
+   * @returns the serial of its ticket; undefined if it has no valid one, and null if it is removed or has left
+   */
   async judge(peer: PeerId, credential: string): Promise<string | null | undefined> {
     const { paths, enrolment } = this.#init
     const ticket = checkCredential(
@@ -204,12 +218,14 @@ export class Announcer implements AsyncDisposable {
     await this.#writing.run(async () => {})
   }
 
+  /** Dials the known sites that are not connected, and asks each connected peer that is due. */
   async #look(): Promise<void> {
     const { paths, enrolment } = this.#init
     const own = await readAnnouncement(paths)
     const now = this.#clock.now()
     const connected = this.transport.connected()
-    // A peer's addresses are tried in turn, and a firewall may let a dial of the direct one hang.
+    // // Both addresses are dialled separately. One dial would try them in turn, and a firewall may let that of the
+    // direct one hang.
     const known = (await readEnrolledSites(paths)).flatMap(({ relayed, address }) =>
       [relayed ?? [], address ?? []].flat(),
     )
@@ -236,7 +252,10 @@ export class Announcer implements AsyncDisposable {
     }
   }
 
-  /** In the background. Sites are often away, and not every peer is one, so failures are no news. */
+  /**
+   * Runs a task in the background, unless one for the same subject is running. Failures are ignored, since sites are
+   * often away, and not every peer is one.
+   */
   #once(subject: string, task: (signal: AbortSignal) => Promise<unknown>): void {
     if (this.#busy.has(subject)) return
     const done = (): void => void this.#busy.delete(subject)
@@ -246,7 +265,10 @@ export class Announcer implements AsyncDisposable {
     )
   }
 
-  /** A site with a full disk must go on answering, to say so. @param write resolves with false if it had nothing to write */
+  /**
+   * Writes to the directory, and notes a failure as `fault`: a site with a full disk must go on answering, to say so.
+   * @param write resolves with false if it had nothing to write
+   */
   async #store(write: () => Promise<unknown>): Promise<void> {
     try {
       if ((await this.#writing.run(write)) !== false) this.fault = undefined
@@ -288,7 +310,7 @@ export class Announcer implements AsyncDisposable {
     return this.fault ? { kind: 'failed', code: this.fault.code } : (state?.() ?? { kind: 'ready' })
   }
 
-  /** @returns see `judge` */
+  /** Checks and stores another site's card. @returns the same as `judge` */
   async #meet(peer: PeerId, theirs: Card): Promise<string | null | undefined> {
     const { credential, name, signature, state = { kind: 'outdated' }, finished, departures = [] } = theirs
     const serial = await this.judge(peer, credential)

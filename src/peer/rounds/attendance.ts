@@ -6,10 +6,13 @@ import type { PeerId } from '../../network/transport.ts'
 import type { EnrolledSite } from './enrolled-sites.ts'
 import { stateText } from './site-state.ts'
 
-/** A running site dials the organizer at least twice a minute. */
+/**
+ * The time after which a site that was not heard counts as silent. A running site dials the organizer at least twice a
+ * minute.
+ */
 const SILENCE_MS = 120_000
 
-/** A site with such a failure will probably succeed at its next attempt. */
+/** The error codes after which a site will probably succeed at its next attempt. */
 const PASSING: readonly string[] = [
   'PEER_UNREACHABLE',
   'STATE_UNAVAILABLE',
@@ -21,10 +24,13 @@ const PASSING: readonly string[] = [
 export interface AttendanceInit {
   /** The sequence number of the round's announcement. A failure in an earlier round says nothing about this one. */
   sequence: number
-  /** `--wait-for`; 1 stands for all enrolled sites. */
+  /** The value of `--wait-for`, where 1 stands for all enrolled sites. */
   waitFor: number
   minSites: number
-  /** Every site refuses another base at first, so such a round must give their operators time. */
+  /**
+   * Whether refusing sites are awaited. Every site refuses another base at first, so such a round must give their
+   * operators time.
+   */
   awaitsConsent: boolean
 }
 
@@ -40,12 +46,12 @@ interface Absence {
  * save that round.
  */
 export class Attendance {
-  /** Sites to wait for, the organizer included. */
+  /** The number of sites to wait for, the organizer included. */
   quorum: number
   readonly #clock: Pick<Clock, 'now'>
   readonly #init: AttendanceInit
   readonly #began: number
-  /** A site is unreachable while its script loads, so having been heard once is enough. */
+  /** The sites that have been heard. Once is enough, since a site is unreachable while its script loads. */
   #heard = new Set<PeerId>()
   readonly #warned = new Map<PeerId, string>()
 

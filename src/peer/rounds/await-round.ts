@@ -18,25 +18,27 @@ import type { Readiness } from './readiness.ts'
 import { isFinishedElsewhere, resultOf } from './round-result.ts'
 import { TransferAudit } from './transfer-audit.ts'
 
-/** Milliseconds between two looks at the directory, and between two attempts to fetch a model. */
+/** The milliseconds between two looks at the directory, and between two attempts to fetch a model. */
 const MS = { look: 500, fetch: 5000 }
 
 export interface AwaitRoundInit extends Pick<MeetInit, 'paths' | 'enrolment' | 'network' | 'name' | 'admission'> {
-  /** See `pruneRounds`. */
+  /** The number of earlier rounds to retain on disk: see `pruneRounds`. */
   keepRounds?: number | undefined
   readiness: Readiness
-  /** May be called again with the same text. */
+  /** Called with a message for the user. It may be called again with the same text. */
   onNews(text: string): void
 }
 
 export interface DueRound extends AnnouncedRound {
-  /** For this site alone. */
+  /** An invitation to the round that admits this site alone. */
   invitation: string
 }
 
 /**
- * Waits among the enrolled sites, without a trainer, until this one can join a round. Meanwhile it keeps the adopted model, and passes it on.
- * @throws MurmurError `NOT_ADMITTED` if the site is removed, or the organizer knows that it has left; `PORT_IN_USE`; the signal's reason
+ * Waits among the enrolled sites, without a trainer, until this one can join a round. Meanwhile it keeps the model that
+ * the organizer has adopted, and passes it on.
+ * @throws MurmurError `NOT_ADMITTED` if the site is removed, or the organizer knows that it has left; `PORT_IN_USE`;
+ * the signal's reason
  */
 export async function awaitRound(init: AwaitRoundInit, signal: AbortSignal): Promise<DueRound> {
   for (;;) {
@@ -46,7 +48,10 @@ export async function awaitRound(init: AwaitRoundInit, signal: AbortSignal): Pro
   }
 }
 
-/** A command that trains in the directory needs the site's identity and port. @returns undefined once one does */
+/**
+ * Waits for a round while no other command trains in the directory, which needs the site's identity and port.
+ * @returns undefined once such a command has locked the directory
+ */
 async function waitWhileFree(init: AwaitRoundInit, outer: AbortSignal): Promise<DueRound | undefined> {
   const { paths } = init
   await using resources = new AsyncDisposableStack()
@@ -62,7 +67,7 @@ async function waitWhileFree(init: AwaitRoundInit, outer: AbortSignal): Promise<
   }
   watch().then(
     () => taken.abort(),
-    () => {},
+    () => {}, // Normally the wait has ended. After any other failure, the wait goes on unwatched.
   )
   const { readiness, onNews } = init
   const report = (error: Error): undefined => void onNews(error.message)
@@ -95,7 +100,8 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
     pruned = sequence
   }
   let judged = ''
-  // After a reboot, nothing starts the organizer's command again before the next week.
+  // // A waiting organizer ends its own open round, because after a reboot nothing starts its command again before the
+  // next week.
   const endOwnRound = async ({ addresses }: AnnouncedRound): Promise<void> => {
     const { key } = enrolment
     if (!key || !addresses[0]?.endsWith(`/${announcer.transport.id}`)) return

@@ -28,19 +28,22 @@ import { requireFirstWeights } from './round-weights.ts'
 
 /** How a founder asks for a round, beside its number. */
 export interface RoundRequest {
-  /** Resumes an unfinished round, or else begins the next one and announces it to the enrolled sites. @default false */
+  /**
+   * Whether to resume an unfinished round, or else begin the next one and announce it to the enrolled sites.
+   * @default false
+   */
   nextRound?: boolean | undefined
-  /** The round's result counts only once it is adopted. @default false */
+  /** Whether the round's result counts only once it is adopted. @default false */
   trial?: boolean | undefined
 }
 
 interface RoundInit extends Pick<DataRecord, 'data' | 'fingerprint'>, RoundRequest {
-  /** Whether no earlier run names these files. It decides where their contents cannot be compared. */
+  /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */
   hasOtherPaths: boolean
   privacy?: PrivacyOptions | undefined
-  /** See `newAttempt`. */
+  /** Whether no other peer starts the same run by itself, so that its id may be random: see `newAttempt`. */
   isUnique: boolean
-  /** The folder of a kept round to start from. @default the directory's current model */
+  /** The folder of a stored round to start from. @default the directory's current model */
   from?: string | undefined
   /** The path of `--weights`, if it is no round of this run. */
   foreignWeights?: string | undefined
@@ -126,14 +129,20 @@ export async function beginRound(
   }
 }
 
-/** A node that kept the discarded round would resume it, apart from those that repeat it. */
+/**
+ * Refuses to resume another attempt at the round than the one asked for. A peer that still has a discarded attempt
+ * would otherwise train apart from those that repeat the round.
+ */
 function requireAttempt({ directory, round, specification }: KeptRound, { origin }: RunSpecification): undefined {
   if (!origin?.attempt || origin.attempt === specification.origin?.attempt) return
   const message = `${directory} holds another attempt at round ${round}: restore its backup from before that round, or pass --round ${round + 1}`
   throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path: directory, round } })
 }
 
-/** A round by its number goes on from an unfinished one, as a user who has interrupted that expects. A timer must not. */
+/**
+ * Returns the round whose model the next one starts from. A round that is asked for by its number goes on from an
+ * unfinished one, as a user who has interrupted that expects. `--round next`, which a timer may run, must not.
+ */
 async function startOf(last: KeptRound, current: KeptRound | undefined, init: RoundInit): Promise<KeptRound> {
   if (init.from === undefined) {
     const goesOn = !init.nextRound && last.checkpoint && !last.model && !last.specification.origin?.trial
@@ -144,6 +153,9 @@ async function startOf(last: KeptRound, current: KeptRound | undefined, init: Ro
   throw new MurmurError({ code: 'USAGE', message: `${init.from} holds no model to begin a round with` })
 }
 
+/**
+ * Whether `--round next` resumes the last round: it is unfinished, not replaced, and has the same settings and start.
+ */
 function resumes(last: KeptRound, asked: RunSpecification, start: KeptRound, init: RoundInit): boolean {
   const { origin } = last.specification
   const { announced } = init
@@ -176,7 +188,8 @@ async function isAskedFor(
   }
   if (asked.round !== undefined) return asked.round !== present
   if (change !== 'edited' || same !== runs.at(-1)) return Boolean(change)
-  // Other sites may still be training: correcting a line must not leave them behind.
+  // // Edited data begins a round only after the last has finished. Other sites may still be training, and correcting a
+  // line must not leave them behind.
   const found = await latestPaged(runPaths(last.directory).checkpoints, { runId: last.run })
   return !found || isFinished(found.state, last.specification)
 }

@@ -10,7 +10,7 @@ import { readAnnouncement } from './announcement.ts'
 import { isEnrolled, readEnrolment } from './enrolment.ts'
 import { readSiteOptions, type SiteOptions, siteOptionsPath, writeSiteOptions } from './site-options.ts'
 
-/** The part of a process's options that its directory has a say in. */
+/** Those options of a process that the options stored in its directory can change. */
 export interface SiteInit
   extends Pick<SiteOptions, 'secure' | 'shareMetrics' | 'moments' | 'privacy' | 'name' | 'region' | 'keepRounds'>,
     Pick<SiteData, 'reading'> {
@@ -20,16 +20,17 @@ export interface SiteInit
   nextRound?: boolean | undefined
   /** Whether the process is `join --stay`. */
   enrols?: boolean
-  /** Options that the operator gives now. They replace the stored ones. */
+  /** The options that the operator gives with this command. They replace the stored ones. */
   chosen?: SiteOptions | undefined
 }
 
-/** The option that reveals least comes first. */
+/** The choices of which optimizer moments to share, the one that reveals least first. */
 const MOMENTS = ['none', 'second', 'both'] as const
 
 /**
- * Applies the options that a directory holds to a process that opens it. A process may protect the site more than they do, but never less.
- * @returns `save` stores the chosen options; call it once they have proved usable
+ * Applies the options that a directory holds to a process that opens it. A process may protect the site more than they
+ * do, but never less.
+ * @returns the resulting options, and `save`, which stores the chosen ones; call it once they have proved usable
  * @throws MurmurError `USAGE` if a user's loop cannot honour them; see `readSiteOptions`
  */
 export async function bindSite<Init extends SiteInit>(
@@ -73,16 +74,20 @@ export async function bindSite<Init extends SiteInit>(
 async function optionsNow(paths: RunPaths, stored: SiteOptions | undefined, init: SiteInit): Promise<SiteOptions> {
   const chosen = defined({ ...init.chosen, privacy: init.chosen?.privacy && checkPrivacy(init.chosen.privacy) })
   const { name, shareMetrics, moments } = stored ?? {}
-  // A site that joins by hand may be on another network each time. Its terms, ledger and data record keep its other protections.
+  // // A site that joins by hand may be on another network each time, so few stored options apply. Its terms, privacy
+  // ledger and data record preserve its other protections.
   if (!isEnrolled(paths) && !init.nextRound && !init.enrols)
     return { ...defined({ name, moments }), ...(shareMetrics === false && { shareMetrics }), ...chosen }
   const held = stored ?? (await formerOptions(paths))
-  // A script's keywords are code, which its site's operator may not have written.
+  // // Stored protections override a script's keywords, which are code that the site's operator may not have written.
   const protections = init.external && !init.enrols && defined({ shareMetrics, moments })
   return { ...held, ...chosen, ...defined({ redaction: merged(chosen.redaction, held.redaction) }), ...protections }
 }
 
-/** Release 0.6.0 stored no options, but its last announcement names the organizer's relay. */
+/**
+ * Returns the options of a directory from release 0.6.0. That stored none, but its last announcement names the
+ * organizer's relay.
+ */
 async function formerOptions(paths: RunPaths): Promise<SiteOptions> {
   const isOrganizer = (await readEnrolment(paths))?.addresses.length === 0
   const bootstrap = (isOrganizer && (await readAnnouncement(paths))?.round?.addresses.flatMap(relaysOf)) || []

@@ -17,7 +17,7 @@ import type { Announcer } from './announcer.ts'
 import { readEnrolledSites } from './enrolled-sites.ts'
 import { isFinishedElsewhere, type Outcome, prevailing, resultOf } from './round-result.ts'
 
-/** A holder of the key, among the enrolled sites. */
+/** An enrolled site that holds the run's key, and so may announce and end rounds. */
 export interface Organizer {
   announcer: Announcer
   paths: RunPaths
@@ -32,7 +32,7 @@ type Occasion = 'trained' | 'waiting' | 'beginning'
 
 export interface RoundEnd {
   isSigned: boolean
-  /** For the user. */
+  /** A message for the user about how the round ended. */
   text: string
 }
 
@@ -108,7 +108,10 @@ function unavailable(problem: string): MurmurError {
   return new MurmurError({ code: 'STATE_UNAVAILABLE', message })
 }
 
-/** The directory's current model as a change to the announcement; none if that model may not travel, or is `unsigned`. */
+/**
+ * Returns the directory's current model as a change to the announcement. The change is empty if that model may not be
+ * sent, or is the `unsigned` one.
+ */
 export async function adoptedOf(
   { root }: RunPaths,
   until: number,

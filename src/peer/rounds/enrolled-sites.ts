@@ -9,19 +9,20 @@ import { MOST_SITES } from '../../run/records/report-schema.ts'
 import { readAnnouncement } from './announcement.ts'
 import { siteResult, siteState } from './site-state.ts'
 
+/** What a directory remembers of another enrolled site, which is one that joins each round by itself. */
 const site = z.object({
   peer: z.string(),
   name: z.string(),
-  /** Of its ticket. */
+  /** The serial of the site's ticket. */
   serial: z.string(),
   address: z.string().optional(),
-  /** Its address through a relay. */
+  /** The site's address through a relay. */
   relayed: z.string().optional(),
   state: siteState.optional(),
   finished: siteResult.optional(),
-  /** Its signature that it has left for good. */
+  /** The site's signed statement that it has left for good. */
   departure: z.string().optional(),
-  /** Milliseconds since the Unix epoch. */
+  /** When the site was last seen, in milliseconds since the Unix epoch. */
   seenAt: z.number(),
 })
 
@@ -31,12 +32,12 @@ const contents = z.object({ sites: z.array(site) })
 
 const fileOf = ({ root }: RunPaths): string => join(root, 'enrolled.json')
 
-/** Peers and tickets that a directory knows to be removed, from its run and from announcements. */
+/** Returns the peers and tickets that a directory knows to be removed, from its run and from announcements. */
 export async function readRemoved(paths: RunPaths): Promise<Set<string>> {
   return new Set([...excludedBy(await readRevocations(paths)), ...((await readAnnouncement(paths))?.removed ?? [])])
 }
 
-/** The other enrolled sites that this one has met, the latest first, with those that have left. */
+/** Returns the other enrolled sites that this one has met, the latest first, including those that have left. */
 export async function readMetSites(paths: RunPaths): Promise<EnrolledSite[]> {
   const { sites = [] } = (await readStored('enrolled', fileOf(paths), contents)) ?? {}
   const removed = sites.length > 0 ? await readRemoved(paths) : undefined
@@ -52,7 +53,7 @@ export const hasDeparted = ({ departure }: EnrolledSite): boolean => departure !
 /** A site that stays connected is written down again after this many milliseconds. */
 export const SEEN_MS = 600_000
 
-/** @returns whether the file had to be written */
+/** Stores what was heard of a site, unless it has left or nothing is new. @returns whether the file was written */
 export async function noteEnrolledSite(paths: RunPaths, seen: EnrolledSite): Promise<boolean> {
   const sites = await readMetSites(paths)
   const known = sites.find(({ peer }) => peer === seen.peer)

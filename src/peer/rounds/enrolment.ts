@@ -11,24 +11,24 @@ import { groupId, readRunKey } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { hasLeft } from '../ending/steering/left-file.ts'
 
-// A site enrols with a ticket for the run's key instead of one run. That admits it to no training: it lets the site hear announcements,
-// and ask a holder of the key for each round's own ticket.
+// // A site enrols (`join --stay`) with a ticket for the run's key instead of for one run. That admits it to no
+// training: it lets the site hear announcements, and ask a holder of the key for each round's own ticket.
 
 const contents = z.object({
-  /** Absent at the organizer, which has the key instead. */
+  /** The standing invitation. Absent at the organizer, which has the key instead. */
   invitation: z.string().optional(),
-  /** For the latest round that the site was admitted to. */
+  /** The ticket for the latest round that the site was admitted to. */
   admission: z.object({ run: z.string(), ticket: z.string() }).optional(),
 })
 
 /** How a directory's site belongs to the rounds of one key. */
 export interface Enrolment {
-  /** What its tickets are signed for, in the place of a run's id. */
+  /** The id that the site's tickets are signed for, in the place of a run's id. */
   group: string
   publicKey: Uint8Array
-  /** Only at a holder of the key. */
+  /** The signing key, if this site holds it. */
   key: SigningKey | undefined
-  /** Of its invitation. */
+  /** The addresses in the site's invitation. */
   addresses: readonly string[]
   ticketOf(peer: PeerId): Ticket
 }
@@ -40,7 +40,7 @@ const write = (paths: RunPaths, content: z.output<typeof contents>): Promise<voi
 
 export const isEnrolled = (paths: RunPaths): boolean => existsSync(fileOf(paths))
 
-/** Held for as long as `join --stay` runs. */
+/** Returns the path of the lock that is held for as long as `join --stay` runs. */
 export const stayLock = ({ lock }: RunPaths): string => `${lock}-stay`
 
 /** Whether an invitation is for all rounds, not for one run. */
@@ -59,7 +59,10 @@ export function enrolmentOf(invitation: Invitation, key?: SigningKey): Enrolment
   }
 }
 
-/** @returns undefined if the site is not enrolled @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
+/**
+ * Returns a directory's enrolment, or undefined if its site is not enrolled.
+ * @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED`
+ */
 export async function readEnrolment(paths: RunPaths): Promise<Enrolment | undefined> {
   const stored = await read(paths)
   if (!stored) return undefined
@@ -72,7 +75,7 @@ export async function readEnrolment(paths: RunPaths): Promise<Enrolment | undefi
 
 /**
  * Enrols a directory's site.
- * @param invitation a standing one; undefined at a holder of the key
+ * @param invitation a standing invitation, which is for all rounds; undefined at a holder of the key
  * @throws MurmurError `RUN_MISMATCH` if it is enrolled under another key
  */
 export async function enrol(paths: RunPaths, invitation?: Invitation): Promise<void> {
@@ -94,7 +97,7 @@ export function requireStaying({ root }: RunPaths, { group }: Enrolment): void {
     throw notAdmitted('This site has left all rounds for good: enrol as a new site, with another --directory')
 }
 
-/** The site's ticket for a round, once a holder of the key has given it one. */
+/** Returns the site's ticket for a round, once a holder of the key has given it one. */
 export async function readAdmission(paths: RunPaths, run: string): Promise<Ticket | undefined> {
   const { admission } = (await read(paths)) ?? {}
   return admission?.run === run ? decodeTicket(admission.ticket, run) : undefined

@@ -21,7 +21,7 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 import { replaceRun } from './replace-run.ts'
 import { keyText, readTerms, requireTerms } from './terms.ts'
 
-/** The ids of the runs that led to this one, the latest first. */
+/** Returns the ids of the runs that led to this one, the latest first. */
 const lineageOf = ({ parent, ancestors = [] }: RunSpecification): string[] => (parent ? [parent, ...ancestors] : [])
 
 interface FollowInit {
@@ -32,9 +32,9 @@ interface FollowInit {
 }
 
 /**
- * Takes a joiner's locked directory from its run to one that continues it, in a later round or with other settings, if the site's terms
- * allow that.
- * @returns undefined if it holds no such run
+ * Takes a joiner's locked directory from its run to one that continues it, in a later round or with other settings, if
+ * the site's terms (the settings that its operator has agreed to) allow that.
+ * @returns undefined if the directory holds no run that `next` continues
  * @throws MurmurError `TERMS_REFUSED`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
  */
 export async function followRun(
@@ -76,7 +76,11 @@ export async function followRun(
   }
 }
 
-/** All begin a round with the founder's model, since this site may have missed the last one's end. But a part may exist only here. */
+/**
+ * Returns the state that the site takes into the next run, if any. All begin a round with the founder's model, since
+ * this site may have missed the last one's end. But a stage, slice or expert may exist only here, and a run that
+ * extends the same round goes on from the site's own state.
+ */
 async function stateToKeep(
   { root }: RunPaths,
   present: KeptRound,
@@ -93,9 +97,10 @@ async function stateToKeep(
 }
 
 /**
- * A joiner's default directory is named after the run that it first joined, but each round has another id.
- * @param fetchRun called only if other such directories exist
- * @returns the one beside `path` that holds this run or one that led to it; else `path`
+ * Finds a joiner's directory from an earlier round. The default directory is named after the run that it first joined,
+ * but each round has another id.
+ * @param fetchRun fetches the run's specification; called only if other such directories exist
+ * @returns the directory beside `path` that holds this run or one that led to it; else `path`
  */
 export async function joinerDirectory(
   path: string,
@@ -105,6 +110,7 @@ export async function joinerDirectory(
   if (!run || !basename(path).startsWith(run) || existsSync(path)) return path
   const host = basename(path).slice(run.length)
   const held = new Map<string, string>()
+  // A folder that is missing or cannot be read holds no run to continue.
   for (const name of await readdir(dirname(path)).catch(() => [])) {
     if (!/^[0-9a-f]{32}/.test(name) || name.slice(run.length) !== host) continue
     const other = join(dirname(path), name)

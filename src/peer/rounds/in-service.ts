@@ -6,13 +6,16 @@ import { modelHash } from '../../run/records/report-schema.ts'
 const contents = z.object({
   /** The model that this site serves. */
   serving: modelHash,
-  /** The directory's current model when that was decided. Only another one is checked again. */
+  /** The directory's current model at the time when `serving` was decided. Only a different one is checked again. */
   considered: modelHash,
   /** The latest models that failed the site's check. */
   failed: z.array(z.object({ model: modelHash, reason: z.string() })),
 })
 
-/** Which model a site has in service. It outlasts the server, so that a restart serves nothing that failed its check. */
+/**
+ * Which round's model a site serves. The record outlasts the server, so that a restart serves nothing that failed its
+ * check.
+ */
 export type Service = z.output<typeof contents>
 
 const MOST_FAILED = 64

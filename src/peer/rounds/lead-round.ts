@@ -16,12 +16,13 @@ import { readEnrolledSites, readRemoved } from './enrolled-sites.ts'
 import { readEnrolment, requireStaying } from './enrolment.ts'
 import { announceRound, catchUp, type MeetInit, tellSites } from './organize.ts'
 
-/** Seconds for which an announced round takes sites. */
+/** The seconds for which an announced round admits sites. */
 const JOINING_S = 1800
 const LOOK_MS = 500
 
 /**
- * In the directory of enrolled sites' rounds, makes sure of the key, and hears what was announced last.
+ * Prepares an enrolled directory for leading a round: makes sure that it has the key, and hears from the sites what was
+ * announced last. Does nothing in a directory that is not enrolled.
  * @returns how the last round has ended, if that was still open
  * @throws MurmurError `USAGE`, `NOT_ADMITTED`; see `endRound`
  */
@@ -95,6 +96,7 @@ export async function leadRound(
       attendance.update(await readEnrolledSites(paths), heard, telemetry)
     }
     clearInterval(looking)
+    // A look that fails to read the directory is repeated at the next tick.
     looking = setInterval(() => void look().catch(() => {}), LOOK_MS)
   }
   try {

@@ -21,16 +21,17 @@ import { readEnrolledSites } from './enrolled-sites.ts'
 import { type Enrolment, readEnrolment } from './enrolment.ts'
 import type { TransferAudit } from './transfer-audit.ts'
 
-// What a holder of the key announces, and when.
+// // The organizer, which holds the run's key, announces rounds and adopted models to the enrolled sites. This file
+// connects it to those sites, and decides what it announces and when.
 
 /**
- * Milliseconds: for the sites to answer a visit, for them to take an announcement while they return from their round, for those that
- * cannot be dialled to call, and between two looks.
+ * The milliseconds for the sites to answer a visit (`hear`), for them to take an announcement while they return from
+ * their round (`tell`), for those that cannot be dialled to call (`call`), and between two looks (`look`).
  */
 const MS = { hear: 10_000, tell: 30_000, call: 45_000, look: 200 }
 
 interface StartInit extends AnnouncerInit {
-  /** @default no model is handed out */
+  /** Records who fetches the adopted model. @default no model is handed out */
   audit?: TransferAudit | undefined
 }
 
@@ -67,7 +68,7 @@ export async function meetSites(init: MeetInit, resources: AsyncDisposableStack)
   return announcer
 }
 
-/** Asks the known sites for their announcement and state, under a passing identity unless one is named. */
+/** Asks the known sites for their announcement and state, under a temporary identity unless one is named. */
 export async function visitSites(
   { identityPath, hearMs = MS.hear, ...init }: AnnouncerInit & { identityPath?: string | undefined; hearMs?: number },
   resources: AsyncDisposableStack,
@@ -83,7 +84,7 @@ export async function visitSites(
   return announcer
 }
 
-/** @throws MurmurError `USAGE` if the site is enrolled without the key */
+/** Returns the organizer's key. @throws MurmurError `USAGE` if the site is enrolled without it */
 function keyOf({ key }: Enrolment, { root, runKey }: RunPaths): SigningKey {
   if (key) return key
   const message = `${root} is enrolled without the organizer's key. To take over, copy the organizer's run.key to ${runKey}`
@@ -91,9 +92,9 @@ function keyOf({ key }: Enrolment, { root, runKey }: RunPaths): SigningKey {
 }
 
 /**
- * The sites may have finished a round without this organizer, and another holder of the key may have led rounds since. This one goes on
- * from those.
- * @returns see `endRound`
+ * Brings an organizer up to date before it leads a round. The sites may have finished a round without it, and another
+ * holder of the key may have led rounds since. It goes on from those.
+ * @returns the same as `endRound`
  */
 export async function catchUp(init: MeetInit, signal: AbortSignal): Promise<RoundEnd | undefined> {
   const { paths, enrolment } = init
@@ -112,13 +113,16 @@ export async function catchUp(init: MeetInit, signal: AbortSignal): Promise<Roun
   return await endRound({ announcer, paths, key }, 'beginning', signal)
 }
 
-/** Opens a round, or calls it off. It may then be announced again, and its result must still count. */
+/**
+ * Opens a round, or calls it off. A round that was called off may be announced again, and its result must still count,
+ * so the adopted model replaces only earlier rounds.
+ */
 export async function announceRound({ paths, key }: Organizer, round: AnnouncedRound): Promise<void> {
   const { unsigned } = (await readAnnouncement(paths)) ?? {}
   await announce(paths, key, { round, ...(await adoptedOf(paths, round.number - 1, unsigned)) })
 }
 
-/** Never rejects: after an interrupt, the sites hear the news with the next round. */
+/** Delivers the latest announcement. Never rejects: after an interrupt, the sites hear it with the next round. */
 export async function tellSites({ announcer }: Organizer, signal: AbortSignal): Promise<void> {
   await announcer.tell(MS.tell, signal).catch(() => {})
 }
@@ -143,13 +147,14 @@ export async function announceNow(
 
 /**
  * Makes a finished round's model the current one, here and at the enrolled sites: the next round starts from it.
- * @returns see `announceNow` @throws MurmurError `USAGE`
+ * @returns the same as `announceNow`
+ * @throws MurmurError `USAGE`
  */
 export async function adoptRound(paths: RunPaths, round: number, signal: AbortSignal): Promise<number | undefined> {
   const { model } = await finishedRound(paths.root, round)
   const changes = async (last: Announcement | undefined) => {
     const present = (await readRound(paths.root))!
-    // A round that is still under way replaces it when it finishes.
+    // // The result of a round that is still under way replaces the adopted model when that round finishes.
     const until = Math.max(present.round - Number(!present.model), last?.adopted?.round ?? 0)
     await writeAdopted(paths.root, { model, round: until })
     // The operator has chosen, so the sites' results for a round that is still open must not overrule that later.

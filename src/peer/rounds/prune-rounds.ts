@@ -6,10 +6,14 @@ import { currentRound, earlierRoundNames, readRound } from '../../run/checkpoint
 import { ROUNDS } from '../../run/checkpoint/run-directory.ts'
 import { readService } from './in-service.ts'
 
-/** A quarter of a year, if they are weekly. */
+/** The number of earlier rounds that are retained by default: a quarter of a year, if they are weekly. */
 const KEPT_ROUNDS = 13
 
-/** Deletes all but the latest earlier rounds, the current model and the one in service. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Deletes the folders of earlier rounds, except the latest `keep`, that of the current model, and that of the model
+ * that the site serves.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function pruneRounds(root: string, keep: number = KEPT_ROUNDS): Promise<void> {
   const old = (await earlierRoundNames(root)).slice(0, -keep)
   if (old.length === 0) return
@@ -19,6 +23,7 @@ export async function pruneRounds(root: string, keep: number = KEPT_ROUNDS): Pro
   const empty = (): Promise<void> => rm(trash, { recursive: true, force: true, maxRetries: 3 })
   for (const name of old) {
     const folder = join(root, ROUNDS, name)
+    // A round that cannot be read is deleted like any other old one.
     const { model, run } = (await readRound(folder).catch(() => undefined)) ?? {}
     if (model && needed.includes(model)) continue
     try {

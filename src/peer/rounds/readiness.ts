@@ -12,10 +12,13 @@ import { siteOptionsPath } from './site-options.ts'
 import { refusing, type SiteState } from './site-state.ts'
 import { type Objection, objectionsTo, readTerms, UNMASKED } from './terms.ts'
 
-/** Milliseconds: the pauses before a failed round is tried again, and between two looks at the site's files. */
+/**
+ * The first and the longest pause before a failed round is tried again, and the time between two looks at the site's
+ * files, in milliseconds.
+ */
 const MS = { firstRetry: 5000, lastRetry: 600_000, check: 60_000 }
 
-/** Trying again would end the same way. */
+/** The failures after which trying again would end the same way. */
 const FINAL: readonly ErrorCode[] = ['PRIVACY_SPENT', 'NOT_ADMITTED', 'CANCELLED']
 /** These failures end with their round, or are found again between rounds if they last. */
 const FORGOTTEN: readonly ErrorCode[] = [
@@ -26,7 +29,7 @@ const FORGOTTEN: readonly ErrorCode[] = [
   'PEER_UNREACHABLE',
 ]
 
-/** A round that was called off is announced again with the same id. */
+/** Identifies one announcement of a round. A round that was called off is announced again with the same id. */
 const offerOf = ({ run, deadline }: AnnouncedRound): string => `${run} ${deadline}`
 
 export interface ReadinessInit extends SiteData {
@@ -34,17 +37,18 @@ export interface ReadinessInit extends SiteData {
   secure?: boolean | undefined
   /** Present if the user's script trains, and reads its own data. */
   external?: object | undefined
-  /** May be called again with the same text. */
+  /** Called with a message for the user. It may be called again with the same text. */
   onNews(text: string): void
 }
 
 /**
- * Whether a waiting site can take part in the announced round. It is `ready`, unless it is `refusing` that round's settings or has `failed`:
- * at its last attempt, or between rounds at finding its files. After a failure it tries again, with growing pauses.
+ * Tracks whether an enrolled site that waits can take part in the announced round. It is `ready`, unless it is
+ * `refusing` that round's settings or has `failed`: at its last attempt, or between rounds at finding its files. After
+ * a failure it tries again, with growing pauses.
  */
 export class Readiness {
   state: SiteState = { kind: 'ready' }
-  /** False while the directory cannot be written, which the announcer finds and reports by itself. */
+  /** Whether the directory can be written. The announcer finds and reports by itself that it cannot. */
   canStore = true
   readonly #clock: Pick<Clock, 'now'>
   readonly #init: ReadinessInit

@@ -14,7 +14,7 @@ import {
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
 
-/** The results of a run. Identity, run key and audit log belong to the site, and stay where they are. */
+/** The results of a run, which move to its archive. Identity, run key and audit log belong to the site, and stay. */
 const MOVED = [
   'checkpoints',
   'parts',
@@ -29,18 +29,21 @@ const MOVED = [
   'baseline.json',
 ]
 
-/** What both the earlier run and the next one need. */
+/** The files that are copied, because both the earlier run and the next one need them. */
 const COPIED =
   /^(run\.yaml|router\.bin|(local|state)(-\d+-of-\d+)?\.pt|models\.txt|(tokenizer|model-sources|own-data|personal-details|privacy|tensors-[0-9a-f]+)\.json)$/
 
-/** Holds the next run's first files. Once it exists the change is decided, and a start after a crash completes it. */
+/**
+ * The folder of the next run's first files. Once it exists the change is decided, and a start after a crash completes
+ * it.
+ */
 const PENDING = '.next-run'
 const EARLIER = 'earlier'
 
 /**
  * Moves the run of a locked directory to `rounds/<its round>`, and puts another in its place.
- * @param prepare writes the first files of that one
- * @returns where the earlier run is now
+ * @param prepare writes the first files of the next run
+ * @returns the folder that the earlier run was moved to
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function replaceRun(
@@ -74,7 +77,7 @@ export async function copySiteFiles(root: string, folder: string): Promise<void>
   for (const name of await readdir(root)) if (COPIED.test(name)) await copyFile(join(root, name), join(folder, name))
 }
 
-/** Moves a run to its place below `rounds/`. @returns that */
+/** Moves a run's folder to its place below `rounds/`. @returns the new path */
 export async function archiveRound(root: string, folder: string): Promise<string> {
   const round = (await readRunSpecification(runPaths(folder)))?.round ?? 1
   await makeDirectory(join(root, ROUNDS))
@@ -110,7 +113,7 @@ async function archiveEarlier(root: string): Promise<string> {
 async function installNext(root: string): Promise<void> {
   const pending = join(root, PENDING)
   for (const name of await readdir(pending)) {
-    // Opening a run directory creates an empty one, which Windows does not replace.
+    // // Opening a run directory creates an empty `checkpoints` folder, which a rename on Windows does not replace.
     if (name === 'checkpoints' && existsSync(join(root, name))) await rmdir(join(root, name))
     await renameFile(join(pending, name), join(root, name))
   }

@@ -8,13 +8,16 @@ import { runFeatures } from '../../run/specification/run-features.ts'
 import type { EnrolledSite } from './enrolled-sites.ts'
 import type { SiteResult } from './site-state.ts'
 
-/** `parameters` is present where sites can hold the model whole, and it shows nothing that masks have hidden. */
+/**
+ * Returns what a site tells the others about a round that it has finished. The hash `parameters` is present only if the
+ * model may be sent: sites can hold it whole, and it shows nothing that secure aggregation has hidden.
+ */
 export async function resultOf({ round, run, model, checkpoint, specification }: FinishedRound): Promise<SiteResult> {
   const { parameters, progress } = await readPagedCheckpoint(checkpoint, { runId: run })
   const { finalMean, sharedWith = [], notSharedWith = [], missing = [] } = progress?.result ?? {}
   const { secure, gradientAveraging } = runFeatures(specification)
   const mayTravel = !divisionOf(specification) && (!secure || gradientAveraging || finalMean)
-  // A site that keeps its own parameters at the end has trained the model all the same.
+  // // A site that declined the final mean has trained the model all the same.
   const contributors = notSharedWith.filter(site => !missing.some(({ peer }) => peer === site.peer))
   const sites = [...sharedWith, ...contributors].map(({ peer }) => peer)
   return { round, run, model, sites, parameters: mayTravel ? await hashLong(parameters, clock) : undefined }
@@ -27,16 +30,16 @@ export function isFinishedElsewhere(sites: readonly EnrolledSite[], run: string)
   return finished.length > training.filter(site => !finished.includes(site)).length
 }
 
-/** A model that a round has ended with. */
+/** A model that a round has ended with, and the sites behind it. */
 export interface Outcome {
   result: SiteResult
   /** The sites that are known to have finished with it. */
   sites: Set<PeerId>
-  /** The other sites that say so themselves. */
+  /** The other sites that report this model themselves. */
   holders: EnrolledSite[]
 }
 
-/** The model of the most sites. In a tie, this site's own prevails. */
+/** Returns the model that the most sites have finished a run with. In a tie, this site's own prevails. */
 export function prevailing(
   run: string,
   others: readonly EnrolledSite[],

@@ -6,15 +6,15 @@ import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readEvents } from '../../run/records/read-events.ts'
 import { beginsWithText } from '../starting/setup/first-state.ts'
 
-// What `--weights` means for a later round.
+// // Decides what `--weights` means for a later round, which must start from a model of its own series of runs.
 
-/** @returns the folder of the kept round that a path lies in, if it does */
+/** Returns the folder of the stored round that a path lies in, if it does. */
 export function keptRoundAt(root: string, path: string): string | undefined {
   const [first, name] = relative(resolve(root), resolve(path)).split(sep)
   return first === ROUNDS && name ? join(resolve(root), ROUNDS, name) : undefined
 }
 
-/** @returns the folder of the current round in `path`, if that is a copy of this run directory */
+/** Returns the folder of the current round in `path`, if that is a copy of this run directory. */
 export async function copiedRoundAt(root: string, path: string): Promise<string | undefined> {
   const kept = existsSync(runPaths(path).specification) ? await keptRounds(root) : []
   const copy = kept.length > 0 && (await currentRound(path))
@@ -29,13 +29,14 @@ export async function copiedRoundAt(root: string, path: string): Promise<string 
 }
 
 /**
- * A repeated command still names the weights that its run began with, and must not discard the rounds since. Any others would be ignored.
+ * Refuses `--weights` from outside the run, which a later round would ignore. The weights that the first round began
+ * with pass: a repeated command still names them, and must not discard the rounds since.
  * @throws MurmurError `USAGE`
  */
 export async function requireFirstWeights(root: string, path: string | undefined): Promise<void> {
   if (path === undefined) return
   const kept = await keptRounds(root)
-  // Once the first round is deleted nothing tells them apart, and the peer warns that it ignores them.
+  // // Once the first round is deleted its weights cannot be told from others, and the peer warns that it ignores them.
   if (kept[0]?.round !== 1) return
   for (const { directory } of kept) {
     const { events } = runPaths(directory)

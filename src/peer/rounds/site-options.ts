@@ -13,7 +13,10 @@ import { redactionSchema } from '../../run/own-data/data-record.ts'
 
 const list = z.array(z.string())
 
-/** Keys are named like their flags. Operators edit this file, so a misspelt protection must not be skipped. */
+/**
+ * The schema of `site.json`, whose keys are named like their flags. It is strict, because operators edit the file, and
+ * a misspelt protection must not be skipped.
+ */
 const siteOptions = z
   .strictObject({
     secure: z.boolean(),
@@ -41,7 +44,10 @@ export const isSiteOption = (key: string): key is keyof SiteOptions => Object.ha
 
 export const siteOptionsPath = ({ root }: RunPaths): string => join(root, 'site.json')
 
-/** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+/**
+ * Returns the options in a directory's `site.json`, or undefined if it has none.
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
+ */
 export async function readSiteOptions(paths: RunPaths): Promise<SiteOptions | undefined> {
   const path = siteOptionsPath(paths)
   const text = await readEditedFile(path).catch((error: unknown) => {
@@ -58,9 +64,9 @@ export async function readSiteOptions(paths: RunPaths): Promise<SiteOptions | un
   throw new MurmurError({ code: 'RECORD_INVALID', message: `${path}: ${problem}`, details: { path } })
 }
 
-/** @throws MurmurError `STORAGE_FAILED` */
+/** Writes a directory's `site.json`. @throws MurmurError `STORAGE_FAILED` */
 export function writeSiteOptions(paths: RunPaths, options: SiteOptions): Promise<void> {
-  // The next command may run in another working directory.
+  // // The paths of list files are made absolute, since the next command may run in another working directory.
   const [allow, deny] = [options.allow, options.deny].map(entries =>
     entries?.map(entry => (entry.startsWith('@') ? `@${resolve(entry.slice(1))}` : entry)),
   )

@@ -8,7 +8,7 @@ const MOST_KEYS = 8
 export const MOST_NAMED_SITES = 64
 
 const runId = z.string().regex(/^[0-9a-f]{32}$/)
-/** The announcement that the site was answering. A state without one holds for every round. */
+/** The sequence number of the announcement that the site was answering. A state without one holds for every round. */
 const sequence = z.int().min(0).optional()
 
 export const siteState = z.discriminatedUnion('kind', [
@@ -31,7 +31,7 @@ export const siteResult = z.object({
   model: modelHash,
   /** The hash of the checkpoint's values, if others may fetch them. */
   parameters: modelHash.optional(),
-  /** The other sites that finished with it. Sent only until the round's end is announced. */
+  /** The other sites that finished with this model. Sent only until the round's end is announced. */
   sites: z.array(z.string().max(64)).max(MOST_NAMED_SITES).optional(),
 })
 
@@ -43,7 +43,7 @@ export function refusing(objections: readonly Objection[], sequence: number): Si
   return { kind: 'refusing', sequence, objections: objections.map(({ kind }) => kind), keys: keys.slice(0, MOST_KEYS) }
 }
 
-/** Completes a sentence that begins with the site's name. */
+/** Describes a state as the rest of a sentence that begins with the site's name. */
 export function stateText(state: SiteState): string {
   switch (state.kind) {
     case 'failed':

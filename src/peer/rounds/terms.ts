@@ -13,14 +13,14 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // A joiner's terms are the settings that its operator has agreed to. Those of a later run are compared with them before anything is sent.
 
-/** `key` is the run's public key, or null if the run is public. */
+/** Stored terms. `key` is the run's public key, or null if the run is public. */
 const offer = z.object({ specification: z.string(), key: z.string().nullable() })
 
 const contents = z.object({ accepted: offer, refused: offer.optional() })
 
 export interface Terms {
   specification: RunSpecification
-  /** Undefined where an earlier release joined, which stored none. */
+  /** The run's public key, or null if it is public. Undefined where an earlier release joined, which stored none. */
   key?: string | null
 }
 
@@ -42,18 +42,27 @@ const fileOf = (root: string): string => join(root, 'terms.json')
 const within = (key: string, sections: string): boolean =>
   sections.split(' ').some(section => key === section || key.startsWith(`${section}.`))
 
-/** These only say how a site's own files are named and split. */
+/** The keys of `data` that may change freely, since they only say how a site's own files are named and split. */
 const NEUTRAL_DATA = 'data.paths data.images data.labels data.partitions data.validation data.reader'
 const DATA_USE = 'data teacher stages slices'
-/** What an enrolled site lets the organizer change. Any other key needs its operator, also one of a later release. */
+/**
+ * The keys that an enrolled site lets the organizer change. Any other needs its operator, also one that a later release
+ * adds.
+ */
 const WEEKLY =
   'optimizer.learningRate schedule evaluation checkpoint heartbeat steps tokens time sites.epochs sites.leastSteps batch'
-/** A smaller batch or round puts fewer examples behind each update. */
+/**
+ * The smallest share of the accepted batch that an enrolled site takes without its operator. A smaller batch puts fewer
+ * examples behind each update.
+ */
 const LEAST_SHARE = 0.25
 
 export const keyText = (key: Uint8Array | undefined): string | null => (key ? encodeBase64Url(key) : null)
 
-/** @param isEnrolled whether the site joins rounds without its operator */
+/**
+ * Returns the changes from the accepted terms that need the operator's consent, grouped by kind.
+ * @param isEnrolled whether the site joins rounds without its operator
+ */
 export function objectionsTo(accepted: Terms, asked: Terms, isEnrolled: boolean): Objection[] {
   const [wasSecure, isSecure] = [accepted, asked].map(({ specification }) => runFeatures(specification).secure)
   const kindOf = ({ key, from, to }: Change): Objection['kind'] | undefined => {
@@ -81,7 +90,10 @@ export function objectionsTo(accepted: Terms, asked: Terms, isEnrolled: boolean)
 
 export const objectionText = ({ kind, changes }: Objection): string => `${OBJECTIONS[kind]} (${listChanges(changes)})`
 
-/** What a site has accepted, and what it last refused. @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+/**
+ * Returns what a site has accepted, and what it last refused.
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
+ */
 export async function readTerms(root: string): Promise<{ accepted?: Terms; refused?: Terms }> {
   const stored = await readStored('terms', fileOf(root), contents)
   const parsed = ({ specification, key }: z.output<typeof offer>): Terms => ({
@@ -103,7 +115,7 @@ function writeTerms(root: string, accepted: Terms, refused?: Terms): Promise<voi
 
 interface TermsInit {
   isEnrolled: boolean
-  /** Without a model of its own, a site has nothing that a run begun anew could be confused with. */
+  /** Whether the site has a model of its own. Without one, a run that was begun anew can be confused with nothing. */
   isTrained: boolean
 }
 
@@ -115,7 +127,7 @@ export async function requireTerms(root: string, asked: Terms, { isEnrolled, isT
   const { accepted = asked } = await readTerms(root)
   const objections = objectionsTo(accepted, asked, isEnrolled).filter(({ kind }) => isTrained || kind !== 'restart')
   if (objections.length === 0) {
-    // Bounds refer to what the operator saw, so that they cannot be moved week by week.
+    // // The larger batch stays stored: the bound refers to what the operator saw, so it cannot be moved week by week.
     const { batch } = isEnrolled ? accepted.specification : asked.specification
     const specification = batch > asked.specification.batch ? { ...asked.specification, batch } : asked.specification
     return await writeTerms(root, { ...asked, specification })
@@ -131,7 +143,11 @@ export async function requireTerms(root: string, asked: Terms, { isEnrolled, isT
   })
 }
 
-/** Agrees to the settings that the site last refused. @returns how they differ @throws MurmurError `USAGE` if there are none */
+/**
+ * Agrees to the settings that the site last refused.
+ * @returns how they differ from those accepted before
+ * @throws MurmurError `USAGE` if there are none
+ */
 export async function acceptTerms(root: string): Promise<Objection[]> {
   const { accepted, refused } = await readTerms(root)
   if (!accepted || !refused)

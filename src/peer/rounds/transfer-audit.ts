@@ -32,7 +32,7 @@ export class TransferAudit implements AsyncDisposable {
     return withTransferEvents(transport, { record })
   }
 
-  /** Opens a peer's records, which take over until `resources` are disposed of. */
+  /** Opens a peer's records, which get the transfers until `resources` are disposed of. */
   async handOver(
     open: (records: AsyncDisposableStack) => Promise<Telemetry>,
     resources: AsyncDisposableStack,
