@@ -3,26 +3,30 @@ import { PEER_ID } from '../../core/peer-name.ts'
 import { decodeTicket, encodeTicket, serialOf, type Ticket } from '../../network/access/ticket.ts'
 
 /**
- * What a person passes on so that others can join a run: addresses, separated by commas, and, behind `#`, the run's id. The id is optional
- * when typed by hand; it guarantees that the joiner gets that run and no other. Behind a dot follows the ticket of a private run.
+ * What a person passes on so that others can join a run. Its text is `<addresses>#<run id>.<ticket>`, with commas
+ * between the addresses. Only a private run has a ticket. The id is optional when typed by hand; it guarantees that the
+ * joiner gets that run and no other.
  */
 export interface Invitation {
   address: string
   /** Further ways into the swarm, for when `address` does not answer. */
   alternates?: readonly string[]
   run: string | undefined
-  /** Undefined for a public run. */
+  /** The signed ticket that admits its holder; undefined for a public run. */
   ticket?: Ticket
 }
 
-/** In one invitation. Each adds about 80 characters. */
+/** The most addresses in one invitation. Each adds about 80 characters. */
 export const MAX_ADDRESSES = 4
 
 export function addressesOf({ address, alternates = [] }: Invitation): string[] {
   return [address, ...alternates]
 }
 
-/** One address of each peer, to stay connected to. libp2p dials those of one peer in turn, so a blocked one would delay the best. */
+/**
+ * Returns one address of each peer, to stay connected to. libp2p dials the addresses of one peer in turn, so a blocked
+ * one would delay the best.
+ */
 export function introducersOf(invitation: Invitation): string[] {
   const byPeer = Map.groupBy(addressesOf(invitation), address => address.split('/p2p/').at(-1))
   return Array.from(byPeer.values(), ([first]) => first!)
@@ -33,7 +37,7 @@ export function formatInvitation(address: string | readonly string[], run: strin
 }
 
 /**
- * What to revoke: a peer's id, an invitation's serial, or the invitation itself.
+ * Returns the peer id or ticket serial that a user wants to revoke. The text may be either, or a whole invitation.
  * @throws MurmurError `USAGE`, `INVITATION_MALFORMED`
  */
 export function parseRevocable(text: string): string {
@@ -59,7 +63,10 @@ export function isInvitation(text: string): boolean {
   return /^\/(ip[46]|dns(addr|[46])?)\//.test(unwrapInvitation(text))
 }
 
-/** @throws MurmurError `INVITATION_MALFORMED`. The address itself is checked when it is dialled. */
+/**
+ * Parses an invitation as a user pasted it. Its addresses are checked only when they are dialled.
+ * @throws MurmurError `INVITATION_MALFORMED`
+ */
 export function parseInvitation(text: string): Invitation {
   const [list = '', admission, ...rest] = unwrapInvitation(text).split('#')
   const addresses = list.split(',')

@@ -13,7 +13,8 @@ import { parseJson } from '../../network/messages.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 
 /**
- * The key of a private run. Only peers that started the run have it, and only its owner may read the file.
+ * Reads the key that signs a private run's invitations; undefined if the directory has none. Only peers that started
+ * the run have it, and only its owner may read the file.
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function readRunKey({ runKey: path }: RunPaths): Promise<SigningKey | undefined> {
@@ -28,7 +29,7 @@ export async function readRunKey({ runKey: path }: RunPaths): Promise<SigningKey
 }
 
 /**
- * The run's key, stored at the first start.
+ * Returns the run's key, and stores it at the first start.
  * @param shared the key that all peers of a cluster were given, in base64. @default a random one
  * @throws MurmurError `STORAGE_FAILED`, `USAGE`
  */
@@ -54,17 +55,23 @@ export function parseRunKey(text: string): Uint8Array {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** Names peers that answer each other's questions, and train nothing together: no specification does. */
+/**
+ * Returns the id of a mesh of peers that only answer each other's requests. They train nothing together, so there is no
+ * specification to take a run id from.
+ */
 export function meshId(key: SigningKey): string {
   return sha256Of('murmuration mesh', key.publicKey).slice(0, 32)
 }
 
-/** Names the sites that have enrolled for all rounds of a key. Its label differs, so that a mesh's ticket admits nobody to them. */
+/**
+ * Returns the id of the group of sites that have enrolled for all rounds of a key. It is hashed with another label than
+ * `meshId`, so that a mesh's ticket admits nobody to the group.
+ */
 export function groupId(publicKey: Uint8Array): string {
   return sha256Of('murmuration rounds', publicKey).slice(0, 32)
 }
 
-/** The ticket of the invitation that a run shows: the same after every start, until it is revoked. */
+/** Returns the ticket of the invitation that a run shows. It is the same after every start, until it is revoked. */
 export function shownTicket(key: SigningKey, run: string, revoked: readonly string[] = []): Ticket {
   for (let number = 1; ; number++) {
     const secret = deriveKey(key.seed, `invitation ${number}`, 16, run)
@@ -73,7 +80,10 @@ export function shownTicket(key: SigningKey, run: string, revoked: readonly stri
   }
 }
 
-/** Whom the run in a directory no longer admits. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Reads the signed list of peers and tickets that the run no longer admits; undefined if it is missing or damaged.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function readRevocations({ revocations: path }: RunPaths): Promise<Revocations | undefined> {
   try {
     return revocationsSchema.safeParse(withoutVersion('revocations', path, parseJson(await readFile(path)))).data
@@ -83,7 +93,10 @@ export async function readRevocations({ revocations: path }: RunPaths): Promise<
   }
 }
 
-/** Whom the runs of one round excluded stays out of the next. A list is signed for one run, with the first directory's key. */
+/**
+ * Carries the exclusions of one round's runs, and those in `more`, over to the next run. A list is valid for one run
+ * only, so it is signed anew, with the first directory's key.
+ */
 export async function inheritRevocations(
   from: readonly RunPaths[],
   to: RunPaths,
@@ -95,7 +108,7 @@ export async function inheritRevocations(
   if (key) await saveRevocations(to, revoke(key, run, others, first))
 }
 
-/** @throws MurmurError `STORAGE_FAILED` */
+/** Replaces the run directory's list of revocations. @throws MurmurError `STORAGE_FAILED` */
 export async function saveRevocations({ revocations: path }: RunPaths, list: Revocations): Promise<void> {
   await replaceFile(path, temporary => writeFile(temporary, JSON.stringify(list))).catch((error: unknown) => {
     throw storageError('write', path, error)
