@@ -17,7 +17,7 @@ import { storedSitePrompt } from './stored-system-message.ts'
 import { trainedChat } from './trained-chat.ts'
 
 /**
- * The base of a checkpoint with its adapter. No weights of the base are read.
+ * Opens the base of a checkpoint together with its adapter. No weights of the base are read yet.
  * @throws MurmurError `MODEL_MISSING` without the base on this machine; see `describeGguf`
  */
 export async function streamAdapted(opened: OpenedCheckpoint): Promise<StreamedModel> {
@@ -25,12 +25,15 @@ export async function streamAdapted(opened: OpenedCheckpoint): Promise<StreamedM
   return withAdapter({ ...base, path: opened.path }, changesIn(opened, base.model))
 }
 
-/** The same in memory as float32: LoRA is merged, and a soft prompt stays beside it. */
+/** Loads a checkpoint's base and adapter into memory as float32: LoRA is merged, and a soft prompt stays beside it. */
 export async function adaptedModel(opened: OpenedCheckpoint): Promise<LanguageModel> {
   return await loadWhole(await streamAdapted(opened))
 }
 
-/** A PEFT adapter on the base that it names, which is downloaded if need be. @throws MurmurError see `peftBase`, `locateModel`, `readPeft` */
+/**
+ * Opens a PEFT adapter on the base that it names, which is downloaded if need be.
+ * @throws MurmurError see `peftBase`, `locateModel`, `readPeft`
+ */
 export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<StreamedModel> {
   const { path } = await locateModel(peftBase(peft), init)
   const described = await describeForeignModel(path)
@@ -40,7 +43,7 @@ export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<Str
   return withAdapter({ ...base, ...(await peftTokens(peft, base)), name: peft.name, path: peft.path }, adapter)
 }
 
-/** A run's base, with the name and the chat template of the run. */
+/** Opens a run's base, with the name and the chat template of the run. */
 export async function streamBase(specification: RunSpecification, site?: SitePrompt): Promise<StreamedModel> {
   const base = await streamModel(await describeGguf(await keptModel(specification.base!)))
   return { ...base, chat: trainedChat(base, specification, site), name: specification.name }
@@ -49,6 +52,7 @@ export async function streamBase(specification: RunSpecification, site?: SitePro
 const withAdapter = (base: StreamedModel, adapter: Adapter): StreamedModel =>
   isSoftPrompt(adapter) ? promptedModel(base, adapter) : { ...base, lora: adapter }
 
+/** Returns the base with a soft prompt, whose virtual tokens take up some of its context. */
 export function promptedModel<Base extends AnyModel>(base: Base, softPrompt: SoftPrompt): Base {
   return { ...base, softPrompt, model: { ...base.model, context: base.model.context - softPrompt.virtualTokens } }
 }

@@ -7,8 +7,9 @@ import type { ExpertAccess, Trainer } from '../../compute/trainer/trainer.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 
 /**
- * A copy of a LoRA adapter that is being trained, in memory that threads share. Calls of `read` must not overlap.
- * @param expert the site's, which becomes part of the copy
+ * Returns a copy of a LoRA adapter that is being trained, in memory that threads share, so that a generator can use it.
+ * `read` refreshes the copy from the trainer; its calls must not overlap.
+ * @param expert the site's pinned expert, a second LoRA that is joined into the copy
  */
 export function growingAdapter(
   base: Pick<Model, 'parameters'>,

@@ -12,24 +12,30 @@ import type { CheckpointState } from '../checkpoint/checkpoint-file.ts'
 import { type OpenedCheckpoint, openCheckpoint, requireParameters } from '../checkpoint/open-checkpoint.ts'
 import { ROUNDS } from '../checkpoint/run-directory.ts'
 
-/** The base that is open, to which an adapter is to be added. */
+/** An opened base model, to which an adapter is to be added. */
 export interface AdapterBase {
-  /** Its file. */
+  /** The path of the base's file. */
   path: string
   sha256: string
-  /** Its hash for a run that pins another, which an earlier release may have given it. @default `sha256` */
+  /**
+   * Returns the hash to compare with the one that a run pins. An earlier release may have given the same base another
+   * hash. @default `sha256`
+   */
   hashOf?(pinned: string): Promise<string>
   model: Pick<Model, 'parameters'>
 }
 
 /** An adapter that was trained here. */
 export interface OpenedAdapter extends Pick<OpenedCheckpoint, 'specification'> {
-  /** That of its run. All sites share that, so an adapter with a site's expert has the name of its run directory. */
+  /**
+   * The name of the adapter's run. All sites share that name, so an adapter with a site's pinned expert has the name of
+   * its run directory instead.
+   */
   name: string
   /** The checkpoint's file. */
   path: string
   step: number
-  /** What it adds to the matrices of its base, or its soft prompt. */
+  /** What the adapter adds to the matrices of its base, or its soft prompt. */
   changes: Adapter
 }
 
@@ -54,7 +60,7 @@ export async function openAdapter(
   return { name, path: opened.path, step: state.step, specification, changes }
 }
 
-/** A checkpoint lies in a folder of a run directory, or of one of its earlier rounds. */
+/** Returns the name of a checkpoint's run directory, also if the checkpoint belongs to one of its earlier rounds. */
 function siteDirectoryName(checkpoint: string): string {
   const directory = resolve(checkpoint, '../..')
   return basename(basename(dirname(directory)) === ROUNDS ? resolve(directory, '../..') : directory)
@@ -73,7 +79,7 @@ export function requireBase(
   })
 }
 
-/** The adapter in a checkpoint. With the site's expert, it is one LoRA of twice the rank. */
+/** Returns the adapter in a checkpoint. Joined with the site's pinned expert, it is one LoRA of twice the rank. */
 export function withExpert(
   { state: { tensors, parameters }, expert }: OpenedCheckpoint,
   settings: AdapterSettings,
@@ -86,7 +92,10 @@ export function withExpert(
   }
 }
 
-/** @throws MurmurError `USAGE` if the checkpoint is of no adapter, `MODEL_MISMATCH` if its sizes do not fit */
+/**
+ * Returns a checkpoint's adapter in the form that is applied to a base: LoRA matrices or a soft prompt.
+ * @throws MurmurError `USAGE` if the checkpoint is of no adapter, `MODEL_MISMATCH` if its sizes do not fit
+ */
 export function changesIn(opened: OpenedCheckpoint, base: Pick<Model, 'parameters'>): Adapter {
   const { path, specification, state } = opened
   const { model } = specification

@@ -20,10 +20,11 @@ type ServedAdapter = Pick<OpenedAdapter, 'name' | 'changes'> & ServedTokens & { 
 type OnProblem = (problem: { message: string }) => void
 
 /**
- * Opens several adapters for one model.
+ * Opens several adapters that are to be served on one base model.
  * @param paths run directories, checkpoints or PEFT folders
- * @param onProblem called for each damaged checkpoint that was passed over, for a doubtful base, and for prompts that were not trained
- * @returns them by the names of their runs or folders; a further round of a run is called `<name>@<round>`
+ * @param onProblem called for each damaged checkpoint that was passed over, for a doubtful base, and for prompts that
+ * were not trained
+ * @returns the adapters by the names of their runs or folders; a further round of a run is called `<name>@<round>`
  * @throws MurmurError `USAGE` for two models with the same name; see `openAdapter`
  */
 export async function openAdapters(

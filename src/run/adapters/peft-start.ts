@@ -11,9 +11,10 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { trainedChat } from './trained-chat.ts'
 
 /**
- * A PEFT adapter as the first parameters of a run, by their names. Layers that it leaves out have none: with A and B both zero they get
- * no gradient, as in PEFT.
- * @returns with `requireTokens`, for when the values are used: a run that is resumed does not need them
+ * Reads a PEFT adapter as the first parameters of a run. Layers that the adapter leaves out get no values: with A and B
+ * both zero they get no gradient, as in PEFT.
+ * @returns the values by parameter name, warnings for the user, and the check `requireTokens`. Call that only if the
+ * values are used: a resumed run does not need them.
  * @throws MurmurError `MODEL_MISMATCH` if the run trains another kind of adapter; see `readPeft`
  */
 export async function peftStart(
@@ -50,7 +51,10 @@ export async function peftStart(
   return { values, warnings, requireTokens }
 }
 
-/** A run has the tokenizer of its base, which would read other words in the numbers that the adapter has learnt. */
+/**
+ * Refuses an adapter whose tokenizer differs from the base's. A run uses the base's tokenizer, which would read other
+ * words in the token ids that the adapter has learnt.
+ */
 function requireSameTokens({ path }: PeftFolder, own: Tokenizer, base: Tokenizer): void {
   const [texts, others] = [tokenTexts(own.json()), tokenTexts(base.json())]
   // A GGUF file may spell the same token otherwise.

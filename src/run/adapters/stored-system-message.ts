@@ -4,7 +4,10 @@ import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { readBaseline } from '../records/report-files.ts'
 import { runId } from '../specification/run-id.ts'
 
-/** The system message and variables that this site trained with. Checkpoints are passed on, so the run directory around them keeps these. */
+/**
+ * Reads the system message and template variables that this site trained with. Checkpoints are passed on to others, so
+ * these are stored in the run directory around them instead.
+ */
 export async function storedSitePrompt({
   path,
   specification,

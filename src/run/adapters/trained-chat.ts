@@ -23,9 +23,9 @@ interface SiteChat extends ChatTemplate {
 }
 
 /**
- * The template that gives the prompts which a run has trained on: with the examples' system message and variables as defaults, and with
- * tools. All of it is in the template's source, so that exported models have it too.
- * @param site of this site's examples; their system message replaces `data.system`
+ * Returns the chat template that gives the prompts which a run has trained on: with the examples' system message and
+ * variables as defaults, and with tools. All of that is in the template's source, so that exported models have it too.
+ * @param site what this site's examples share; their system message replaces `data.system`
  */
 export function trainedChat(
   model: ModelTokens,
@@ -39,7 +39,7 @@ export function trainedChat(
   const site = { systemMessage: systemMessage ?? data.system, promptTraits }
   const variables = usedVariables(jinja, promptTraits?.variables)
   const thought = trainedThought(base, site)
-  // A base without a syntax loses nothing by getting ours, which another site may have trained.
+  // A base without a syntax for tool calls loses nothing by getting ours, which another site may have trained.
   const tools = promptTraits?.hasTools === false && hasToolSyntax(chat) ? '' : toolPreamble(chat)
   const template = (system: string | undefined, defaults: Parameters<typeof withDefaults>[1]): ChatTemplate =>
     jinjaChat(withDefaults(systemPreamble(system) + tools + jinja, defaults), tokens)
@@ -59,13 +59,16 @@ export function trainedChat(
   })
 }
 
-/** The template for other peers: without anything that comes from a site's own examples. */
+/** Returns the template for other peers: without anything that comes from a site's own examples. */
 export const sharedChat = (chat: SiteChat): ChatTemplate => chat.own?.shared ?? chat
 
-/** The template for scoring examples. Think tags belong to the answer there, as in training, so that losses count the same tokens. */
+/**
+ * Returns the template for scoring examples. Think tags belong to the answer there, as in training, so that losses
+ * count the same tokens.
+ */
 export const scoredChat = (chat: SiteChat): ChatTemplate => chat.own?.scored ?? chat
 
-/** What `sharedChat` leaves out, as in "the system message of this site's examples". Undefined for nothing. */
+/** Names what `sharedChat` leaves out, as in "the system message of this site's examples"; undefined for nothing. */
 export const ownDefaults = ({ own }: SiteChat): string | undefined =>
   own && `the ${new Intl.ListFormat('en').format(own.defaults)} of this site's examples`
 
@@ -73,9 +76,10 @@ export const ownDefaults = ({ own }: SiteChat): string | undefined =>
 export const isTrainedChat = (chat: SiteChat): boolean => chat.probes !== undefined
 
 /**
- * Renders invented requests, and compares their prompts with those of training. Undefined if they agree, or no examples were trained.
- * @param what names the server or file, at the start of a sentence
- * @param render as that builds prompts
+ * Renders invented requests, and returns a warning if their prompts differ from those of training. Returns undefined if
+ * they agree, or if no examples were trained.
+ * @param what the name of the server or file, for the start of a sentence
+ * @param render builds prompts as that server or file does
  */
 export function promptWarning(
   what: string,
@@ -88,7 +92,10 @@ export function promptWarning(
   return { reason: 'prompt-differs', message }
 }
 
-/** Runs of earlier releases do not say so, but their settings and file names do. */
+/**
+ * Whether a run trained on examples and not on plain text. Runs of earlier releases do not record that, but their
+ * settings and file names tell.
+ */
 function hasExamples({ paths, system, fields }: TextConfig): boolean {
   if (system !== undefined || placeholderContent(paths) === 'examples') return true
   return fields ? !fields.text : paths.some(path => /\.jsonl?\b/i.test(path))
