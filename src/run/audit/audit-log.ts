@@ -14,9 +14,9 @@ export interface AuditLogComponents {
   clock: Clock
   /** Signs with the peer's key. @default its records are not signed */
   sign?: ((data: Uint8Array) => Promise<Uint8Array>) | undefined
-  /** Asked at each write, and recorded when it has changed. @default none */
+  /** Returns how the site protects its data. It is asked at each write, and a change is recorded. @default none */
   protection?: (() => Protection) | undefined
-  /** Called when records could not be written. They are kept, and written later. */
+  /** Called when records could not be written. They stay in memory, and are written later. */
   warn(error: Error): void
 }
 
@@ -24,7 +24,7 @@ export interface AuditLogInit {
   path: string
   peer: string
   run: string
-  /** Size at which the file is rotated. @default 128 MiB */
+  /** The size in bytes at which the file is rotated. @default 128 MiB */
   maxBytes?: number
 }
 
@@ -32,13 +32,16 @@ export interface AuditLogInit {
 const EVERY_MS = 60_000
 const CLOSE_MS = 2000
 
-/** The format that a record needs. Earlier releases can read a log without such records. */
+/** The format version that each newer kind of record needs. Earlier releases can read a log without such records. */
 const VERSIONS = { continues: 2, protection: 3 }
 
-/** Longer than any record. */
+/** The number of bytes that are read to find the last line: more than any record has. */
 const TAIL = 128 * 1024
 
-/** Appends to a chain of signed records who took part in a run, and whose parameters made its own. */
+/**
+ * Writes a peer's audit log: who took part in a run, and whose parameters went into this peer's model. Events are
+ * summed up once a minute, and appended as a hash chain of signed records.
+ */
 export class AuditLog implements RecordSink {
   readonly #c: AuditLogComponents
   readonly #init: AuditLogInit
@@ -54,7 +57,7 @@ export class AuditLog implements RecordSink {
     this.#init = init
   }
 
-  /** Continues the chain of earlier sessions. */
+  /** Records the start of a session, continuing the chain of earlier ones, and begins the periodic writes. */
   async start(): Promise<void> {
     const { peer, run } = this.#init
     this.#waiting = [{ type: 'session', peer, run }]
@@ -105,7 +108,7 @@ export class AuditLog implements RecordSink {
     if (this.#waiting.length === 0) return
     const { path, maxBytes = 128 * 2 ** 20 } = this.#init
     try {
-      // Read each time: whatever happened to the file, the next record follows its last whole line.
+      // The last line is read each time, so that the next record follows it whatever happened to the file.
       await repairLastLine(path)
       if ((await sizeOf(path)) >= maxBytes) await renameFile(path, rotatedPath(path))
       const lines = await this.#chained(await lastLine(path))
@@ -152,19 +155,20 @@ async function lastLine(path: string): Promise<string | undefined> {
   }
 }
 
+/** Returns 0 for a file that cannot be looked at: it is new, or the write that follows reports the problem. */
 const sizeOf = (path: string): Promise<number> =>
   stat(path).then(
     ({ size }) => size,
     () => 0,
   )
 
-/** All of it or nothing: a full disk may take a part. */
+/** Appends all of the text or nothing: a full disk may take only some of it. */
 async function appendWhole(path: string, text: string): Promise<void> {
   const before = await sizeOf(path)
   try {
     await appendFile(path, text, { mode: 0o600 })
   } catch (error) {
-    await truncate(path, before).catch(() => {}) // repaired before the next record
+    await truncate(path, before).catch(() => {}) // a torn line is repaired before the next record
     throw error
   }
 }

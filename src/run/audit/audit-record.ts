@@ -3,12 +3,13 @@ import { sha256Of } from '../../core/sha256.ts'
 import { guaranteeSchema } from '../records/report-schema.ts'
 
 /**
- * A line of audit.jsonl: JSON that begins with the SHA-256 of the line before, without its newline. To change, remove or move a line
- * changes what all later ones must begin with.
+ * The `previous` of a log's first line. Each line of audit.jsonl is JSON that begins with the SHA-256 of the line
+ * before, without its newline. Changing, removing or moving a line therefore changes what all later ones must begin
+ * with.
  */
 export const FIRST = '0'.repeat(64)
 
-/** Entries of a list in one record, at most; what is beyond is counted. */
+/** The most entries that one record lists; further ones are only counted. */
 export const MOST_LISTED = 64
 
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/)
@@ -21,18 +22,18 @@ const exchanges = z.strictObject({
   partner: name,
   shard: name,
   count,
-  /** Sum of the weights that the exchanges had, each in [0, 1]. */
+  /** The sum of the exchanges' weights, each in [0, 1]. */
   weight: z.number().min(0),
 })
 
 const change = z.strictObject({ change: z.enum(['joined', 'left', 'lost']), peer: name })
 
-/** Questions of another peer that this one's model answered, but not their text. */
+/** The requests of another peer that this one's model answered, without their text. */
 const answers = z.strictObject({
   partner: name,
   model: name,
   count,
-  /** Tokens of the questions, and of the answers. */
+  /** The number of tokens in the prompts, and in the answers. */
   asked: count,
   answered: count,
 })
@@ -50,7 +51,10 @@ const content = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('exchanges'), ...counted(exchanges) }),
   z.strictObject({ type: z.literal('answers'), ...counted(answers) }),
   z.strictObject({ type: z.literal('transfers'), ...counted(transfers) }),
-  /** Whether its updates are `masked`, and what it has spent of differential privacy. A session without this record had neither. */
+  /**
+   * Whether the peer's updates are `masked` by secure aggregation, and what it has spent of differential privacy. A
+   * session without this record had neither.
+   */
   z.strictObject({ type: z.literal('protection'), masked: z.boolean(), privacy: guaranteeSchema.nullable() }),
   /** A checkpoint, and the hash of all that is in it. */
   z.strictObject({ type: z.literal('parameters'), step: count, file: name, sha256 }),
@@ -64,10 +68,10 @@ export type AuditContent = z.infer<typeof content>
 export type Protection = Omit<Extract<AuditContent, { type: 'protection' }>, 'type'>
 export type AuditRecord = z.infer<typeof auditRecord>
 
-/** Where a full log is moved, in place of the one before. */
+/** Returns the path to which a full log is moved, replacing the one that was moved there before. */
 export const rotatedPath = (path: string): string => path.replace(/(\.jsonl)?$/, '.1$1')
 
 export const hashOf = (line: string): string => sha256Of(line)
 
-/** What a peer signs: the hash, marked so that the signature proves nothing else. */
+/** Returns the bytes that a peer signs: the hash with a prefix, so that the signature proves nothing else. */
 export const signedBytes = (previous: string): Uint8Array => new TextEncoder().encode(`murmur audit ${previous}`)

@@ -7,7 +7,7 @@ type Item<T extends 'answers' | 'exchanges' | 'membership' | 'transfers'> = Extr
 >['listed'][number]
 type Parameters = Extract<AuditContent, { type: 'parameters' }>
 
-/** What happened since the last records: its size is bounded however much that was. */
+/** Sums up a peer's events since the audit log was last written. Its size is bounded however much has happened. */
 export class AuditSummary {
   readonly #changes = new Listed<Item<'membership'>>()
   readonly #exchanges = new Listed<Item<'exchanges'>>()
@@ -50,7 +50,10 @@ export class AuditSummary {
     }))
   }
 
-  /** Whoever answers a call gets activations, and whoever makes it gets their gradient. Both can reveal the text. */
+  /**
+   * Counts calls between the hosts of a split model as transfers. Whoever answers a call gets activations, and whoever
+   * makes it gets their gradient. Both can reveal the text.
+   */
   #addCalls({ partner, ms, failed, bytesSent: bytes, laterHosts = [] }: CallsEvent): void {
     const sent = { address: '', content: ACTIVATIONS }
     this.#addTransfer({ ...sent, partner, bytes }, ms.length + failed)
@@ -67,7 +70,7 @@ export class AuditSummary {
     }))
   }
 
-  /** Also of an answer that was cut short. */
+  /** Counts an answer to another peer, also one that was cut short. */
   #addAnswer({ partner, model, asked, answered }: AnswerEvent): void {
     this.#answers.add(`${partner} ${model}`, before => ({
       partner,

@@ -8,7 +8,7 @@ import { type AuditRecord, auditRecord, FIRST, hashOf, rotatedPath, signedBytes 
 export type VerifySignature = (peer: string, data: Uint8Array, signature: Uint8Array) => Promise<boolean>
 
 export interface AuditEntry {
-  /** From 1. */
+  /** The line number, counted from 1. */
   line: number
   record: AuditRecord
   /** The SHA-256 of the line: the head of the chain up to here. */
@@ -16,9 +16,9 @@ export interface AuditEntry {
 }
 
 /**
- * Reads the records of an audit log, each once it is checked, beginning with its rotated file.
- * @throws MurmurError `RECORD_INVALID` at the first line that does not follow the one before, or whose signature is not its peer's;
- * `STORAGE_FAILED`
+ * Yields the records of an audit log, beginning with its rotated file. Each is checked before it is yielded.
+ * @throws MurmurError `RECORD_INVALID` at the first line that does not follow the one before, or whose signature is not
+ * its peer's; `STORAGE_FAILED`
  */
 export async function* readAudit(path: string, verify: VerifySignature): AsyncGenerator<AuditEntry> {
   const rotated = rotatedPath(path)
@@ -58,9 +58,9 @@ async function* readFile(path: string, verify: VerifySignature): AsyncGenerator<
 
 export interface VerifiedAudit {
   records: number
-  /** The last record that a signature covers. Later ones prove nothing. */
+  /** The line of the last record that a signature covers. Later ones prove nothing. */
   signed: number
-  /** Whose signatures they are. */
+  /** The ids of the peers that signed. */
   peers: string[]
   /** The SHA-256 of the last line. */
   head: string
