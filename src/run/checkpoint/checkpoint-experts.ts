@@ -15,7 +15,10 @@ import type { FetchShards } from './shard-source.ts'
 
 /** Which expert of a checkpoint to use, and where the experts are that it lacks. */
 export interface ExpertChoice {
-  /** `expert-2`, or false to leave out a site's pinned expert. @default the site's, or the one that the router chooses for the prompt */
+  /**
+   * The expert's name, such as `expert-2`, or false to leave out a site's pinned expert. @default the site's, or the
+   * one that the router chooses for the prompt
+   */
   expert?: string | boolean
   /** A text of the kind that the expert is for. */
   prompt?: string
@@ -23,15 +26,16 @@ export interface ExpertChoice {
   from?: readonly string[]
 }
 
-/** Reaches a swarm, where `from` is an invitation. */
+/** `fetchShards` reaches a swarm, for when `from` names an invitation. */
 interface Components {
   fetchShards: FetchShards
 }
 
 /**
- * The part of a checkpoint that the sequences of one expert pass, as the checkpoint of a model without experts. Other checkpoints
- * stay as they are.
- * @throws MurmurError `USAGE` if nothing chooses an expert, or if the checkpoint lacks it and `from` is missing; whatever `fetchShards` throws
+ * Chooses one expert of a checkpoint, and returns it with the shared layers as the checkpoint of a model without
+ * experts. Other checkpoints stay as they are.
+ * @throws MurmurError `USAGE` if nothing chooses an expert, or if the checkpoint lacks it and `from` is missing;
+ * whatever `fetchShards` throws
  */
 export async function onePath(
   components: Components,
@@ -62,8 +66,8 @@ export async function onePath(
 }
 
 /**
- * A checkpoint with certain experts: those that it lacks come from elsewhere.
- * @param names `expert-2`. @default those that it has or collected, or all if `from` names any place
+ * Returns a checkpoint with the named experts. Those that it lacks come from other peers' checkpoints or a swarm.
+ * @param names such as `expert-2`. @default those that it has or collected, or all if `from` names any place
  * @throws MurmurError see `onePath`
  */
 export async function withExperts(

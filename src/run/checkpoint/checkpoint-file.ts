@@ -23,7 +23,7 @@ import { readAll, readHeader } from '../../pretrained/huggingface/safetensors-fi
 import { CheckpointHash, knownPieces } from './checkpoint-hash.ts'
 import { type SavedProgress, savedProgress } from './saved-progress.ts'
 
-/** Everything a peer needs to continue exactly where it was. */
+/** Everything a peer needs to continue exactly where it was. It is stored as one safetensors file. */
 export interface CheckpointState {
   /** The model's tensors in the order of the flat vectors: a layout's `tensors`. */
   tensors: readonly StoredTensor[]
@@ -35,25 +35,25 @@ export interface CheckpointState {
   parameters: Float32Array
   /** The optimizer's state vectors by name. */
   optimizer: Readonly<Record<string, StateVector>>
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   step: number
-  /** Updates since the optimizer's state was zero. */
+  /** The number of updates since the optimizer's state was zero. */
   optimizerAge: number
-  /** Tokens trained on. */
+  /** The number of tokens that this peer has trained on. */
   tokens: number
-  /** Tokens that each of the other peers had trained on. @default none */
+  /** The number of tokens that each of the other peers had trained on. @default none */
   othersTokens?: Readonly<Record<string, number>>
   progress?: SavedProgress | undefined
-  /** Content of the router, where the model has experts. */
+  /** The content of the router, where the model has experts. */
   router?: Uint8Array | undefined
-  /** Where the batch source stands. */
+  /** The state of the random generator that draws the batches. */
   batches: RandomState
   runId: string
   /** The run's canonical specification. */
   specification: string
 }
 
-/** The same, with parameters that need not be in memory. */
+/** A checkpoint whose parameters need not be in memory: they are read page by page. */
 export interface PagedCheckpoint extends Omit<CheckpointState, 'parameters'> {
   parameters: LongSource
 }
@@ -65,13 +65,16 @@ export interface ExpectedCheckpoint {
   tensors?: readonly StoredTensor[]
 }
 
-/** transformers of Hugging Face refuses a file without this. */
+/** The `format` in the file's metadata. Hugging Face's transformers refuses a file without it. */
 const FORMAT = 'pt'
-/** Only a checkpoint with `pieces` needs the newer format. */
+/** The format tags. Only a checkpoint that is hashed in `pieces` (see `CheckpointHash`) needs the newer one. */
 const [KIND, WITH_PIECES] = ['murmuration-checkpoint-2', formatTag('checkpoint')]
-/** In the place of the hash while it is computed: as long as the hash, so that the header keeps its length. */
+/** Stands in for the hash while that is computed. It is as long as the hash, so the header's length stays the same. */
 const NO_HASH = '0'.repeat(64)
-/** Bytes copied, hashed and written or read at a time: the other work of this thread waits for one of them at most. */
+/**
+ * The number of bytes copied, hashed and written or read at a time. Other work of this thread waits for one such chunk
+ * at most.
+ */
 const CHUNK = 1024 * 1024
 
 const whole = z
@@ -102,8 +105,8 @@ const metadataSchema = z.object({
 })
 
 /**
- * Writes a checkpoint into an open, empty file, with a SHA-256 of the whole of it in its metadata. Copies one chunk at a
- * time, so that the hash is right even if the vectors change meanwhile; the caller must keep them as they are.
+ * Writes a checkpoint into an open, empty file, with a SHA-256 of the whole of it in its metadata. Copies one chunk at
+ * a time, so that the hash is right even if the vectors change meanwhile; the caller must leave them as they are.
  * @returns the file's size in bytes, and that hash
  */
 export async function writeCheckpointFile(
@@ -164,7 +167,7 @@ export async function readCheckpointFile(path: string, expected: ExpectedCheckpo
   return (await readWith(path, { ...expected, isPaged: false })) as CheckpointState
 }
 
-/** The same, but the parameters stay in the file, which must not be replaced while they are used. */
+/** Like `readCheckpointFile`, but leaves the parameters in the file, which must not be replaced while they are used. */
 export function readPagedCheckpoint(path: string, expected: ExpectedCheckpoint): Promise<PagedCheckpoint> {
   return readWith(path, { ...expected, isPaged: true })
 }
@@ -187,7 +190,7 @@ async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>)
 }
 
 /**
- * Names of the experts that the peer of a checkpoint hosted, without reading the rest of it.
+ * Reads the names of the experts that the peer of a checkpoint hosted, without reading the rest of it.
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
 export async function readExperts(path: string): Promise<string[]> {
@@ -198,14 +201,14 @@ export async function readExperts(path: string): Promise<string[]> {
 }
 
 /**
- * Names of the shards that a checkpoint's peer hosted, without reading the rest of it.
+ * Reads the names of the shards that a checkpoint's peer hosted, without reading the rest of it.
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
 export async function readHosts(path: string): Promise<readonly string[]> {
   return await readFromHeader(path, header => readMetadata(header, path).hosts ?? [])
 }
 
-/** The same for its step and progress. */
+/** Reads a checkpoint's step, progress and run id, without reading the rest of it. */
 export function readProgress(path: string): Promise<Pick<CheckpointState, 'step' | 'progress' | 'runId'>> {
   return readFromHeader(path, header => readMetadata(header, path))
 }
@@ -264,7 +267,7 @@ type StateTensors = Readonly<Record<string, { tensors: readonly StoredTensor[] }
 
 const stateName = (vector: string, tensor: string): string => `optimizer.${vector}.${tensor}`
 
-/** The tensors of a file: the model's own, then those of each state vector. */
+/** Returns the tensors of a file: the model's own, then those of each state vector. */
 function storedTensors(tensors: readonly StoredTensor[], state: StateTensors): StoredTensor[] {
   const ofState = Object.entries(state).flatMap(([vector, { tensors }]) =>
     tensors.map(({ name, shape }) => ({ name: stateName(vector, name), shape })),
@@ -272,7 +275,9 @@ function storedTensors(tensors: readonly StoredTensor[], state: StateTensors): S
   return [...tensors.map(({ name, shape }) => ({ name, shape })), ...ofState]
 }
 
-/** The reverse: a state vector has the shapes of the model's tensors, in their order, but may lack some. */
+/**
+ * Reverses `storedTensors`. A state vector has the shapes of the model's tensors, in their order, but may lack some.
+ */
 function ownTensors(
   stored: readonly PlacedTensor[],
   vectors: readonly string[],
@@ -330,7 +335,7 @@ function readMetadata({ metadata }: SafetensorsHeader, path: string) {
   }
 }
 
-/** The JSON as it was when the hash was computed. */
+/** Returns the header's JSON as it was when the hash was computed. */
 function withoutHash(json: Uint8Array, sha256: string): Buffer {
   const bytes = Buffer.from(json)
   const key = '"sha256":"'

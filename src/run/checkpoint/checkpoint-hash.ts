@@ -3,16 +3,17 @@ import { hashesOf, type LongSource, type RangeHash } from '../../core/long-vecto
 import { startSha256 } from '../../core/sha256.ts'
 
 /**
- * A checkpoint's SHA-256 covers its header and then its values. From format 3 on, the header may cut the parameters into pieces, each of
- * which enters by its own SHA-256. A writer that knows those need not hash the model again.
+ * Computes a checkpoint's SHA-256, which covers its header and then its values. From format 3 on, the header may cut
+ * the parameters into pieces, each of which enters by its own SHA-256. A writer that knows those need not hash the
+ * model again.
  */
 export class CheckpointHash {
   readonly #whole = startSha256()
   #piece = startSha256()
-  /** Bytes that each piece still lacks, the current one last. */
+  /** The number of bytes that each piece still lacks, the current one last. */
   readonly #left: number[]
 
-  /** @param pieces their lengths in values */
+  /** @param pieces the lengths of the pieces, in float32 values */
   constructor(header: Uint8Array, pieces: readonly number[] = []) {
     this.#whole.update(header)
     this.#left = pieces.map(length => 4 * length).reverse()
@@ -41,7 +42,10 @@ export class CheckpointHash {
   }
 }
 
-/** The hashes that these parameters carry, in order. Undefined unless they cover exactly the bytes that a file holds. */
+/**
+ * Returns the hashes that these parameters already carry, in order; undefined unless they cover exactly the bytes that
+ * a file holds.
+ */
 export function knownPieces(tensors: readonly Partial<TensorSlot>[], parameters: LongSource): RangeHash[] | undefined {
   if (tensors.some(({ padding, scale }) => padding || scale)) return undefined
   const pieces = hashesOf(parameters)?.toSorted((a, b) => a.offset - b.offset) ?? []

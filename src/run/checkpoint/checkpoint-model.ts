@@ -22,22 +22,22 @@ import { checkpointData } from '../own-data/stored-data.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { type OpenedCheckpoint, requireParameters } from './open-checkpoint.ts'
 
-/** Where this machine keeps what a checkpoint's model needs. @default what its user named for the run */
+/** Where this machine has the files that a checkpoint's model needs. @default what its user named for the run */
 export interface ModelPlaces {
   data?: readonly string[]
   /** The file of a model that is a module. */
   model?: string
 }
 
-/** What the run's specification does not say of it, an adapter has from its base. */
+/** A checkpoint's model. An adapter also brings, from its base, what the run's specification does not say. */
 interface OpenedModel extends Partial<Omit<LanguageModel, 'model' | 'name'>> {
   model: Model
-  /** The checkpoint's parameters where an engine wants them. */
+  /** The checkpoint's parameters, laid out as an engine reads them. */
   memory: ModelMemory
 }
 
 /**
- * The model of a checkpoint that continues text; undefined for one that does not.
+ * Opens the language model of a checkpoint; undefined if its model does not continue text.
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; see `checkpointModel`
  */
 export async function textModel(
@@ -51,8 +51,8 @@ export async function textModel(
 }
 
 /**
- * The forward pass of a checkpoint's model with its parameters, to be exported.
- * @param context tokens in a sequence. @default the model's context
+ * Returns the forward pass of a checkpoint's model with its parameters, to be exported.
+ * @param context the number of tokens in a sequence. @default the model's context
  * @throws MurmurError `USAGE` for a model that has no logits or cannot see as many tokens; see `checkpointModel`
  */
 export async function inferenceOf(
@@ -78,8 +78,8 @@ export async function inferenceOf(
 }
 
 /**
- * The model of a checkpoint. A model of text needs only its tokenizer. The sizes of other models follow from their data, which must
- * be on this machine.
+ * Opens the model of a checkpoint. A model of text needs only its tokenizer. The sizes of other models follow from
+ * their data, which must be on this machine.
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; see `openRun`
  */
 async function checkpointModel(opened: OpenedCheckpoint, places: ModelPlaces): Promise<OpenedModel> {
@@ -97,8 +97,8 @@ async function checkpointModel(opened: OpenedCheckpoint, places: ModelPlaces): P
 }
 
 /**
- * Where the parameters of a run's model lie, without a checkpoint. Peers must hold the whole model.
- * @param tokenizer of a model of text
+ * Returns the layout of a run's parameters, without a checkpoint. The run's peers must hold the whole model.
+ * @param tokenizer the run's tokenizer, if it trains on text
  * @throws MurmurError see `openRun`
  */
 export async function layoutOfRun(
@@ -112,7 +112,10 @@ export async function layoutOfRun(
   return layoutModel(model.parameters, specification.shards)
 }
 
-/** A run's model of text, without parameters of its own. @throws MurmurError `MODEL_MISSING` without the base of an adapter */
+/**
+ * Builds a run's model of text, without values for its parameters.
+ * @throws MurmurError `MODEL_MISSING` without the base of an adapter
+ */
 export async function textModelOf(
   { model, seed, base: file }: RunSpecification,
   { vocabulary }: Tokenizer,

@@ -16,10 +16,11 @@ import type { FetchShards } from './shard-source.ts'
 type Tensors = ReadonlyMap<string, Float32Array>
 
 /**
- * The whole model of a checkpoint that holds one stage or slice of it, as the checkpoint of a model that is not cut. Other checkpoints stay
- * as they are.
- * @param from where the other parts are: other peers' run directories or checkpoints, or an invitation to the running swarm
- * @throws MurmurError `USAGE` if parts are missing, `RUN_MISMATCH`; whatever `fetchShards` throws
+ * Assembles the whole model of a checkpoint that holds one stage or slice of it, as the checkpoint of a model that is
+ * not cut. Other checkpoints stay as they are.
+ * @param from where the other stages or slices are: other peers' run directories or checkpoints, or an invitation to
+ * the running swarm
+ * @throws MurmurError `USAGE` if stages or slices are missing, `RUN_MISMATCH`; whatever `fetchShards` throws
  */
 export async function allParts(
   { fetchShards }: { fetchShards: FetchShards },

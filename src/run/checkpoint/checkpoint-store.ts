@@ -4,7 +4,7 @@ import type { PeerId } from '../../network/transport.ts'
 import { inMemory, type ModelState } from './model-state.ts'
 import type { SavedProgress } from './saved-progress.ts'
 
-/** Tokens that each peer has trained on. */
+/** The number of tokens that each peer has trained on. */
 export type TokenCounts = Readonly<Record<PeerId, number>>
 
 export type AsideFolder = 'refused-mean' | 'own-model'
@@ -18,30 +18,40 @@ interface PeerProgress {
   replacesNewer?: boolean
 }
 
-/** Keeps a loop's own state, or a site's expert, with its models. */
+/**
+ * Stores what never leaves a site beside each of its saved models: the state of a user's own training loop, or the
+ * site's pinned expert.
+ */
 export interface KeptSiteState {
   /** Has the loop save its state before its next step, beside the checkpoint that is about to be written. */
   saveFor?(step: number): Promise<void>
-  /** Apart from saving, so that no loop is held while a file server pauses. @returns saves the state for the next best model */
+  /**
+   * Makes the folder for the state of the next candidate for the best model. This is separate from saving, so that no
+   * loop is held while a file server pauses.
+   * @returns a function that saves the state into that folder
+   */
   prepareCandidate(): Promise<() => Promise<void>>
   dropCandidate(): Promise<void>
-  /** Sets aside the state that belongs to the model of this order. */
+  /** Sets aside the state that belongs to the model which the organizer's rollback order names. */
   reserve(rollbacks: number, target: string | undefined): Promise<void>
-  /** Gives the loop what was set aside. */
+  /** Gives the loop the state that `reserve` set aside. */
   restore(): Promise<void>
 }
 
-/** Where a peer's progress survives it. */
+/** Stores a peer's checkpoints, so that its progress survives a restart. */
 export interface CheckpointStore extends StoreOf<TrainerState> {}
 
 export interface StoreOf<State> {
-  /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
+  /** Writes a checkpoint, which is durable once the promise resolves. @throws MurmurError `STORAGE_FAILED` */
   write(state: State & PeerProgress): Promise<{ path: string; bytes: number; sha256?: string }>
   /** Stores a model that the peer does not end with, where no restart takes it. @default it is dropped */
   writeAside?(state: State, folder: AsideFolder): Promise<{ path: string }>
-  /** Whether both also take parameters that are read page by page. @default false */
+  /** Whether `write` and `writeAside` also take parameters that are read page by page. @default false */
   readonly isPaged?: boolean
-  /** The best common model, and the one that the organizer has ordered the sites back to. @default neither is kept */
+  /**
+   * Stores the best common model, and the one that the organizer has ordered the sites back to. @default neither is
+   * stored
+   */
   readonly kept?: {
     /** @param isFinal whether this is the trainer's present model, and not the candidate that it scored last */
     writeBest(state: ModelState & PeerProgress, isFinal?: boolean): Promise<unknown>
@@ -50,14 +60,14 @@ export interface StoreOf<State> {
     /** Whether an organizer of announced rounds signs the final model, so that the best one cannot replace it. @default false */
     readonly isFinalSigned?: boolean | undefined
   }
-  /** For the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not kept */
+  /** Stores the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not stored */
   readonly outer?: {
     write(state: SavedOuterState, step: number): Promise<void>
     read(): Promise<(SavedOuterState & { step: number }) | undefined>
   }
 }
 
-/** A program's own store may expect whole arrays. */
+/** Lets any store take parameters that are read page by page: a program's own store may expect whole arrays. */
 export function pagedStore(store: CheckpointStore): StoreOf<ModelState> {
   if (store.isPaged) return store
   const whole = async <S extends ModelState>(state: S): Promise<S & TrainerState> => ({

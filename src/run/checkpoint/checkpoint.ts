@@ -21,9 +21,12 @@ import { innerDirectoryHint } from './inner-directory.ts'
 import { runStorageError } from './run-directory.ts'
 
 export interface WriteCheckpointInit {
-  /** Checkpoints that remain, this one included. Must be >= 1. */
+  /** The number of checkpoints that remain, this one included. Must be >= 1. */
   keep: number
-  /** Also removes those of later steps, which a restart would prefer although the peer has gone back. @default false */
+  /**
+   * Whether to also remove checkpoints of later steps, which a restart would prefer although the peer has gone back.
+   * @default false
+   */
   replacesNewer?: boolean
 }
 
@@ -37,7 +40,7 @@ export interface WrittenCheckpoint {
 export interface FoundCheckpoint<State = CheckpointState> {
   path: string
   state: State
-  /** One for each newer checkpoint that is damaged. */
+  /** One error for each newer checkpoint that is damaged. */
   problems: readonly MurmurError[]
 }
 
@@ -63,7 +66,7 @@ export async function writeCheckpoint(
     await syncDirectory(directory)
     return { path, ...written, problems: await prune(directory, state.step, init) }
   } catch (error) {
-    // Half a file is useless, and a full disk needs the room.
+    // Half a file is useless, and a full disk needs the room. If this fails too, the next write removes it.
     await rm(temporary, { force: true }).catch(() => {})
     throw storageError('write the checkpoint', path, error)
   }
@@ -82,8 +85,8 @@ export async function readCheckpoint(path: string, expected: ExpectedCheckpoint 
 }
 
 /**
- * The newest good checkpoint of a folder, with a problem for each newer one that is damaged. Undefined when there has
- * never been one.
+ * Reads the newest good checkpoint of a folder, with a problem for each newer one that is damaged. Undefined when there
+ * has never been one.
  * @throws MurmurError `CHECKPOINT_INVALID` when there are checkpoints and all are damaged, so that no run starts over
  * unnoticed; `RUN_MISMATCH`, `STORAGE_FAILED`
  */
@@ -94,7 +97,7 @@ export async function latestCheckpoint(
   return await newestGood(directory, path => readCheckpointFile(path, expected))
 }
 
-/** The same with `readPagedCheckpoint`. */
+/** Like `latestCheckpoint`, but leaves the parameters in the file: see `readPagedCheckpoint`. */
 export function latestPaged(
   directory: string,
   expected: ExpectedCheckpoint,
@@ -126,23 +129,29 @@ async function newestGood<State>(
   })
 }
 
-/** Names of the experts that the peer of a folder's newest checkpoint hosted; undefined if there are none. */
+/**
+ * Returns the names of the experts that the peer of a folder's newest checkpoint hosted; undefined if there are none.
+ */
 export async function lastHosted(directory: string): Promise<readonly string[] | undefined> {
   const [newest] = await listCheckpoints(directory)
   const experts = newest ? await readExperts(join(directory, newest.name)).catch(() => []) : [] // `resume` reports damage
   return experts.length > 0 ? experts : undefined
 }
 
-/** The stage or slice that the peer of a folder's newest checkpoint hosted; undefined if there is none. */
+/** Returns the index of the stage or slice that the peer of a folder's newest checkpoint hosted, if any. */
 export async function lastPart(directory: string): Promise<number | undefined> {
   const [newest] = await listCheckpoints(directory)
   const [first] = newest ? await readHosts(join(directory, newest.name)).catch(() => []) : [] // `resume` reports damage
   return first === undefined ? undefined : partOf(first)
 }
 
-/** For a loop that brings its own weights of this step: their version, as far as the newest checkpoint tells. */
+/**
+ * Estimates the model version (whose steps a model holds) for a user's loop that brings its own weights of `step`, as
+ * far as the newest checkpoint tells.
+ */
 export async function versionNear(directory: string, run: string, step: number): Promise<ModelVersion | undefined> {
   const [newest] = await listCheckpoints(directory)
+  // An unreadable checkpoint tells no version, like a missing one.
   const found = newest && (await readProgress(join(directory, newest.name)).catch(() => undefined))
   const version = found?.runId === run ? found.progress?.modelVersion : undefined
   if (!version) return undefined
@@ -160,10 +169,10 @@ export function checkpointName(step: number): string {
   return `checkpoint-${String(step).padStart(10, '0')}.safetensors`
 }
 
-/** Where a site's expert, local tensors and declared state lie beside a checkpoint. */
+/** Returns the folder beside a checkpoint that holds a site's pinned expert, local tensors and declared state. */
 export const stateFolderOf = (checkpoint: string): string => `${checkpoint.replace(/\.safetensors$/, '')}.local`
 
-/** Newest first. A folder that is not there has none. */
+/** Lists a folder's checkpoints, newest first. A folder that is not there has none. */
 export async function listCheckpoints(directory: string): Promise<{ name: string; step: number }[]> {
   const names = await readdir(directory).catch((error: unknown) => {
     if (isErrno(error, 'ENOENT')) return []
@@ -175,7 +184,7 @@ export async function listCheckpoints(directory: string): Promise<{ name: string
     .toSorted((a, b) => b.step - a.step)
 }
 
-/** They would be replaced or pruned. */
+/** Refuses to write beside the checkpoints of a later release, which would be replaced or pruned. */
 async function refuseNewerCheckpoints(directory: string): Promise<void> {
   const [newest] = await listCheckpoints(directory)
   if (!newest) return
@@ -202,7 +211,7 @@ async function removeLeftovers(directory: string): Promise<void> {
   for (const name of leftovers) await rm(join(directory, name), { force: true })
 }
 
-/** Removes what is older than the `keep` newest up to `step`. */
+/** Removes older checkpoints, so that `keep` remain up to `step`. Returns the errors of those that stayed. */
 async function prune(
   directory: string,
   step: number,

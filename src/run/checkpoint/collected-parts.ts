@@ -13,13 +13,18 @@ import type { CopyStore } from './copy-store.ts'
 import { partLayouts } from './part-layouts.ts'
 import type { RunPaths } from './run-directory.ts'
 
-/** In a run directory: a folder for each stage, slice or expert that the peer collected, with one checkpoint in it. */
+/**
+ * The run directory's folder for the final stages, slices or experts that the peer collected from others. Each has a
+ * folder in it, with one checkpoint.
+ */
 const FOLDER = 'parts'
 
-/** The same for copies that it keeps during the run. No command takes these for a part of the final model. */
+/**
+ * The like folder for the copies that it keeps during the run. No command takes these for shards of the final model.
+ */
 const COPIES = 'copies'
 
-/** Keeps another peer's stage, slice or expert. Durable once resolved. */
+/** Stores another peer's stage, slice or expert, which is durable once the promise resolves. */
 export type PartStore = (part: {
   name: string
   layout: ParameterLayout
@@ -27,13 +32,14 @@ export type PartStore = (part: {
   step: number
 }) => Promise<void>
 
-/** Stores other peers' final parts in a run directory. */
+/** Returns a function that stores other peers' final stages, slices or experts in a run directory. */
 export function partStore(directory: string, specification: RunSpecification): PartStore {
   return async part => {
     await writeCheckpoint(join(directory, FOLDER, part.name), stateOf(part, specification), ONLY_ONE)
   }
 }
 
+/** Returns the store in a run directory for the copies that a peer keeps of other hosts' shards. */
 export function copyStore(directory: string, specification: RunSpecification): CopyStore {
   return {
     async write(name, { version, steps: step, parameters }, layout) {
@@ -51,7 +57,8 @@ export function copyStore(directory: string, specification: RunSpecification): C
 }
 
 /**
- * Keeps copies of the parts that a peer no longer hosts, as its next checkpoints replace those that have them.
+ * Keeps copies of the stages, slices or experts that a peer has stopped hosting, as its next checkpoints replace those
+ * that have them.
  * @param hosted the shards of its last session
  */
 export async function keepFormerParts(
@@ -74,7 +81,7 @@ export async function keepFormerParts(
   }
 }
 
-/** After a reset, the newer one has fewer steps. */
+/** Leaves one checkpoint in a folder: the last written, which has fewer steps if the shard was reset. */
 const ONLY_ONE = { keep: 1, replacesNewer: true }
 
 function stateOf(
@@ -86,10 +93,11 @@ function stateOf(
   return { ...run, ...untrained, tensors, hosts: shards.map(shard => shard.name), parameters, step }
 }
 
-/** The folders of the parts that were collected beside a checkpoint file, by name. */
+/** Returns the folders of the shards that were collected in a checkpoint file's run directory, by name. */
 export async function collectedParts(checkpoint: string): Promise<Map<string, string>> {
   const folder = join(dirname(dirname(resolve(checkpoint))), FOLDER)
   const parts = new Map<string, string>()
+  // Most run directories have no such folder. Callers report the shards that they then lack.
   for (const name of await readdir(folder).catch(() => [])) {
     const path = join(folder, name)
     if (isPart(name) && (await listCheckpoints(path)).length > 0) parts.set(name, path)

@@ -10,9 +10,9 @@ import { describeBase } from '../model-files/kept-model.ts'
 import { keptRounds } from './kept-rounds.ts'
 import { isDirectory, type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
 
-// What completes a checkpoint that holds only a part of its run's model.
+// Helpers for completing a checkpoint that holds only some stages, slices or experts of its run's model.
 
-/** The whole language model of a checkpoint's run, without its parameters' values. */
+/** Builds the whole language model of a checkpoint's run, without its parameters' values. */
 export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint): Promise<Model> {
   const { vocabulary } = await openTokenizer(tokenizer ?? { kind: 'bytes' }, process.cwd())
   const { model, seed, base: file } = specification
@@ -26,6 +26,7 @@ export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint)
 /** Opens the checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */
 export async function openFromRun(place: string, run: string): Promise<OpenedCheckpoint> {
   const kept = (await isDirectory(place)) ? (await keptRounds(place)).findLast(each => each.run === run) : undefined
+  // Notices about the other peer's directory are dropped: only its shards are wanted, and its run is checked below.
   const opened = await openCheckpoint(kept?.checkpoint ? dirname(kept.checkpoint) : place, () => {}, { expert: false })
   const { runId } = opened.state
   if (runId === run) return opened

@@ -7,12 +7,15 @@ export interface PartCopy extends PartState {
 
 /** Where a peer keeps the stages, slices or experts of other hosts: one copy of each. */
 export interface CopyStore {
-  /** Durable once resolved. */
+  /** Replaces the copy of that name. The new one is durable once the promise resolves. */
   write(name: string, copy: PartCopy, layout: ParameterLayout): Promise<void>
   read(name: string): Promise<PartCopy | undefined>
 }
 
-/** For a peer without a run directory. @param room values that it holds at most */
+/**
+ * Returns a store in memory, for a peer without a run directory.
+ * @param room the most values that it holds
+ */
 export function memoryCopies(room = Infinity): CopyStore {
   const copies = new Map<string, PartCopy>()
   return {

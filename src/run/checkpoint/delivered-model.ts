@@ -10,8 +10,9 @@ import { type FoundCheckpoint, latestCheckpoint } from './checkpoint.ts'
 const hashOf = ({ state }: FoundCheckpoint): string => sha256Of(rawBytes(state.parameters))
 
 /**
- * The model that a run directory delivers: the one in best/ if the run's report names that, and otherwise the newest.
- * @param onNotice is told whenever the report names best/
+ * Returns the model that a run directory delivers: the one in best/ (of the lowest validation loss) if the run's report
+ * names that, and otherwise the newest.
+ * @param onNotice called whenever the report names best/, and for files that cannot be read
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export async function deliveredModel(

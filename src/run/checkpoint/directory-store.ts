@@ -18,7 +18,10 @@ interface StoreInit {
   isFinalSigned?: boolean
 }
 
-/** A peer's checkpoints in its run directory. */
+/**
+ * Returns the store that writes a peer's checkpoints into its run directory, together with its best model, its outer
+ * optimizer's state and the site's pinned expert.
+ */
 export function checkpointStore(
   trainer: PeerTrainer & Pick<Trainer, 'expert'>,
   { directory, specification, experts, isFinalSigned }: StoreInit,
@@ -43,7 +46,7 @@ export function checkpointStore(
       if (stored) await expert.write({ ...stored, optimizerAge: 0 })
     },
   }
-  /** The expert is written first, so that no crash leaves a checkpoint without it. */
+  /** Writes the site's expert. Call it before writing the checkpoint, so that no crash leaves one without it. */
   const keepExpert = async (name: string, step: number, moment: ExpertMoment): Promise<void> => {
     if (!expert) return
     const state = await expert.read(moment)

@@ -15,7 +15,11 @@ const contents = z.object({ sites: z.array(z.object({ peer: z.string(), name: z.
 
 const fileOf = ({ root }: RunPaths): string => join(root, 'earlier-sites.json')
 
-/** Only a warning depends on it, so a missing or damaged file is no error. @throws MurmurError `FORMAT_TOO_NEW` */
+/**
+ * Reads which other sites trained the model in earlier runs. Only a warning depends on that, so a missing or damaged
+ * file is no error.
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
 export async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
   const stored = parseStored('earlier-sites', fileOf(paths), await readFile(fileOf(paths), 'utf8').catch(() => ''))
   return contents.safeParse(stored).data?.sites ?? []
@@ -33,7 +37,10 @@ export async function inheritSites(
   if (sites.size > 0) await writeFile(fileOf(to), `${JSON.stringify({ sites: [...sites.values()] }, null, 2)}\n`)
 }
 
-/** Adds warnings about earlier sites that are absent: at the first step, when a user can still act, and with the result. */
+/**
+ * Wraps a telemetry port so that it warns about earlier sites that are absent: at the first step, when a user can still
+ * act, and with the result.
+ */
 export async function warnOfAbsentSites(
   telemetry: Telemetry,
   paths: RunPaths,

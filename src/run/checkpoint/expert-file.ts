@@ -11,7 +11,8 @@ import { type CheckpointState, readCheckpointFile, writeCheckpointFile } from '.
 import { bareState } from './model-state.ts'
 import { copySiteState } from './site-state.ts'
 
-// A site's pinned expert lies in the folder beside each of its checkpoints, and never in one: checkpoints are sent and passed on.
+// A site's pinned expert is a second LoRA that only this site trains. It lies in the folder beside each of the site's
+// checkpoints, and never in one: checkpoints are sent and passed on.
 
 const FILE = 'expert.safetensors'
 
@@ -20,7 +21,7 @@ type Owner = Pick<CheckpointState, 'tensors' | 'step' | 'runId' | 'specification
 
 export type StoredExpert = ExpertState & Pick<Owner, 'runId'>
 
-/** Other names keep the file from passing for a checkpoint of the shared adapter. */
+/** Prefixes the tensors' names, so that the file cannot pass for a checkpoint of the shared adapter. */
 const renamed = (tensors: readonly StoredTensor[]): StoredTensor[] =>
   tensors.map(({ name, shape }) => ({ name: `site.${name}`, shape }))
 
@@ -46,7 +47,7 @@ export async function writeExpert(folder: string, expert: ExpertState, owner: Ow
 
 /**
  * Reads the expert in a checkpoint's state folder, if there is one.
- * @param tensors those of the shared adapter
+ * @param tensors the tensors of the shared adapter
  * @throws MurmurError `CHECKPOINT_INVALID` if it is damaged or has other tensors; `STORAGE_FAILED`
  */
 export async function readExpert(folder: string, tensors: readonly StoredTensor[]): Promise<StoredExpert | undefined> {

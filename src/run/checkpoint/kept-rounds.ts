@@ -10,15 +10,18 @@ import { listCheckpoints } from './checkpoint.ts'
 import { readProgress } from './checkpoint-file.ts'
 import { ROUNDS, readRunSpecification, runPaths } from './run-directory.ts'
 
-/** A round that a run directory holds: the present one, or an earlier one below `rounds/`. */
+/**
+ * A round that a run directory holds: the present one, or an earlier one below `rounds/`. A round is a run of its own
+ * that starts from the result of the one before.
+ */
 export interface KeptRound {
   round: number
   directory: string
   run: string
   specification: RunSpecification
-  /** Its newest one. */
+  /** The path of the round's newest checkpoint. */
   checkpoint: string | undefined
-  /** The hash of its result; undefined until it has finished. */
+  /** The hash of the round's final model; undefined until it has finished. */
   model: string | undefined
 }
 
@@ -33,13 +36,17 @@ export type Adopted = z.output<typeof adoptedSchema>
 
 const adoptedPath = (root: string): string => join(root, 'adopted.json')
 
-/** Names of the folders below `rounds/`, the oldest first. */
+/** Returns the names of the folders below `rounds/`, the oldest first. */
 export async function earlierRoundNames(root: string): Promise<string[]> {
-  const names = await readdir(join(root, ROUNDS)).catch(() => [])
+  const names = await readdir(join(root, ROUNDS)).catch(() => []) // the folder is absent in the first round
   return names.filter(name => /^\d+(-\d+)?$/.test(name)).sort(new Intl.Collator('en', { numeric: true }).compare)
 }
 
-/** Needs no lock. @returns undefined if the directory holds no run @throws MurmurError `FORMAT_TOO_NEW`, `SPECIFICATION_INVALID` */
+/**
+ * Reads the round that a directory itself holds. Needs no lock.
+ * @returns undefined if the directory holds no run
+ * @throws MurmurError `FORMAT_TOO_NEW`, `SPECIFICATION_INVALID`
+ */
 export async function readRound(directory: string): Promise<KeptRound | undefined> {
   const paths = runPaths(directory)
   const specification = await readRunSpecification(paths)
@@ -57,7 +64,9 @@ function unlessTooNew(error: unknown): undefined {
   if (isErrorCode(error, 'FORMAT_TOO_NEW') || !(error instanceof MurmurError)) throw error
 }
 
-/** The rounds of a run directory, by their numbers. Among those of one number, the directory's own comes last. */
+/**
+ * Returns the rounds of a run directory, sorted by number. Among those of one number, the directory's own comes last.
+ */
 export async function keptRounds(root: string): Promise<KeptRound[]> {
   const kept: KeptRound[] = []
   for (const name of await earlierRoundNames(root)) {
@@ -68,7 +77,10 @@ export async function keptRounds(root: string): Promise<KeptRound[]> {
   return [...kept, ...(present ? [present] : [])].sort((a, b) => a.round - b.round)
 }
 
-/** The model that a directory offers: that of its last finished round which is no trial, unless another was adopted since. */
+/**
+ * Returns the round whose model a directory offers: its last finished one that is no trial, unless another was adopted
+ * since.
+ */
 export async function currentRound(root: string): Promise<FinishedRound | undefined> {
   const [present, adopted] = [await readRound(root), await readAdopted(root)]
   const counts = (kept: KeptRound): kept is FinishedRound => hasFinished(kept) && !kept.specification.origin?.trial
@@ -80,7 +92,7 @@ export async function currentRound(root: string): Promise<FinishedRound | undefi
   )
 }
 
-/** @throws MurmurError `USAGE` if that round has not finished, or is no longer kept */
+/** @throws MurmurError `USAGE` if that round has not finished, or has been removed from the directory */
 export async function finishedRound(root: string, round: number): Promise<FinishedRound> {
   const finished = (await keptRounds(root)).filter(hasFinished)
   const found = finished.findLast(kept => kept.round === round)

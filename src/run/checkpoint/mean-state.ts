@@ -2,8 +2,8 @@ import { meanVector } from '../../core/vector.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 
 /**
- * The mean of peers' checkpoints of one run and one model: of their parameters, and of their optimizers' state if all have it. Everything else is
- * that of the peer with the most steps.
+ * Averages peers' checkpoints of one run and one model: their parameters, and their optimizers' state if all have it.
+ * Everything else comes from the peer with the most steps.
  */
 export function meanState(states: readonly CheckpointState[]): CheckpointState {
   const furthest = states.reduce((best, state) => (state.step > best.step ? state : best))

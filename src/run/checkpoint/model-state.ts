@@ -3,13 +3,14 @@ import { copyLong, filling, type LongSource, type LongVector, MOST_IN_MEMORY } f
 import { scratchOf, sharedFloats } from '../../core/parameters.ts'
 import { random } from '../../core/random.ts'
 
-// Saving and restoring any trainer. The model of a user's own loop goes page by page; whoever gets a copy releases it.
+// These functions save and restore the state of any trainer. The model of a user's own loop may not fit into memory, so
+// it is copied page by page. Whoever gets a copy must release it.
 
 export interface ModelState<V extends LongSource = LongSource> extends Omit<TrainerState, 'parameters'> {
   parameters: V
 }
 
-/** Of a model without optimizer and data. */
+/** Returns the rest of a trainer's state for a model that comes without optimizer state or a position in the data. */
 export const bareState = (step: number): Omit<TrainerState, 'parameters'> => ({
   step,
   optimizer: {},
@@ -24,7 +25,7 @@ export async function saveModel(trainer: PeerTrainer): Promise<ModelState<LongVe
   return { ...(await copyModel(trainer).finally(held.release)), step: held.step }
 }
 
-/** The same for a loop that stands still already, also within a step. */
+/** Like `saveModel`, for a loop that already stands still, also within a step. */
 export async function copyModel(trainer: PeerTrainer): Promise<ModelState<LongVector>> {
   if (!trainer.paged) return await trainer.save()
   return { ...bareState(trainer.paged.step), parameters: await copyOf(trainer, liveModel(trainer)) }
@@ -35,14 +36,17 @@ export async function restoreModel(trainer: PeerTrainer, state: ModelState): Pro
   else await trainer.restore({ ...state, parameters: await inMemory(state.parameters) })
 }
 
-/** See `PeerTrainer.adopt`. */
+/** Gives the trainer these parameters and this step. See `PeerTrainer.adopt`. */
 export async function adoptModel(trainer: PeerTrainer, parameters: LongSource, step: number): Promise<void> {
   if (!trainer.paged) return await trainer.adopt(await inMemory(parameters), step)
   await copyLong(trainer.paged, parameters)
   trainer.paged.step = step
 }
 
-/** On this peer's own data, which leaves the parameters in the trainer. Undefined without data, and for a part of a model. */
+/**
+ * Returns the loss of these parameters on this peer's own data, and leaves them in the trainer. Returns undefined
+ * without data, and for a stage or slice.
+ */
 export async function lossOf(
   trainer: PeerTrainer,
   { parameters, step }: Pick<ModelState, 'parameters' | 'step'>,
@@ -60,7 +64,10 @@ export async function copyOf(trainer: PeerTrainer, from: LongSource): Promise<Lo
   return copy
 }
 
-/** The trainer's state for reading at once. A model too large to copy is read where it lies, so its loop must stand still. */
+/**
+ * Returns the trainer's state, to be read at once. A model too large to copy is read where it lies, so its loop must
+ * stand still.
+ */
 export async function currentModel(trainer: PeerTrainer): Promise<ModelState> {
   const { paged } = trainer
   return paged && paged.length > MOST_IN_MEMORY

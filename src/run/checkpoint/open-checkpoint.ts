@@ -17,19 +17,23 @@ import { runPaths } from './run-directory.ts'
 
 export interface OpenedCheckpoint extends FoundCheckpoint {
   specification: RunSpecification
-  /** Of a model of text: with its file where the run directory keeps it, if it does. */
+  /** The tokenizer of a model of text. It names the run directory's copy of its file, if there is one. */
   tokenizer: TokenizerConfig | undefined
-  /** The parameters of the site's pinned expert, which are no part of `state`. */
+  /** The parameters of the site's pinned expert, which `state` does not include. */
   expert?: Float32Array | undefined
 }
 
 /**
  * Reads a checkpoint with its run's specification: a file, or the newest good one of a run directory or a folder of
- * checkpoints. A directory with earlier rounds gives its current model, also while the next round trains. A run directory gives
- * the model in best/ instead if its run ended with that choice.
- * @param onProblem called for each damaged checkpoint that was passed over, if another model than the newest is chosen, if the run ended without a shard or had one reset, and if the site's expert is missing
+ * checkpoints. A directory with earlier rounds gives its current model, also while the next round trains. A run
+ * directory gives the model in best/ instead if its run ended with that choice.
+ * @param onProblem called for each damaged checkpoint that was passed over, if another model than the newest is chosen,
+ * if the run ended without a shard or had one reset, and if the site's expert is missing
  * @param choice `expert: false` leaves out the site's expert
- * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `FORMAT_TOO_NEW` for one of a later version of murmur
+ * @throws MurmurError `CHECKPOINT_INVALID` if there is no good checkpoint, or the site's expert is damaged;
+ * `MESSAGE_INVALID` if the specification in the checkpoint is not valid; `SPECIFICATION_INVALID` or `RECORD_INVALID` if
+ * a directory with earlier rounds has a damaged run.yaml or adopted.json; `USAGE` if the checkpoint does not fit into
+ * free memory; `FORMAT_TOO_NEW` for a file of a later release; `STORAGE_FAILED`
  */
 export async function openCheckpoint(
   path: string,
@@ -56,6 +60,7 @@ export async function openCheckpoint(
   return { ...opened, expert: expert?.parameters }
 }
 
+/** Returns the folder of an earlier round, if that and not the present one holds the directory's current model. */
 async function offeredInstead(path: string, onProblem: (problem: MurmurError) => void): Promise<string | undefined> {
   if ((await earlierRoundNames(path)).length === 0) return undefined
   const [current, present] = [await currentRound(path), await readRound(path)]
@@ -77,7 +82,7 @@ export function requireParameters({ path, state }: OpenedCheckpoint, layout: Par
   })
 }
 
-/** False where there is nothing, or nothing that may be looked at. */
+/** Whether a path is a directory; false if nothing is there. @throws MurmurError `STORAGE_FAILED` */
 export async function isDirectory(path: string): Promise<boolean> {
   try {
     return (await stat(path)).isDirectory()

@@ -11,11 +11,13 @@ const partState = z.object({ version: count, steps: count })
 const knownPart = partState.extend({
   name: shardName,
   host: namedSite.optional(),
-  /** Reset orders that a host has outlived. They permit nothing any more. */
+  /** The number of the organizer's reset orders that a host has outlived. These permit no further reset. */
   orders: count,
 })
 
-/** What a peer of a split model adds to its site report. */
+/**
+ * What a peer of a split model adds to its site report: the newest state it knows of each shard, and the one it holds.
+ */
 export const partClaims = z.array(knownPart.extend({ held: partState.optional() })).max(MAX_SHARDS)
 
 /** The shards that a peer ends with. */
@@ -23,7 +25,7 @@ export const finalShards = z
   .array(partState.extend({ name: shardName, hash: modelHash, isCopy: z.boolean().optional() }))
   .max(MAX_SHARDS)
 
-/** For checkpoints. A `lead` is the steps by which a shard is ahead of its host's step. */
+/** What a checkpoint stores about a split model. A `lead` is the steps by which a shard is ahead of its host's step. */
 export const savedParts = z.object({
   known: z.array(knownPart),
   proven: z.array(shardName).optional(),
@@ -39,13 +41,16 @@ export type SavedParts = z.output<typeof savedParts>
 
 export const newestFirst = (a: PartState, b: PartState): number => b.version - a.version || b.steps - a.steps
 
-/** Steps that a copy may lack in any case. */
+/** The number of steps that a copy may lack in any case. */
 const FEW_STEPS = 20
 
-/** Steps that a peer may have missed, and still average. */
+/** The number of steps that a peer may have missed, and still average. */
 export const MISSED_STEPS = 100
 
-/** To go on from a copy that lacks most of the training would be a reset in all but name. */
+/**
+ * Whether training may go on from this copy of a shard. A copy that lacks most of the training would be a reset in all
+ * but name.
+ */
 export const standsIn = (copy: PartState, part: PartState): boolean =>
   copy.version > part.version ||
   (copy.version === part.version && part.steps - copy.steps <= Math.max(FEW_STEPS, copy.steps))

@@ -21,7 +21,7 @@ import { openRunDirectory, type RunPaths, readRunSpecification, runPaths } from 
 export interface PlacedRun {
   directory: string
   specification: RunSpecification
-  /** Where it continues an earlier run for the first time. */
+  /** Set if this start is the first to continue an earlier run. */
   continues?: Continuation
   /** The newest run that continues this one with other settings. */
   continuedBy?: Successor
@@ -35,7 +35,7 @@ export interface Successor {
 export interface Continuation {
   /** The earlier run's id. */
   run: string
-  /** Local steps that it had finished. */
+  /** The number of local steps that the earlier run had finished. */
   step: number
   changes: readonly Change[]
   /** The round that begins; undefined if only settings have changed. */
@@ -49,12 +49,13 @@ export interface Continuation {
 }
 
 /**
- * Finds the directory for a run with these settings. A run with other settings continues the last one from its newest checkpoint, as a
- * run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See docs/internals/decisions/changed-settings.md.
+ * Finds the directory for a run with these settings. A run with other settings continues the last one from its newest
+ * checkpoint, as a run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See
+ * docs/internals/decisions/changed-settings.md.
  * @param path the directory of the first run
- * @param isUnique see `newAttempt`
- * @throws MurmurError `RUN_MISMATCH` when the last run cannot continue with these settings; `CHECKPOINT_INVALID`, `STORAGE_FAILED`,
- * `SPECIFICATION_INVALID`
+ * @param isUnique whether a continuing run gets a random `origin.attempt`: see `newAttempt`
+ * @throws MurmurError `RUN_MISMATCH` when the last run cannot continue with these settings; `CHECKPOINT_INVALID`,
+ * `STORAGE_FAILED`, `SPECIFICATION_INVALID`
  */
 export async function placeRun(path: string, given: RunSpecification, isUnique = false): Promise<PlacedRun> {
   const { round: _, ...asked } = given // only `beginRound` changes it
@@ -74,7 +75,7 @@ function successorOf({ specification }: PlacedRun, runs: readonly PlacedRun[]): 
   return next && { directory: next.directory, changes: changesOf(specification, next.specification) }
 }
 
-/** The run in a directory and those that continue it, in their order, and the next free directory. */
+/** Returns the run in a directory and those that continue it, in their order, and the next free directory. */
 export async function runsFrom(path: string): Promise<{ runs: PlacedRun[]; next: string }> {
   const runs: PlacedRun[] = []
   for (let number = 1; ; number++) {
@@ -86,7 +87,7 @@ export async function runsFrom(path: string): Promise<{ runs: PlacedRun[]; next:
   }
 }
 
-/** The specifications of the runs in a directory and its continuations, whether or not they have trained. */
+/** Returns the specifications of the runs in a directory and its continuations, whether or not they have trained. */
 export async function storedRuns(path: string): Promise<RunSpecification[]> {
   return (await runsFrom(runPaths(path).root)).runs.map(({ specification }) => specification)
 }
@@ -119,12 +120,13 @@ async function continueRun(
 }
 
 /**
- * Tells a training from an earlier one with the same settings and parent, as after a restored backup. Peers that start a run together,
- * by a shared key or in public, must arrive at one id, and have only one that their user sets.
+ * Returns a random `origin.attempt`, which tells a run from an earlier one with the same settings and parent, as after
+ * a restored backup. Peers that start a run together, by a shared key or in public, must arrive at one id, so they have
+ * an attempt only if their user sets it.
  */
 export const newAttempt = (): string => randomBytes(8).toString('hex')
 
-/** The specification comes last: a directory that has one is complete. */
+/** Fills the directory of a continuing run. The specification comes last: a directory that has one is complete. */
 async function writeStart(
   path: string,
   specification: RunSpecification,
@@ -149,7 +151,7 @@ interface Source {
   state: PagedCheckpoint
 }
 
-/** A founder is the same site in the next run, with the same identity and spent privacy budget. */
+/** Makes the founder the same site in the next run, with the same identity, spent privacy budget and records. */
 export async function inheritSite({ paths, state }: Source, to: RunPaths): Promise<void> {
   try {
     if (existsSync(paths.identity)) await copyFile(paths.identity, to.identity)
@@ -162,7 +164,10 @@ export async function inheritSite({ paths, state }: Source, to: RunPaths): Promi
   }
 }
 
-/** Runs of the first round name only their parent, as earlier releases did. */
+/**
+ * Returns the keys that name a run's predecessors. Runs of the first round name only their parent, as in earlier
+ * releases.
+ */
 export function lineageAfter(
   before: RunSpecification,
   round: number | undefined,
@@ -171,7 +176,7 @@ export function lineageAfter(
   return { parent: runId(before), ...(round && { round }), ...(round && ancestors && { ancestors }) }
 }
 
-/** The state of a run as the first one of the next. A new round keeps only the parameters. */
+/** Returns the last state of a run as the first one of the next. A new round inherits only the parameters. */
 export function stateFor(state: PagedCheckpoint, before: RunSpecification, after: RunSpecification): PagedCheckpoint {
   return {
     ...state,
@@ -181,14 +186,15 @@ export function stateFor(state: PagedCheckpoint, before: RunSpecification, after
     ...(after.tokens !== undefined && { tokens: 0, othersTokens: earlierTokens(state) }),
     ...(!sharesState(before.optimizer, after.optimizer) && { optimizer: {}, optimizerAge: 0 }),
     ...(after.round !== before.round && { step: 0, tokens: 0, othersTokens: {}, optimizer: {}, optimizerAge: 0 }),
-    // Other shards have other names.
+    // Another number of shards gives them other names.
     hosts: before.shards === after.shards ? state.hosts : undefined,
   }
 }
 
 /**
- * Peers have other ids in the next run, so what all had trained on counts under the id of the last one: in as many equal parts as there
- * were peers, because joiners do not believe that a single one did all of it.
+ * Returns the token counts to carry over. Peers have other ids in the next run, so what all had trained on counts under
+ * the id of the last run. It is split into as many equal shares as there were peers, because joiners do not believe
+ * that a single one did all of it.
  */
 function earlierTokens(state: PagedCheckpoint): Record<string, number> {
   const peers = 1 + Object.keys(state.othersTokens ?? {}).length
@@ -196,6 +202,7 @@ function earlierTokens(state: PagedCheckpoint): Record<string, number> {
   return Object.fromEntries(Array.from({ length: peers }, (_, i) => [`${state.runId}-${i}`, part]))
 }
 
+/** Lists the settings that differ between two runs, apart from those that record their lineage. */
 export function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
   // The command that began a run before there were `sites` still resumes it.
   const isImplied = !before.sites && after.sites?.pace === 'auto' && after.sites.weights === 'equal'
@@ -203,7 +210,7 @@ export function changesOf(before: RunSpecification, after: RunSpecification): Ch
   return changesBetween({ ...before, ...lineage }, { ...after, ...lineage, ...(isImplied && { sites: undefined }) })
 }
 
-/** Settings that give parameters their meaning, and those that ask for another run. */
+/** The settings that a continuing run cannot change: they give the parameters their meaning, or ask for another run. */
 const FIXED = [
   'name',
   'seed',
@@ -216,10 +223,13 @@ const FIXED = [
   'data.color',
 ]
 
-/** The shared adapter has the same tensors with and without the sites' experts. */
+/** The exceptions to `FIXED`: the shared adapter has the same tensors with and without the sites' experts. */
 const OF_EXPERTS = ['model.expert', 'model.expertRate']
 
-/** An adapter is of no use on another base, so a round that moves there begins with a new one. */
+/**
+ * Whether two runs name different bases. An adapter is of no use on another base, so a round that moves there begins
+ * with a new one.
+ */
 export const hasOtherBase = ({ base: before }: RunSpecification, { base: after }: RunSpecification): boolean =>
   before !== undefined && after !== undefined && before.sha256 !== after.sha256
 

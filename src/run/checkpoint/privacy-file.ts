@@ -18,11 +18,11 @@ import { listCheckpoints } from './checkpoint.ts'
 import { earlierRoundNames } from './kept-rounds.ts'
 import { ROUNDS, type RunPaths, runPaths } from './run-directory.ts'
 
-/** Where what was spent survives the peer. */
+/** Records what a site has spent of its differential-privacy budget, so that a restart does not forget it. */
 export interface PrivacyLedger {
-  /** Of all sessions before this one. */
+  /** The steps of all sessions before this one. */
   readonly spent: readonly PrivateSteps[]
-  /** Durable once resolved. @throws MurmurError `STORAGE_FAILED` */
+  /** Replaces the record, which is durable once the promise resolves. @throws MurmurError `STORAGE_FAILED` */
   write(spent: readonly PrivateSteps[]): Promise<void>
 }
 
@@ -40,7 +40,8 @@ export interface KeptPrivacy {
 }
 
 /**
- * The privacy of a run directory: its record stays, whatever settings are given, and its settings hold until others are given.
+ * Opens the privacy settings and ledger of a run directory. The ledger stays whatever settings are given, and stored
+ * settings hold until others are given.
  * @returns undefined if the peer does not protect its data
  * @throws MurmurError `USAGE` if it has trained without protection before; `RECORD_INVALID`, `STORAGE_FAILED`
  */
@@ -58,7 +59,10 @@ export async function openPrivacy(
   return { settings, ledger: { spent: kept?.spent ?? [], write } }
 }
 
-/** For a site that is about to offer its data files. @throws MurmurError `USAGE`, also if only its directory remembers `--privacy` */
+/**
+ * Refuses to let a site with differential privacy offer its data files.
+ * @throws MurmurError `USAGE`, also if only its directory remembers `--privacy`
+ */
 export async function refuseFilesIfPrivate(paths: RunPaths, given: PrivacyOptions | undefined): Promise<void> {
   const isPrivate = Boolean(given ?? (await readPrivacy(paths.privacy)))
   if (maySend('files', { isPrivate, sharesMetrics: true })) return
@@ -66,19 +70,22 @@ export async function refuseFilesIfPrivate(paths: RunPaths, given: PrivacyOption
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** What a run has spent counts for the one that continues it with other settings, too. */
+/** Copies the ledger: what a run has spent also counts for the one that continues it with other settings. */
 export async function inheritPrivacy(from: RunPaths, to: RunPaths): Promise<void> {
   const kept = await readPrivacy(from.privacy)
   if (kept) await writePrivacy(to.privacy, kept)
 }
 
-/** What was spent when the current round began. It only guides the choice of noise: the ledger enforces the budget. */
+/**
+ * Returns what was spent when the current round began. It only guides the choice of noise: the ledger enforces the
+ * budget.
+ */
 export async function spentInEarlierRounds({ root }: RunPaths): Promise<PrivacyLedger['spent'] | undefined> {
   const last = (await earlierRoundNames(root)).at(-1)
   return last ? (await readPrivacy(runPaths(join(root, ROUNDS, last)).privacy))?.spent : undefined
 }
 
-/** @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
+/** Reads a privacy file; undefined if there is none. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
 export async function readPrivacy(path: string): Promise<z.output<typeof contents> | undefined> {
   try {
     return contents.parse(parseStored('privacy', path, await readFile(path, 'utf8')))

@@ -1,6 +1,7 @@
 import type { SavedProgress } from './saved-progress.ts'
 
-// An order names its model, so that each site finds its own state of that time. It has room for 17 characters.
+// The organizer's rollback order names its model by a "target" of at most 17 characters, so that each site finds its
+// own local state of that time.
 
 interface Kept {
   step: number
@@ -9,13 +10,19 @@ interface Kept {
 
 const hashOf = ({ progress }: Kept): string => progress?.scored?.model.slice(0, 4) ?? ''
 
-/** Sites may make different numbers of steps, so it is in millionths of the run where that has a known length. */
+/**
+ * Returns how far a model is into the run. Sites may make different numbers of steps, so this is in millionths of the
+ * run where that has a known length.
+ */
 function positionOf({ step, progress }: Kept): number {
   const done = progress?.modelVersion?.done
   return done === undefined ? step : Math.round(1e6 * done)
 }
 
-/** The start of a best model's hash, the rollbacks that the model had followed, and its position in base 36. */
+/**
+ * Returns a best model's target: the start of its hash, the rollbacks that it had followed, and its position in base
+ * 36.
+ */
 export const targetOf = (model: Kept): string =>
   [hashOf(model), model.progress?.modelVersion?.rollbacks ?? 0, positionOf(model).toString(36)].join(':')
 
@@ -23,7 +30,7 @@ export const targetOf = (model: Kept): string =>
 export const isTarget = (target: string | undefined, model: string): boolean =>
   target?.startsWith(`${model.slice(0, 4)}:`) ?? false
 
-/** The same model, or else the nearest that was kept between the same two rollbacks. */
+/** Returns the model that a target names, or else the nearest that was saved between the same two rollbacks. */
 export function nearestTo<T extends Kept>(target: string | undefined, models: readonly T[]): T | undefined {
   const [hash, rollbacks, position = ''] = target?.split(':') ?? []
   const distance = (model: T): number =>

@@ -13,13 +13,13 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
 
-/** In a run directory: a folder for each earlier round, which is a run directory without keys. */
+/** The run directory's folder of earlier rounds. Each round in it is a run directory without keys. */
 export const ROUNDS = 'rounds'
 
-/** In a run directory: how the name of the file begins that `murmur leave` writes. */
+/** The start of the name of the file that `murmur leave` writes into a run directory. */
 export const LEFT_PREFIX = 'left-'
 
-/** The files of one peer's part in one run. */
+/** The paths in a run directory, which holds one peer's files of one run. */
 export interface RunPaths {
   /** The run directory itself, absolute. */
   readonly root: string
@@ -86,7 +86,10 @@ export async function openRunDirectory(path: string): Promise<RunDirectory> {
   return new RunDirectory(paths, await lockDirectory(paths.lock))
 }
 
-/** Before anything is written. Specification and checkpoints are always read first, and their readers check them. */
+/**
+ * Refuses a directory with files of a later release, before anything is written. The specification and checkpoints are
+ * always read first, and their readers check them.
+ */
 async function refuseNewerFiles(paths: RunPaths): Promise<void> {
   for (const format of ['events', 'audit', 'privacy', 'revocations', 'router', 'models', 'invitations'] as const) {
     await refuseNewer(format, paths[format])
@@ -106,7 +109,7 @@ async function lockDirectory(path: string): Promise<FileLock> {
 }
 
 /**
- * The specification of the run in a directory, or undefined when it holds none. Needs no lock.
+ * Reads the specification of the run in a directory, or undefined when it holds none. Needs no lock.
  * @throws MurmurError `SPECIFICATION_INVALID`, `STORAGE_FAILED`
  */
 export async function readRunSpecification(paths: RunPaths): Promise<RunSpecification | undefined> {
@@ -121,14 +124,18 @@ export async function readRunSpecification(paths: RunPaths): Promise<RunSpecific
   }
 }
 
-/** An invitation to the peer that runs in a directory, for other programs on its machine; undefined if none does. */
+/**
+ * Returns an invitation to the peer that runs in a directory, for other programs on its machine; undefined if none
+ * does.
+ */
 export async function runningPeer({ invitations, lock }: RunPaths): Promise<string | undefined> {
   if (!(await isLocked(lock))) return undefined
+  // A peer that has only just started has not written the file yet.
   const text = checkTag('invitations', invitations, await readFile(invitations, 'utf8').catch(() => ''))
   return text.split('\n').findLast(line => line !== '' && !line.includes('/p2p-circuit/')) // the nearest one
 }
 
-/** Runs that an error names at most. */
+/** The most runs that an error names. */
 const MOST_NAMED = 5
 
 /** Like `storageError`, for the path of a run: if nothing is there, the error names the runs beside it. */
@@ -143,7 +150,7 @@ export async function runStorageError(what: string, path: string, cause: unknown
 }
 
 async function runsIn(folder: string): Promise<string[]> {
-  const names = await readdir(folder).catch(() => [])
+  const names = await readdir(folder).catch(() => []) // the names only add a hint to another error
   return names.filter(name => existsSync(runPaths(join(folder, name)).specification)).sort()
 }
 
@@ -200,7 +207,7 @@ export class RunDirectory {
   async #isUntrained(): Promise<boolean> {
     try {
       const names = await readdir(this.paths.checkpoints)
-      // A process that was killed may have left half a checkpoint, or only its loop's state.
+      // A process that was killed may have left half a checkpoint, or only the state of its user's training loop.
       return names.every(name => name.endsWith('.tmp') || name.endsWith('.local'))
     } catch (error) {
       throw storageError('read', this.paths.checkpoints, error)
@@ -226,13 +233,16 @@ export class RunDirectory {
   }
 }
 
-/** Whether murmur stored this run.yaml, beside a peer's identity or checkpoints. */
+/** Whether a run.yaml was stored by murmur, that is, whether it lies beside a peer's identity or checkpoints. */
 export function isInRunDirectory(path: string): boolean {
   const { identity, checkpoints } = runPaths(dirname(path))
   return existsSync(identity) || globSync('checkpoint-*.safetensors', { cwd: checkpoints }).length > 0
 }
 
-/** True for a peer's run.yaml and a snapshot's. `murmur train` leaves events but no identity, and its settings are the user's own. */
+/**
+ * Whether a run.yaml may come from another peer, as a peer's and a snapshot's do. `murmur train` leaves events but no
+ * identity, and its settings are the user's own.
+ */
 export function mayBeReceived(path: string): boolean {
   const { identity, events } = runPaths(dirname(path))
   const above = dirname(dirname(resolve(path)))

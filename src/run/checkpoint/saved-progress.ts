@@ -10,43 +10,46 @@ const share = z.number().min(0).max(1)
 const knownSite = z.object({
   peer: z.string(),
   name: z.string(),
-  /** As it last reported; absent for a site that is not paced. */
+  /** The share of the run that the site last reported as done; absent for a site that is not paced. */
   done: share.optional(),
   /** Whether it has made its last step. */
   hasFinished: z.boolean(),
   /** Whether the run goes on without it, until it has caught up. */
   isExcused: z.boolean(),
-  /** Present if it will not return. One that left has signed that. */
+  /** Present if the site will not return. A site that left has signed its leaving. */
   gone: z.object({ reason: z.enum(['left', 'removed']), signature: z.string().optional() }).optional(),
-  /** Written by earlier releases, which had no `modelVersion`. */
+  /** The steps that the site missed. Only earlier releases, which had no `modelVersion`, wrote this. */
   gap: z.object({ from: z.number(), to: z.number(), steps: z.int(), reason: missingReason }).optional(),
 })
 
-/** What a checkpoint keeps beside the step, so that a restart neither forgets a site nor starts the clock again. */
+/** What a checkpoint stores beside the step, so that a restart neither forgets a site nor starts the clock again. */
 export const savedProgress = z.object({
   done: share.optional(),
   steps: z.int().min(1).optional(),
   /** Whether the run ended before its planned end. */
   isCut: z.boolean().optional(),
-  /** Share of the run at which early stopping ended it. */
+  /** The share of the run at which early stopping ended it. */
   stoppedAt: share.optional(),
   /** Whether the site trained alone, so that a restart must take the others' parameters. */
   isLeftOut: z.boolean().optional(),
-  /** Whether the organizer ended it there instead. */
+  /** Whether it was the organizer, and not early stopping, that ended the run at `stoppedAt`. */
   isOrdered: z.boolean().optional(),
   sites: z.array(knownSite),
   parts: savedParts.optional(),
   result: resultSchema.optional(),
   modelVersion: modelVersion.optional().catch(undefined),
-  /** See `ModelVersionTracker`. */
+  /** The number of this site's steps that no exchange has carried yet. See `ModelVersionTracker`. */
   unshared: z.number().min(0).optional(),
-  /** Only with the best model: its validation loss, by peer id. */
+  /** The model's validation loss, by peer id. Only the best model has it. */
   validation: z.record(z.string(), z.number()).optional(),
-  /** With it: the hash of the parameters that were scored, and the losses that stand in for absent sites'. */
+  /**
+   * The hash of the parameters that were scored, and the losses that stand in for absent sites'. Only the best model
+   * has it.
+   */
   scored: z.object({ model: z.string(), presumed: z.record(z.string(), z.number()) }).optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),
-  /** Present if they are the common mean of a secure run. */
+  /** Present if the checkpoint's parameters are the common mean of a secure run. */
   generation: z.int().min(0).optional(),
 })
 

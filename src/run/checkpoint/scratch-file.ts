@@ -16,7 +16,7 @@ import { storageError } from '../../core/storage.ts'
 import { readAll } from '../../pretrained/huggingface/safetensors-file.ts'
 import { writeAll } from './checkpoint-file.ts'
 
-/** Infinity where the file system does not say. */
+/** Returns the free bytes on a folder's disk, or Infinity where the file system does not say. */
 export async function freeDisk(folder: string): Promise<number> {
   try {
     const { bavail, bsize, blocks } = await statfs(folder)
@@ -26,7 +26,10 @@ export async function freeDisk(folder: string): Promise<number> {
   }
 }
 
-/** Zeros for a temporary copy of a model. They go into the run directory, because /tmp is often memory. */
+/**
+ * Returns a vector of zeros for a temporary copy of a model. A long one is a file in `folder`, the run directory,
+ * because /tmp is often memory.
+ */
 export function scratchVector(folder: string, length: number): LongVector {
   if (length <= MOST_IN_MEMORY) return sharedFloats(length)
   // A full disk must not cost the final mean while memory is free.
@@ -38,16 +41,20 @@ export function scratchVector(folder: string, length: number): LongVector {
     length,
     read: async (offset, into) => await readRange(await vector, offset, into),
     write: async (offset, values) => await writeRange(await vector, offset, values),
+    // A vector that could not be made holds nothing to release.
     release: () => void vector.then(release, () => {}),
   }
 }
 
+/** Ignores errors: the file has no name, and its content is not needed any more. */
 const close = (file: Promise<FileHandle>): void => void file.then(handle => handle.close()).catch(() => {})
 
-/** For a vector that an error kept from being released. */
+/** Closes the file of a vector that was never released because of an error. */
 const abandoned = new FinalizationRegistry(close)
 
-/** The file has no name once it is open, so not even a killed process leaves it behind. */
+/**
+ * A vector in a temporary file. The file has no name once it is open, so not even a killed process leaves it behind.
+ */
 class ScratchFile implements PagedVector {
   readonly length: number
   readonly #folder: string

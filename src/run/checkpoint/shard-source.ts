@@ -3,7 +3,7 @@ import type { Invitation } from '../access/invitation.ts'
 
 export interface WantedShards {
   run: string
-  /** Its `shards` are those to fetch. */
+  /** The layout of `into`, with only the shards to fetch as its `shards`. */
   layout: ParameterLayout
   /** The whole vector; only these shards are written. */
   into: Float32Array

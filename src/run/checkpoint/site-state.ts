@@ -9,15 +9,19 @@ import { readProgress } from './checkpoint-file.ts'
 import type { KeptSiteState } from './checkpoint-store.ts'
 import { nearestTo } from './rollback-target.ts'
 
-// What a site keeps to itself, such as its pinned expert or a loop's personal head, lies in a folder beside each kept model.
-// A loop writes and reads its files itself.
+// State that never leaves a site, such as its pinned expert or a loop's personal head, lies in a folder beside each
+// saved model. A user's own training loop writes and reads its files itself.
 
 const remove = (folder: string): Promise<void> => rm(folder, { recursive: true, force: true, maxRetries: 3 })
 
+/** Lists the complete files of a folder. One that cannot be read counts as empty: most models have no such folder. */
 const filesIn = async (folder: string): Promise<string[]> =>
   (await readdir(folder).catch(() => [])).filter(name => !name.endsWith('.tmp'))
 
-/** Replaces `to`, which is absent afterwards if there is nothing to copy. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Copies a state folder. It replaces `to`, which is absent afterwards if there is nothing to copy.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function copySiteState(from: string, to: string): Promise<void> {
   if (resolve(from) === resolve(to)) return
   try {
@@ -31,7 +35,10 @@ export async function copySiteState(from: string, to: string): Promise<void> {
   }
 }
 
-/** Removes the folders of checkpoints that were never completed. @returns the path of this step's checkpoint, whose folder stays */
+/**
+ * Removes the state folders of checkpoints that were never completed.
+ * @returns the path of this step's checkpoint, whose folder stays
+ */
 export async function clearFor(checkpoints: string, step: number): Promise<string> {
   const names = await filesIn(checkpoints)
   const wanted = [...names, checkpointName(step)].map(stateFolderOf)
@@ -40,6 +47,7 @@ export async function clearFor(checkpoints: string, step: number): Promise<strin
   return join(checkpoints, checkpointName(step))
 }
 
+/** Saves a site's own state beside its checkpoints and its best model, and gives the right one back at a rollback. */
 export class SiteStateFolders implements KeptSiteState {
   readonly #state: SiteState
   readonly #root: string
@@ -59,14 +67,16 @@ export class SiteStateFolders implements KeptSiteState {
     await this.saveBeside(await clearFor(join(this.#root, 'checkpoints'), step))
   }
 
-  /** Does not wait for the loop, which may be paused or leaving. */
+  /** Asks for the state to be saved beside a checkpoint. Does not wait for the loop, which may be paused or leaving. */
   async saveBeside(checkpoint: string): Promise<void> {
     const folder = resolve(stateFolderOf(checkpoint))
     await makeDirectory(folder)
     this.#state.save(folder).catch(error => warn(this.#telemetry, 'checkpoint-failed', error))
   }
 
-  /** Without a candidate's, the present state: that of the final model. */
+  /**
+   * Moves the candidate's state beside the best model. If there is none, saves the present state: the final model's.
+   */
   async keepCandidate(checkpoint: string): Promise<void> {
     await remove(stateFolderOf(checkpoint))
     if ((await filesIn(this.#candidate)).length > 0) await renameFile(this.#candidate, stateFolderOf(checkpoint))
@@ -98,12 +108,13 @@ export class SiteStateFolders implements KeptSiteState {
     warn(this.#telemetry, 'local-state-missing', message)
   }
 
-  /** Those that have the site's state beside them. */
+  /** Returns the saved models in these folders that have the site's state beside them. */
   async #modelsIn(...folders: string[]): Promise<(Awaited<ReturnType<typeof readProgress>> & { folder: string })[]> {
     const models = []
     for (const each of folders)
       for (const { name } of await listCheckpoints(join(this.#root, each))) {
         const path = join(this.#root, each, name)
+        // An unreadable checkpoint is passed over; `restore` warns if no state is found.
         const [model, folder] = [await readProgress(path).catch(() => undefined), stateFolderOf(path)]
         if (model && (await filesIn(folder)).length > 0) models.push({ ...model, folder })
       }

@@ -9,11 +9,11 @@ import { writeCheckpoint } from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import { openRunDirectory } from './run-directory.ts'
 
-/** What a swarm can start from. */
+/** A copy of a running swarm's model, from which a swarm can start again. */
 export interface SwarmSnapshot {
   specification: RunSpecification
   state: Omit<CheckpointState, 'runId' | 'specification'>
-  /** Whose mean it is; of a model in parts, who hosts them. */
+  /** The peers whose mean the model is; for a split model, the hosts of its shards. */
   peers: readonly string[]
   /** Gives a file that the specification names by its hash. */
   find(file: 'tokenizer' | 'router'): Promise<Uint8Array>
@@ -30,7 +30,7 @@ export async function writeSnapshot(
   const partial = `${path}.partial`
   const run = runId(specification)
   try {
-    await rm(partial, { recursive: true, force: true }) // of an interrupted command
+    await rm(partial, { recursive: true, force: true }) // left by an interrupted command
     const directory = await openRunDirectory(partial)
     try {
       await directory.claim(specification)
