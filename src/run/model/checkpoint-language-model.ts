@@ -17,9 +17,9 @@ interface Components {
 }
 
 /**
- * Opens what was trained here: a run directory, a folder of checkpoints or one of them, with one of its experts, and with all its stages
- * or slices.
- * @throws MurmurError `USAGE` if it is no language model, or lacks parts; see `openCheckpoint`
+ * Opens a language model that murmur trained, from a run directory, a folder of checkpoints or one checkpoint. The
+ * result has one of the model's experts, and all its stages or slices.
+ * @throws MurmurError `USAGE` if it is no language model, or lacks shards; see `openCheckpoint`
  */
 export async function openCheckpointModel(
   { fetchShards, onProblem }: Components,

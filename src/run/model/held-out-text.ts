@@ -13,31 +13,32 @@ import { checkpointData } from '../own-data/stored-data.ts'
 import type { OpenedLanguageModel } from './open-language-model.ts'
 import { trainerConfig } from './trainer-settings.ts'
 
-/** Tokens on which a model is measured, about. */
+/** The approximate number of tokens on which a model is measured. */
 const TOKENS = 2048
-/** Longest sequence of them. */
+/** The length of the longest sequence among them. */
 const LONGEST = 512
-/** Of the sequences by which a model may be changed: more of them say more of a text. */
+/** The length of the sequences that guide a change of a model, such as pruning. Many short ones say more of a text. */
 const SHORT = 128
-/** Most that is read for a token. */
+/** The most bytes of text that are read for each token. */
 const BYTES_PER_TOKEN = 16
 
 /** Texts to measure a model on, always the same ones. */
 export interface HeldOutText {
-  /** Where they are from. */
+  /** Where the texts are from, for messages. */
   source: string
-  /** Tokens of each. */
+  /** The tokens of each text. */
   sequences: readonly Int32Array[]
-  /** The same, with the tokens marked whose loss counts: of examples the answers, else all. */
+  /** The same texts, with the tokens marked whose loss counts: the answers of examples, and otherwise all. */
   scored: readonly Example[]
-  /** How many those are. */
+  /** The number of tokens whose loss counts. */
   tokens: number
 }
 
 /**
- * Text that a model was not trained on: of a checkpoint, the validation text of its run. What other models have seen is unknown.
- * @param paths of text on this machine. @default the run's, or the text that ships with murmur
- * @param count of sequences, for a model from elsewhere. @default as many as have about 2,048 tokens
+ * Returns text to measure a model on. For a checkpoint, that is the validation text of its run, which it was not
+ * trained on. What other models have seen is unknown.
+ * @param paths the text files on this machine. @default the run's, or the text that ships with murmur
+ * @param count the number of sequences, for a model from elsewhere. @default as many as have about 2,048 tokens
  * @throws MurmurError `CORPUS_MISSING`, `CORPUS_TOO_SMALL`; see `openPartition`
  */
 export async function heldOutText(
@@ -52,7 +53,7 @@ export async function heldOutText(
   return textOf(source, scored)
 }
 
-/** With prompts scored too, as families of earlier releases were measured. */
+/** Returns the same texts with their prompts scored too, as earlier releases measured families of pruned models. */
 export const withAllTokens = ({ source, sequences }: HeldOutText): HeldOutText =>
   textOf(source, sequences.map(asExample))
 
@@ -63,8 +64,8 @@ function textOf(source: string, scored: readonly Example[]): HeldOutText {
 }
 
 /**
- * Other text of the same kind, about as much, by which a model may be changed: of a checkpoint, its run's training text. All sequences have
- * the same length.
+ * Returns other text of the same kind and amount as `heldOutText`, to guide a change of the model, such as pruning. For
+ * a checkpoint, that is its run's training text. All sequences have the same length.
  * @throws MurmurError as `heldOutText`
  */
 export async function learnedText(
@@ -100,7 +101,7 @@ async function trainingText(config: TrainerConfig): Promise<Int32Array[]> {
   return Array.from({ length: Math.floor(all.length / length) }, (_, i) => all.slice(i * length, (i + 1) * length))
 }
 
-/** The windows of a batch, each with the token that follows it; or its examples. */
+/** Returns the windows of a batch, each with the token that follows it; or its examples. */
 export function rowsOf(batch: Batch, rows: number): Int32Array[] {
   const { inputs, targets } = batch
   if (!inputs) return examplesIn(batch).map(({ tokens }) => Int32Array.from(tokens))
@@ -111,7 +112,10 @@ export function rowsOf(batch: Batch, rows: number): Int32Array[] {
   })
 }
 
-/** About 2,048 tokens of a run's validation data. @throws MurmurError see `openPartition`; the signal's reason */
+/**
+ * Returns about 2,048 tokens of a run's validation data.
+ * @throws MurmurError see `openPartition`; the signal's reason
+ */
 export async function validationSet(config: TrainerConfig, signal?: AbortSignal): Promise<Example[]> {
   const context = 'context' in config.model ? config.model.context : TOKENS
   const rows = Math.ceil(TOKENS / context)
@@ -134,19 +138,19 @@ async function validationExamples(config: TrainerConfig, count: number): Promise
 }
 
 interface SpreadInit {
-  /** @default the text that ships with murmur */
+  /** The text files. @default the text that ships with murmur */
   paths?: readonly string[] | undefined
-  /** Of each sequence, unless the model's context is shorter. */
+  /** The length of each sequence, unless the model's context is shorter. */
   length: number
-  /** @default as many as have about 2,048 tokens */
+  /** The number of sequences. @default as many as have about 2,048 tokens */
   count?: number | undefined
-  /** Where a sequence begins in its part of the text, from 0 to 1. @default 0 */
+  /** Where a sequence begins in its span of the text, from 0 to 1. @default 0 */
   from?: number
   /** The split to take where a folder has several. @default 'train' */
   purpose?: Split
 }
 
-/** Sequences from all over a text. */
+/** Returns sequences that are spread evenly over a text. */
 async function sequencesOf(
   { model, tokenizer, begins }: Omit<OpenedLanguageModel, 'memory'>,
   { paths = [shippedText], length: most, count: wanted, from = 0, purpose }: SpreadInit,

@@ -8,11 +8,14 @@ import { abortable } from '../../core/abortable.ts'
 
 export interface NewestParametersComponents {
   generator: TokenGenerator
-  /** Puts the newest parameters to where the generator reads them. */
+  /** Copies the newest parameters to where the generator reads them. */
   read(): Promise<unknown>
 }
 
-/** Continues each text with the parameters that a trainer has when it begins. Texts in progress go on with them too. */
+/**
+ * A generator for a model that is still being trained. Each request first copies the trainer's newest parameters, and
+ * requests in progress go on with them too.
+ */
 export class NewestParameters implements TokenGenerator {
   readonly #components: NewestParametersComponents
   #reading: Promise<void> | undefined
@@ -60,7 +63,7 @@ export class NewestParameters implements TokenGenerator {
     await abortable(this.#reading, signal)
   }
 
-  /** Training goes on: it copies them between two steps. */
+  /** Copies the parameters, which the trainer allows between two steps, and drops what was cached for the old ones. */
   async #read(): Promise<void> {
     try {
       await this.#components.read()

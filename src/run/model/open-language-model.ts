@@ -8,7 +8,7 @@ import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { FetchShards } from '../checkpoint/shard-source.ts'
 import type { CheckpointPlaces } from './checkpoint-language-model.ts'
 
-/** Where things are that a model's own files may lack. */
+/** Where to find what a model's own files may lack, such as other stages or experts. */
 export interface LanguageModelPlaces extends CheckpointPlaces {
   /** Reaches a swarm, where `from` is an invitation. */
   fetchShards: FetchShards
@@ -19,9 +19,9 @@ export type OpenedLanguageModel = LanguageModel & ModelOrigin
 export interface ModelOrigin {
   /** The file or folder that its parameters come from. */
   readonly path: string
-  /** Steps that it was trained for, if it is a checkpoint. */
+  /** The number of steps that it was trained for, if it is a checkpoint. */
   readonly step?: number
-  /** Its run, if it is a checkpoint. */
+  /** The run that trained the model, if it is a checkpoint. */
   readonly run?: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'>
 }
 
@@ -47,7 +47,7 @@ export async function streamLanguageModel(
   return await openCheckpointModel({ fetchShards, onProblem }, path, places, signal)
 }
 
-/** The same with all weights in memory as float32. */
+/** Like `streamLanguageModel`, but loads all weights into memory as float32. */
 export async function openLanguageModel(
   ...source: Parameters<typeof streamLanguageModel>
 ): Promise<OpenedLanguageModel> {

@@ -5,7 +5,7 @@ import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { trainedChat } from '../adapters/trained-chat.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
-/** A run's language model with what its specification says of it. */
+/** Completes a run's language model with its name, settings and chat template from the specification. */
 export function runLanguageModel(
   { name, model: settings, data }: RunSpecification,
   text: Pick<LanguageModel, 'model' | 'memory' | 'tokenizer'> & Partial<LanguageModel>,

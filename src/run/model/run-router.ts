@@ -13,16 +13,19 @@ import { type RunPaths, readRunSpecification } from '../checkpoint/run-directory
 import type { RunSpecification } from '../specification/schema.ts'
 import { trainerConfig } from './trainer-settings.ts'
 
-/** A run's specification, and the router that it names; none for a model without experts. */
+/**
+ * A run's specification, and the router that it names; none for a model without experts. The router assigns each text
+ * to an expert.
+ */
 export interface RoutedRun {
   specification: RunSpecification
   router?: Uint8Array
 }
 
 /**
- * Fills in the hash of the router, which is part of what names the run. A run that has trained in this directory keeps its
+ * Fills in the hash of the router, which enters the run's id. A run that has trained in this directory retains its
  * router, so that it can continue with other text; else one is made from the text on this machine.
- * @param data where that is. @default where the specification names it
+ * @param data the paths of that text. @default where the specification names it
  * @throws MurmurError as `createRouter`; `RUN_MISMATCH` if the specification names another router
  */
 export async function identifyRouter(
@@ -73,7 +76,7 @@ export async function keepRouter(
   return router
 }
 
-/** Undefined where there is none, or another one. */
+/** Reads the run directory's router; undefined if there is none, or if it has another hash. */
 async function readRouter({ router: path }: RunPaths, sha256: string | undefined): Promise<Uint8Array | undefined> {
   try {
     const content = checkTag('router', path, await readFile(path))

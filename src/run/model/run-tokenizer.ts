@@ -27,8 +27,8 @@ import { frozenModels } from '../specification/frozen-models.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 
 /**
- * The specification with the hash of its tokenizer's file filled in: it is part of what names the run. The file may be a
- * model, whose tokens become a tokenizer.json.
+ * Returns the specification with the hash of its tokenizer's file, which enters the run's id. The file may be a model,
+ * whose tokens become a tokenizer.json.
  * @param directory what a relative path is relative to
  * @throws MurmurError `TOKENIZER_INVALID`
  */
@@ -103,7 +103,10 @@ export async function findTokenizer(
 
 type RunModels = Pick<RunSpecification, 'base' | 'teacher'>
 
-/** The tokenizer of a model as a tokenizer.json; undefined for another file. A Hub model must have been downloaded. */
+/**
+ * Returns the tokenizer of a model as a tokenizer.json; undefined for another file. A Hub model must have been
+ * downloaded.
+ */
 async function tokensOfModel(
   { file, sha256 }: TokenizerFile,
   directory: string,
@@ -120,16 +123,19 @@ async function tokensOfModel(
   )
 }
 
-/** Releases up to 0.7.0 took a folder's tokenizer.json without the files beside it. Undefined unless it has the hash. */
+/**
+ * Returns a folder's plain tokenizer.json if it has this hash. Releases up to 0.7.0 took that file without those beside
+ * it.
+ */
 async function pinnedFile(folder: string, sha256: string): Promise<Uint8Array | undefined> {
   const content = await readTokenizer(join(folder, 'tokenizer.json'))
   return sha256Of(content) === sha256 ? content : undefined
 }
 
 /**
- * Lets a run of such a release go on with its tokenizer.
+ * Lets a run that a release up to 0.7.0 began go on with its tokenizer: see `pinnedFile`.
  * @param before the run that its directory holds
- * @param path of the tokenizer that it names
+ * @param path the path of the tokenizer that the run names
  */
 export async function withEarlierTokenizer(
   run: RunSpecification,
@@ -145,12 +151,12 @@ export async function withEarlierTokenizer(
   return { ...run, data: { ...data, tokenizer: { ...data.tokenizer, sha256: kept.sha256 } } }
 }
 
-/** That of a run on text. */
+/** Returns a run's tokenizer as `keptTokenizer` does; undefined unless the run trains on text. */
 export async function runTokenizer(paths: RunPaths, { data }: RunSpecification): Promise<TokenizerConfig | undefined> {
   return data.kind === 'text' ? await keptTokenizer(paths, data.tokenizer) : undefined
 }
 
-/** The same tokenizer with its file where a run directory keeps it, if it does. */
+/** Returns the same tokenizer with the path of the run directory's copy, if there is a valid one. */
 export async function keptTokenizer(paths: RunPaths, config: TokenizerConfig): Promise<TokenizerConfig> {
   if (config.kind !== 'file') return config
   const kept = { ...config, file: paths.tokenizer }

@@ -19,7 +19,7 @@ import { runLanguageModel } from './run-language-model.ts'
 
 export interface TrainedModelInit {
   specification: RunSpecification
-  /** With its file where this machine keeps it. @default as the specification names it */
+  /** The run's tokenizer, with the path of this machine's copy. @default as the specification names it */
   tokenizer?: TokenizerConfig
   trainer: Pick<Trainer, 'layout' | 'snapshot' | 'slice' | 'stage' | 'systemMessage' | 'promptTraits' | 'expert'>
 }
@@ -30,9 +30,10 @@ export type TrainedLanguageModel = AnyModel & {
 }
 
 /**
- * The language model that a peer trains, with room for its parameters: see `NewestParameters`.
- * @param site its prompt and its expert, only for a model that stays at this site
- * @throws MurmurError `USAGE` if it is no language model, or the peer holds only a part of it
+ * Opens the language model that a peer is training, for `--serve`, with room for a copy of its parameters: see
+ * `NewestParameters`.
+ * @param site the site's prompt and pinned expert; give them only for a model that stays at this site
+ * @throws MurmurError `USAGE` if it is no language model, or the peer holds only a stage, a slice or some experts
  */
 export async function trainedLanguageModel(
   init: TrainedModelInit,
@@ -66,7 +67,10 @@ export async function trainedLanguageModel(
   return { ...opened, read: () => trainer.snapshot(0, memory.parameters) }
 }
 
-/** A generator that begins each request with the trainer's newest parameters. @throws MurmurError see `generatorOf` */
+/**
+ * Returns a generator that begins each request with the trainer's newest parameters.
+ * @throws MurmurError see `generatorOf`
+ */
 export async function followTraining(model: TrainedLanguageModel, init: GeneratorInit): Promise<TokenGenerator> {
   if (isStreamed(model) && !model.base.outlined && !networkOf(model.settings, model.model.vocabulary)) {
     // Without a KV cache there is no place for an adapter beside the weights.

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { cacheDirectory } from '../../core/cache-directory.ts'
 
-/** Where a trainer on this machine finds its files, and keeps tokenised text. */
+/** Returns the folders in which a trainer on this machine finds its files, and caches tokenised text. */
 export function trainerFolders(): { directory: string; cache: string } {
   return { directory: process.cwd(), cache: join(cacheDirectory(process.env), 'tokens') }
 }

@@ -11,20 +11,20 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { STEPS_OF_TIME, trainsTogether } from '../specification/sites.ts'
 import { trainerFolders } from './trainer-folders.ts'
 
-/** A peer's part in a run. */
+/** What one peer does in a run. */
 export interface TrainerRole {
   specification: RunSpecification
   /** Which partition of the data it trains on. */
   partition: number
   /** Distinguishes peers that share a partition. @default the partition's index */
   stream?: string
-  /** The run's tokenizer with its file where this machine keeps it. @default as the specification names it */
+  /** The run's tokenizer, with the path of this machine's copy. @default as the specification names it */
   tokenizer?: TokenizerConfig
   /** In a browser, which has no paths: the content of the run's tokenizer.json, if it has one. */
   tokenizerContent?: Uint8Array | undefined
   /** The experts that it hosts, where the model has some. */
   experts?: ExpertData | undefined
-  /** Names of those that it trains, where it holds all. @default all */
+  /** The names of the experts that it trains, where it holds all. @default all */
   trains?: readonly string[]
   /** The models that the run names and does not train, opened. @default it names none */
   models?: FrozenModels | undefined
@@ -33,7 +33,7 @@ export interface TrainerRole {
   earlierPrivacy?: TrainerConfig['own']['earlierPrivacy']
 }
 
-/** What differs from machine to machine, and leaves the run what it is. */
+/** The settings that differ from machine to machine, and do not change the run's id. */
 export interface TrainerMachine extends Pick<SiteData, 'reading'> {
   /** Where the data is. @default where the specification names it */
   data?: readonly string[]
@@ -41,16 +41,16 @@ export interface TrainerMachine extends Pick<SiteData, 'reading'> {
   validation?: readonly string[] | undefined
   /** In a browser, which has no paths: what it trains on. */
   files?: readonly File[]
-  /** The file of a model that is a module: absolute. @default where the specification names it */
+  /** The absolute path of a custom model's file. @default where the specification names it */
   model?: string
   compute: ComputeInit
   /** Leaves exact match and chrF out of the report, for a caller that scores the model itself. @default false */
   skipsAnswers?: boolean | undefined
-  /** Protects the data. @default it trains on it as it is */
+  /** The settings of differential privacy. @default it trains without */
   privacy?: PrivacyOptions | undefined
 }
 
-/** The trainer's settings, from the run's specification and this machine's. */
+/** Builds the trainer's settings, from the run's specification and this machine's. */
 export function trainerConfig(role: TrainerRole, machine: TrainerMachine): TrainerConfig {
   const { data: paths, files, model: file, compute, privacy } = machine
   const { specification, partition, stream, tokenizer, tokenizerContent, experts, trains, part, models } = role
