@@ -9,7 +9,11 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { keptModel } from './kept-model.ts'
 import type { ModelCache } from './model-cache.ts'
 
-/** Fills in the index of a base that this machine has whole. @throws MurmurError see `baseStages` */
+/**
+ * Fills in the hash of a base's index, which lists the hashes of its blocks, so that each pipeline stage can fetch only
+ * its own. This machine must have the whole base.
+ * @throws MurmurError see `baseStages`
+ */
 export async function withIndex(
   { index: _, ...base }: BaseFile,
   { stages, stageBlocks }: Pick<RunSpecification, 'stages' | 'stageBlocks'>,
@@ -23,7 +27,7 @@ export async function withIndex(
   return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }
 }
 
-/** The names of the shards that each stage needs. */
+/** Returns the names of the shards that each stage needs. */
 export async function stageShards(path: string, stages: number, blocks?: readonly number[]): Promise<string[][]> {
   const { model } = await createDescribed(await describeGguf(path))
   return baseStages(model, stages, blocks).map(parts => parts.map(({ name }) => shardOfPart(name)))

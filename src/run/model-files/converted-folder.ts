@@ -12,9 +12,10 @@ import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type FileContent, ModelCache } from './model-cache.ts'
 
 /**
- * Keeps a transformers folder as a lossless GGUF file, so that hashing, transfer and adapters know one kind of file.
- * It is converted again only if one of its files has changed.
- * @param pinned hashes of stored runs. Releases up to 0.7.0 read fewer of a folder's files: where that gives one of these, it is the result.
+ * Stores a transformers folder as a lossless GGUF file in the cache, so that hashing, transfer and adapters know one
+ * kind of file. It is converted again only if one of its files has changed.
+ * @param pinned the hashes that stored runs name. Releases up to 0.7.0 read fewer of a folder's files: if converting as
+ * they did gives one of these hashes, that conversion is the result.
  * @throws MurmurError see `folderToGguf` and `madeOnce`
  */
 export async function convertedFolder(
@@ -36,7 +37,11 @@ export async function convertedFolder(
   return await current!.make()
 }
 
-/** @param files the folder's fingerprint */
+/**
+ * Returns functions that find and make one conversion of a folder.
+ * @param files the folder's fingerprint
+ * @param isEarlier whether to read the folder as releases up to 0.7.0 did
+ */
 function conversion(
   folder: string,
   files: unknown,
@@ -47,6 +52,7 @@ function conversion(
   const note = cache.notePath('conversions', isEarlier ? files : { reader: 2, files })
   const report = () => onProgress?.({ task: `converting ${folderName(folder)} to GGUF, once` })
   const find = async () => {
+    // Without a readable note, the folder is converted again.
     const text = checkTag('conversion', note, await readFile(note, 'utf8').catch(() => ''))
     const [, sha256, bytes] = /^([0-9a-f]{64}) (\d+)\n$/.exec(text) ?? []
     const content = sha256 === undefined ? undefined : { sha256, bytes: Number(bytes) }
@@ -68,7 +74,10 @@ function conversion(
   return { find, make: () => madeOnce(systemClock, { path: note, find, make, onWaiting: report }, signal) }
 }
 
-/** The SHA-256 by which runs and peers know a model: of its file, or of what its folder is converted to. @param pinned see `convertedFolder` */
+/**
+ * Returns the SHA-256 by which runs and peers know a model: that of its file, or of what its folder is converted to.
+ * @param pinned see `convertedFolder`
+ */
 export async function modelHash(path: string, signal: AbortSignal, pinned?: string): Promise<string> {
   if ((await stat(path)).isFile()) return (await hashGguf(path, signal)).sha256
   if (await isModelFolder(path))

@@ -7,8 +7,8 @@ import { ModelCache } from './model-cache.ts'
 import { readSources } from './model-sources.ts'
 
 /**
- * The path of a model that the user names, ready to be opened: a Hub model is downloaded, and the base of the user's own run
- * is restored if the cache has lost it.
+ * Returns the path of a model that the user names, ready to be opened: a Hub model is downloaded, and the base of the
+ * user's own run is restored if the cache has lost it.
  * @throws MurmurError `STORAGE_FAILED` for a missing path; see `locateModel`
  */
 export async function findModel(model: string, init: FetchInit): Promise<string> {

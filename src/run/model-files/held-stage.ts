@@ -19,7 +19,7 @@ import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from '../model/run-language-model.ts'
 import { describeBase } from './kept-model.ts'
 
-/** The index of the stage whose parameters a checkpoint holds. */
+/** Returns the index of the stage whose parameters a checkpoint holds. */
 export const heldIndex = ({ state }: OpenedCheckpoint): number => partOf(state.hosts?.[0] ?? '') ?? 0
 
 /**

@@ -17,8 +17,9 @@ import type { FileContent, ModelCache } from './model-cache.ts'
 import { noteSource } from './model-sources.ts'
 
 /**
- * The specification with the hashes and sizes of the models that it names: they are part of what names the run. This machine
- * keeps the files from now on. Only for a specification of this machine's user: it reads the paths and downloads the Hub names.
+ * Returns the specification with the hashes and sizes of the models that it names, which enter the run's id. The files
+ * go into this machine's cache. Use it only for a specification of this machine's user: it reads the paths and
+ * downloads the Hub names.
  * @param directory what a relative path is relative to
  * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`; see `locateModel`
  */
@@ -84,9 +85,13 @@ export async function keepModel(
   return content
 }
 
-/** @param given the path as the user wrote it @throws MurmurError if it is no GGUF file */
+/**
+ * Returns the hash and size of a GGUF file.
+ * @param given the path as the user wrote it
+ * @throws MurmurError if it is no GGUF file
+ */
 async function ggufContent(path: string, given: string, signal: AbortSignal): Promise<FileContent> {
-  const stats = await stat(path).catch(() => undefined)
+  const stats = await stat(path).catch(() => undefined) // reported as missing below
   if (!stats)
     throw new MurmurError({
       code: 'MODEL_MISSING',

@@ -10,7 +10,7 @@ import type { BaseFile, ModelFile } from '../specification/model-file-settings.t
 import { ModelCache } from './model-cache.ts'
 
 /**
- * Where this machine keeps a model that a run names: in its cache, or where the run found it.
+ * Returns the path at which this machine has a model that a run names: in its cache, or where the run found it.
  * @throws MurmurError `MODEL_MISSING` that says how to get it
  */
 export async function keptModel(model: BaseFile, cache = new ModelCache()): Promise<string> {
@@ -30,14 +30,17 @@ export async function keptModel(model: BaseFile, cache = new ModelCache()): Prom
   })
 }
 
-/** What a base says of itself, which the host of any stage knows. @throws MurmurError see `keptModel` and `describeGguf` */
+/**
+ * Reads a base's description, from its index if this machine has only the blocks of one stage.
+ * @throws MurmurError see `keptModel` and `describeGguf`
+ */
 export async function describeBase(base: BaseFile, cache = new ModelCache()): Promise<DescribedModel> {
   const index = base.index && !(await cache.has(base)) && (await cache.indexes.find(base.index))
   return await describeGguf(index || (await keptModel(base, cache)))
 }
 
-/** The size first: a path that another peer has named may be no file. */
+/** Whether a path holds this model. The size is checked first: a path that another peer has named may be no file. */
 async function isSame(path: string, { sha256, bytes }: ModelFile): Promise<boolean> {
-  const stats = await stat(path).catch(() => undefined)
+  const stats = await stat(path).catch(() => undefined) // an unreadable path is not the model
   return stats?.isFile() === true && stats.size === bytes && (await rememberedHash(path)) === sha256
 }

@@ -13,18 +13,18 @@ import { INDEX_EXTENSION, SHARD_EXTENSION } from '../../pretrained/gguf/gguf-sha
 import { isSplit } from '../../pretrained/gguf/split-gguf.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 
-/** What names a file's content. */
+/** The hash and size that identify a file's content. */
 export type FileContent = Pick<ModelFile, 'sha256' | 'bytes'>
 
 /** How a missing file is made. */
 export interface MakeFile {
-  /** Writes it to a path, where the beginning may lie that an earlier attempt has left. */
+  /** Writes the file to this path, where an earlier attempt may have left its beginning. */
   make(partial: string): Promise<void>
   /** Called again and again while another process makes it. */
   onWaiting?(process: number | undefined): void
 }
 
-/** Model files under their hashes: one copy of each for all runs of this machine. */
+/** Stores model files under their hashes: one copy of each for all runs of this machine. */
 export class ModelCache {
   readonly #directory: string
   readonly #clock: Clock
@@ -40,7 +40,7 @@ export class ModelCache {
     this.#extension = extension
   }
 
-  /** Of models that this machine holds in part. */
+  /** The cache of single shards, for models of which this machine holds only some blocks. */
   get shards(): ModelCache {
     return new ModelCache(join(this.#directory, 'shards'), this.#clock, SHARD_EXTENSION)
   }
@@ -49,9 +49,10 @@ export class ModelCache {
     return new ModelCache(join(this.#directory, 'shards'), this.#clock, INDEX_EXTENSION)
   }
 
-  /** The path of a file with this content; undefined if there is none, or if it was changed. */
+  /** Returns the path of a file with this content; undefined if there is none, or if it was changed. */
   async find({ sha256, bytes }: FileContent, signal?: AbortSignal): Promise<string | undefined> {
     const path = this.#pathOf(sha256)
+    // A file that cannot be looked at counts as absent, and is made again.
     const size = await stat(path).then(
       stats => stats.size,
       () => undefined,
@@ -62,7 +63,8 @@ export class ModelCache {
   }
 
   /**
-   * Keeps a copy of a file of this user, which shares its bytes on the disk where the file system can do that. A split model is merged.
+   * Copies a file of this user into the cache. The copy shares its bytes on the disk where the file system can do that.
+   * A GGUF model in several files is merged.
    * @throws MurmurError `STORAGE_FAILED`, `TIMED_OUT`; see `obtain`
    */
   async keep(file: string, sha256: string, signal: AbortSignal): Promise<void> {
@@ -87,8 +89,9 @@ export class ModelCache {
     return await madeOnce(this.#clock, file, signal)
   }
 
-  /** Like `find`, without reading the file. */
+  /** Whether the cache has a file of this hash and size. Unlike `find`, it does not read the file. */
   async has({ sha256, bytes }: FileContent): Promise<boolean> {
+    // A file that cannot be looked at counts as absent.
     return (await stat(this.#pathOf(sha256)).catch(() => undefined))?.size === bytes
   }
 
@@ -100,7 +103,10 @@ export class ModelCache {
     return content
   }
 
-  /** The path of a small file with something to remember about a model. @param key any JSON */
+  /**
+   * Returns the path of a small file with something to remember about a model.
+   * @param key any JSON value that identifies the model
+   */
   notePath(kind: 'conversions' | 'sources', key: unknown): string {
     return join(this.#directory, kind, sha256Of(JSON.stringify(key)))
   }

@@ -7,8 +7,8 @@ import { checkTag, FORMAT_VERSIONS, parseStored } from '../../core/stored-format
 import { type ModelFile, modelFileSettings } from '../specification/model-file-settings.ts'
 import type { ModelCache } from './model-cache.ts'
 
-// A specification may come from a peer, so its model names are never looked up. A run directory therefore records apart from it where
-// this machine's user got each model: only from there is a deleted cache rebuilt.
+// A specification may come from a peer, so its model names are never looked up. A run directory therefore records
+// separately where this machine's user got each model: only from there is a deleted cache rebuilt.
 
 const FILE = 'model-sources.json'
 
@@ -52,7 +52,10 @@ export async function keepSources(
   })
 }
 
-/** Empty for a joiner, and if the file is damaged: the run works without it while the cache has its models. */
+/**
+ * Reads where the run's models came from. The result is empty for a joiner, and if the file is missing or damaged: the
+ * run works without it while the cache has its models.
+ */
 export async function readSources(directory: string): Promise<ModelSources> {
   const path = join(directory, FILE)
   const text = await readFile(path, 'utf8').catch(() => '')
@@ -61,6 +64,7 @@ export async function readSources(directory: string): Promise<ModelSources> {
 
 const noteOf = (cache: ModelCache, { file, sha256 }: ModelFile): string => cache.notePath('sources', [file, sha256])
 
+/** Returns the source that the cache has noted for a model, or an empty string if there is no readable note. */
 export async function notedSource(cache: ModelCache, model: ModelFile): Promise<string> {
   const path = noteOf(cache, model)
   return checkTag('source', path, await readFile(path, 'utf8').catch(() => ''))

@@ -6,8 +6,9 @@ import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 
 /**
- * Opens the models that a run names and does not train. A teacher is loaded into memory that threads share; the trainer reads the base.
- * @param pathOf where this machine keeps a file, checked by its hash
+ * Opens the models that a run names and does not train. A teacher is loaded into memory that threads share; the trainer
+ * reads the base.
+ * @param pathOf returns where this machine has a file, checked by its hash
  * @throws MurmurError see `openGguf`; whatever `pathOf` throws
  */
 export async function openFrozenModels(

@@ -17,7 +17,7 @@ import { type ModelSource, type ModelSources, readSources } from './model-source
 
 /** Where a specification comes from, and where its run will be. */
 export interface RunOrigin {
-  /** Its run.yaml. */
+  /** The path of the specification's run.yaml. */
   path?: string | undefined
   /** What the command line has changed. */
   overrides?: readonly Override[]
@@ -66,13 +66,19 @@ export async function fetchOwnModels(
 const sets = ({ key, value }: Override, model: string, { file }: ModelFile): boolean =>
   (key === model || key === `${model}.file`) && value.includes(file)
 
-/** A run keeps the commit that it began with, wherever the Hub's branch has moved since. */
+/**
+ * Returns the source that a resumed run began with, so that it stays at that commit wherever the Hub's branch has
+ * moved.
+ */
 function resumed(model: ModelFile, earlier: ModelSource | undefined): ModelFile {
   const isSame = earlier?.file === model.file && ['', earlier.sha256].includes(model.sha256)
   return isSame && hasHubPrefix(earlier.source) ? earlier : model
 }
 
-/** A stored run.yaml may be a peer's, so only the hash counts, not the name. */
+/**
+ * Finds the source of a model that a stored run.yaml names. That file may be a peer's, so only the hash counts, not the
+ * name.
+ */
 async function vouchedFor(
   model: ModelFile,
   own: ModelSource | undefined,

@@ -9,7 +9,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import type { ModelCache } from './model-cache.ts'
 
 /**
- * Ensures that the models which a run names have its tokens: another one would read other words in the same numbers.
+ * Ensures that a run's base and teacher have the run's tokens: with others, the same ids would mean other words.
  * @param directory what a relative path of the tokenizer is relative to
  * @throws MurmurError `TOKENIZER_INVALID`
  */
