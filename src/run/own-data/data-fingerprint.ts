@@ -15,7 +15,7 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { absolutePath, type DataRecord, readDataRecord } from './data-record.ts'
 import { type SiteData, withReading } from './site-data.ts'
 
-/** `edited`: other contents at the same paths. */
+/** How a site's data has changed since its last start: `edited` at the same paths, or `replaced` by other files. */
 export type DataChange = 'edited' | 'replaced' | undefined
 
 type Fingerprinted = Pick<DataRecord, 'data' | 'fingerprint'>

@@ -13,9 +13,13 @@ import type { SiteData } from './site-data.ts'
 
 const FILE = 'own-data.json'
 
+/** The version of the rules for reading data files that each version of the record implies. */
 const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4, 3: 5 }
 
-/** Release 0.5.0 must refuse a record with a redaction or newer reading rules, which it would ignore. It can go on reading the others. */
+/**
+ * The version written for a record that release 0.5.0 can go on reading. That release must refuse a record with a
+ * redaction or newer reading rules, which it would ignore.
+ */
 const EARLIER_VERSION = 3
 
 export const redactionSchema = z.object({
@@ -41,13 +45,16 @@ const recordSchema = z.object({
 /** What a run directory remembers of its user's files. */
 export interface DataRecord extends SiteData {
   run: string
-  /** At a founder: the paths in its own settings, as written. */
+  /** The data paths in a founder's own settings, as written. A joiner has none. */
   named?: readonly string[] | undefined
   /** Hashes of the training files' contents, and of their names, sizes and dates. */
   fingerprint?: { content: string; stamp: string } | undefined
 }
 
-/** @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Stores which files this site's user named for the run, so that later commands find them.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function writeDataRecord(directory: string, record: DataRecord): Promise<void> {
   const path = join(directory, FILE)
   const { reader, redaction } = record.reading ?? {}
@@ -61,7 +68,8 @@ export async function writeDataRecord(directory: string, record: DataRecord): Pr
 }
 
 /**
- * Undefined if it is missing or damaged, or was written for another run: files named for one run are never given to the next.
+ * Reads which files this site's user named for a run. Returns undefined if the record is missing or damaged, or was
+ * written for another run: files named for one run are never given to the next.
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export async function readDataRecord(
@@ -72,12 +80,17 @@ export async function readDataRecord(
   return record?.run === run ? record : undefined
 }
 
-/** Unlike its files, a site's choice holds for every later run in the directory. @throws MurmurError `FORMAT_TOO_NEW` */
+/**
+ * Reads how the site chose to redact personal details. Unlike its files, that holds for every later run in the
+ * directory.
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
 export const readRedaction = async (directory: string): Promise<Redaction | undefined> =>
   (await readRecord(directory))?.reading?.redaction
 
 async function readRecord(directory: string): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
   const path = join(directory, FILE)
+  // A record that cannot be read counts as absent, like a damaged one.
   const text = await readFile(path, 'utf8').catch(() => '')
   const { data: record } = recordSchema.safeParse(parseStored('own-data', path, text))
   if (!record) return undefined

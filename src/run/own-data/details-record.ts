@@ -19,7 +19,8 @@ const recordSchema = z.object({
 })
 
 /**
- * As of the last start in a run directory. Undefined if nothing was scanned, as with images or a user's own loop.
+ * Reads the counts of personal details that the last start in a run directory found in the site's data. Returns
+ * undefined if nothing was scanned, as with images or a user's own loop, or if the file cannot be read.
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export async function readPersonalDetails(directory: string): Promise<PersonalDetails | undefined> {

@@ -14,8 +14,9 @@ interface LoggedSize {
 }
 
 /**
- * The `data.reader` of a run without a data record; undefined unless an earlier release began it. Those releases wrote the same
- * specifications, so only the sizes in the event log tell whether a table was read as records or as raw text.
+ * Returns the `data.reader` (the version of the rules for reading files) of a run without a data record; undefined
+ * unless an earlier release began it. Those releases wrote the same specifications, so only the sizes in the event log
+ * tell whether a table was read as records or as raw text.
  */
 export async function earlierReader(
   directory: string,
@@ -44,7 +45,7 @@ async function wasRawText(paths: readonly string[], logged: LoggedSize, settings
   return false
 }
 
-/** Of the data at the last start; empty for examples. */
+/** Returns the size of the data that the last start logged; an empty object if the data was examples. */
 async function loggedSize(events: string): Promise<LoggedSize | undefined> {
   let size: LoggedSize | undefined
   for await (const event of existsSync(events) ? readEvents(events) : []) {

@@ -14,7 +14,7 @@ import { siteData } from './stored-data.ts'
 
 export interface FounderInit extends SiteData {
   directory: string
-  /** The specification is that of a run which exists already, so that it must keep its id. @default false */
+  /** Whether the specification is that of a run which exists already, so that its id must not change. @default false */
   isStored?: boolean | undefined
 }
 
@@ -30,7 +30,7 @@ interface EarlierRun {
 }
 
 /**
- * The files of a run that this machine's user starts, and how they relate to the runs in its directory.
+ * Returns the files of a run that this machine's user starts, and how they relate to the runs in its directory.
  * @throws MurmurError `CORPUS_MISSING` if it needs files and none were ever named
  */
 export async function founderData(given: RunSpecification, init: FounderInit): Promise<FounderData> {

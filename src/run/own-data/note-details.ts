@@ -9,7 +9,7 @@ interface ScannedSite {
   directory: string
   config: TrainerConfig
   details: readonly DetailCount[] | undefined
-  /** Whether it has made steps before, in this run or one that led to it. */
+  /** Whether the site has made steps before, in this run or one that led to it. */
   hasTrained: boolean
   isFounder: boolean
 }
@@ -20,7 +20,10 @@ const listOf = (details: readonly DetailCount[]): string =>
 export const REDACT_ADVICE =
   'A model can repeat them to anyone who has or asks it: --redact trains on placeholders instead'
 
-/** Tells a site what its data gives away, before its first step, and keeps the counts for its report. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Warns a site of the personal details in its data, before its first step, and stores their counts for its report.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function noteDetails(
   { directory, config: { own, data }, details, hasTrained, isFounder }: ScannedSite,
   telemetry: Telemetry,
@@ -29,7 +32,7 @@ export async function noteDetails(
   if (!redactor) return
   const replaced = own.redaction!.replace
   const found = Object.fromEntries(details.map(({ kind, count }) => [kind, count]))
-  // Earlier releases kept no record, and replaced nothing.
+  // Earlier releases wrote no record, and replaced nothing.
   const before = (await readPersonalDetails(directory)) ?? { found, replaced: false, trainedUnredacted: false }
   const wasExposed = !before.replaced && Object.keys({ ...before.found, ...found }).length > 0
   const trainedUnredacted = before.trainedUnredacted || (hasTrained && wasExposed)
@@ -55,7 +58,10 @@ export async function noteDetails(
     tell("data.system holds personal details. Every site receives the run's settings as they are, also with --redact")
 }
 
-/** Confirms a choice that may only be remembered; undefined if the site replaces nothing. */
+/**
+ * Returns a message that says what was redacted, as the user may have asked for that only at an earlier start. Returns
+ * undefined if the site replaces nothing.
+ */
 export async function replacedText(directory: string, details: ScannedSite['details']): Promise<string | undefined> {
   if (!details || !(await readPersonalDetails(directory))?.replaced) return undefined
   if (details.length === 0) return 'Found nothing to redact'

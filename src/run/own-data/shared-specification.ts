@@ -16,13 +16,13 @@ import { type SiteData, withReading } from './site-data.ts'
 /** The runs that a start may resume or continue. Their paths are known to their members, and part of their ids. */
 export interface RunHistory {
   runs: readonly RunSpecification[]
-  /** The one that trained on the same data. */
+  /** The run that trained on the same data. */
   sameData?: RunSpecification | undefined
 }
 
 /**
- * A user's specification as all members get it, without the paths of this machine.
- * @param local with the hashes of its files, by which members know them
+ * Returns a user's specification as all members get it, without the paths of this machine.
+ * @param local the user's specification with the hashes of its files, by which members know them
  */
 export async function sharedSpecification(
   local: RunSpecification,
@@ -55,7 +55,10 @@ function fileNames(specification: RunSpecification): string[] {
   ]
 }
 
-/** A Hub name, or the last part of a path. The run directory later finds the model's source under that name. */
+/**
+ * Returns the name by which members know a model: its Hub name, or the last segment of its path. The run directory
+ * later finds the model's source under that name.
+ */
 async function sharedModelName(model: ModelFile): Promise<string> {
   const cache = new ModelCache()
   const source = await notedSource(cache, model)
@@ -80,7 +83,7 @@ async function sharedData(
   return { ...images, images: name }
 }
 
-/** Another site's tables may have a header, or their columns in another order. */
+/** Drops the founder's `columns`: another site's tables may have a header, or their columns in another order. */
 function withoutColumns(data: RunSpecification['data']): RunSpecification['data'] {
   if (data.kind !== 'text') return data
   const { columns: _, ...shared } = data

@@ -14,7 +14,7 @@ export interface SiteData {
   reading?: ReadSettings | undefined
 }
 
-/** The run's data settings as they apply at one site. */
+/** Returns the run's data settings as they apply at one site. */
 export function withReading<Data extends RunSpecification['data']>(data: Data, reading: ReadSettings = {}): Data {
   const given = Object.entries(reading).filter(([, value]) => value !== undefined)
   if (data.kind !== 'text') return data
@@ -23,14 +23,20 @@ export function withReading<Data extends RunSpecification['data']>(data: Data, r
   return { ...data, ...Object.fromEntries(given), ...(fields && { fields }), ...older }
 }
 
-/** Whoever fine-tunes on labelled texts wants the labels. That default stays out of the specification, whose id it would change. */
+/**
+ * Fills in `trainLabels`, since whoever fine-tunes on labelled texts wants the labels. That default stays out of the
+ * specification, whose id it would change.
+ */
 export function withLabelDefault({ base, data }: RunSpecification, own: SiteData): SiteData {
   if (data.kind !== 'text' || !base) return own
   const trainLabels = data.trainLabels ?? placeholderContent(data.paths) !== 'documents'
   return { ...own, reading: { ...own.reading, trainLabels } }
 }
 
-/** What the user names now has priority. Validation files belong to the data that they were named with. */
+/**
+ * Merges the files that the user names with those of an earlier start; the given ones have priority. Validation files
+ * belong to the data that they were named with.
+ */
 export function withRemembered(given: SiteData, remembered: SiteData): SiteData {
   const fields = mergeFields(remembered.reading?.fields, given.reading?.fields)
   const redaction = mergeRedaction(given.reading?.redaction, remembered.reading?.redaction)
@@ -42,7 +48,7 @@ export function withRemembered(given: SiteData, remembered: SiteData): SiteData 
   }
 }
 
-/** A bare `--redact` must not drop the names of the last start. `--no-redact` does. */
+/** Merges two redactions so that a bare `--redact` does not drop the names of the last start. `--no-redact` does. */
 function mergeRedaction(given: Redaction | undefined, remembered: Redaction | undefined): Redaction | undefined {
   if (!given?.replace || !remembered) return given ?? remembered
   return { replace: true, names: given.names ?? remembered.names, rules: given.rules ?? remembered.rules }

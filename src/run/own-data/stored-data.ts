@@ -13,7 +13,7 @@ import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 // A stored or received specification may name any file of this machine, whose text could then be read out of the weights. Every command
 // therefore takes a run's files from here, never from its specification.
 
-/** The files that the user names now, or else named when this run last started in the directory. */
+/** Returns the files that the user has given, or else named when this run last started in the directory. */
 export async function siteData(directory: string, specification: RunSpecification, given: SiteData): Promise<SiteData> {
   const record = await readDataRecord(directory, runId(specification))
   const reader = record ? undefined : await earlierReader(directory, specification, given.data)
@@ -25,7 +25,7 @@ export async function siteData(directory: string, specification: RunSpecificatio
 }
 
 /**
- * The same for the run of a checkpoint.
+ * Like `siteData`, for the run of a checkpoint.
  * @throws MurmurError `CORPUS_MISSING`, `MODEL_MISSING` if the run needs a file that the user never named
  */
 export async function checkpointData(
@@ -53,13 +53,19 @@ export async function checkpointData(
   return { ...own, model: own.model && resolve(own.model) }
 }
 
-/** The host of a later stage has no data, but this user's peer in `--from` may. A directory copied from another site does not count. */
+/**
+ * Looks for the run's data in the directories of `--from`: the host of a later stage has none, but another peer of this
+ * user may. A directory copied from another site does not count.
+ */
 async function neighbourData(places: readonly string[], specification: RunSpecification): Promise<SiteData> {
   const records = await Promise.all(places.map(place => readDataRecord(place, runId(specification))))
   return records.find(record => record?.data && !record.hasMoved) ?? {}
 }
 
-/** Earlier releases kept no record, but the paths in a founder's specification are its user's own. */
+/**
+ * Whether this machine's user started the directory's run. Earlier releases wrote no data record, but the paths in a
+ * founder's specification are its user's own.
+ */
 function wasFoundedIn(directory: string): boolean {
   const { specification, runKey } = runPaths(directory)
   return isInRunDirectory(specification) && (!mayBeReceived(specification) || existsSync(runKey))
