@@ -3,7 +3,10 @@ import type { BestScore, ReportedSite } from '../../core/run-report.ts'
 /** A loss is clearly higher than the lowest if it exceeds that by both shares: of the lowest loss, and of the fall to it. */
 const CLEARLY = { ofLoss: 0.1, ofFall: 0.05 }
 
-/** Near zero a loss can double while the model stays as good, so the fall from the starting loss counts too. */
+/**
+ * Whether a loss is clearly above the lowest one. Near zero a loss can double while the model stays as good, so the
+ * fall from the starting loss counts too.
+ */
 export function isClearlyHigher(loss: number, lowest: number, start: number = lowest): boolean {
   return loss - lowest > Math.max(CLEARLY.ofLoss * Math.abs(lowest), CLEARLY.ofFall * (start - lowest))
 }
@@ -15,7 +18,10 @@ export interface BestLosses {
 
 type Measure = (best: BestScore, site: ReportedSite) => number | null | undefined
 
-/** Sites count by their weights in the choice of the best model. @returns NaN if no site has this measure */
+/**
+ * Averages a measure over the sites, by their weights in the choice of the best model.
+ * @returns NaN if no site has this measure
+ */
 function meanOf(sites: readonly ReportedSite[], measure: Measure): number {
   let [sum, weights] = [0, 0]
   for (const site of sites) {
@@ -27,19 +33,25 @@ function meanOf(sites: readonly ReportedSite[], measure: Measure): number {
   return sum / weights
 }
 
-/** The sites' mean validation losses with their best and their final model, if the best one's is clearly lower. */
+/**
+ * Returns the sites' mean validation losses with their best and their final model, if the best one's is clearly lower.
+ */
 export function clearlyLowerLoss(sites: readonly ReportedSite[]): BestLosses | undefined {
   const [loss, finalLoss] = [meanOf(sites, best => best.loss), meanOf(sites, best => best.finalLoss)]
   const start = meanOf(sites, (best, { before }) => (best.loss === null ? null : (before?.loss ?? best.loss)))
   return isClearlyHigher(finalLoss, loss, start) ? { loss, finalLoss } : undefined
 }
 
-/** A classifier's loss also rises when it only grows surer of its few mistakes. */
+/**
+ * Whether the final model is more accurate than the best one. A classifier's loss also rises when it only grows surer
+ * of its few mistakes.
+ */
 export const isFinalMoreAccurate = (sites: readonly ReportedSite[]): boolean =>
   meanOf(sites, best => best.finalAccuracy) > meanOf(sites, best => best.accuracy)
 
 /**
- * Every site decides this from the same rows, so all deliver the same model.
+ * Decides whether the run delivers the model of the lowest validation loss instead of the final one. Every site decides
+ * this from the same rows of the report, so all deliver the same model.
  * @returns the hash of the best model, if all these sites offer it and it is clearly better than the final one
  */
 export function agreedBest(sites: readonly ReportedSite[]): string | undefined {

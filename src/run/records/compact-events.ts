@@ -6,13 +6,16 @@ import { mergeEvents, subjectOf } from './merge-events.ts'
 import { lines, parseEvent } from './read-events.ts'
 import { lastLineStart } from './repair-last-line.ts'
 
-/** Shares of a log's limit: for its newest lines, which stay as they are, and for all earlier ones. */
+/** The shares of a log's size limit that go to its newest lines, which stay as they are, and to all earlier ones. */
 const KEPT = { newest: 3 / 8, merged: 1 / 8 }
 
-/** Milliseconds within which events are merged. */
+/** The first and the longest window, in milliseconds, within which events are merged. */
 const WINDOW_MS = { first: 1000, most: 2 ** 42 }
 
-/** Shrinks an event log to about half of `mostBytes`. It still spans the whole run. Nothing may be appended meanwhile. */
+/**
+ * Shrinks an event log to about half of `mostBytes`, by merging its older events. It still spans the whole run. Nothing
+ * may be appended meanwhile.
+ */
 export async function compactEvents(path: string, mostBytes: number, signal: AbortSignal): Promise<void> {
   const { size, mode } = await stat(path)
   const start = await lineStartBefore(path, size - Math.floor(KEPT.newest * mostBytes))
@@ -39,7 +42,9 @@ interface Entry {
   bytes: number
 }
 
-/** Merges the type that takes the most room, so rare events stay as they are. */
+/**
+ * Collects events within a size limit. It merges the type that takes the most room, so rare events stay as they are.
+ */
 class MergedEvents {
   readonly #mostBytes: number
   readonly #types = new Map<Recorded['type'], Series>()
@@ -93,7 +98,7 @@ class Series {
     this.#rest.set(key, before ? { ...entry, event: mergeEvents(before.event, entry.event) } : entry)
   }
 
-  /** If the subjects alone are too many, the older half goes. */
+  /** Doubles the window within which events are merged. If the subjects alone are too many, drops the older half. */
   shrink(): void {
     const entries = [...this.#rest.values()].sort((a, b) => a.index - b.index)
     if (this.#windowMs > WINDOW_MS.most) entries.splice(0, Math.ceil(entries.length / 2))

@@ -3,7 +3,7 @@ import type { Cost } from '../../core/telemetry.ts'
 
 type Labels = Readonly<Record<string, string>>
 
-/** Costs as Prometheus metrics. What is unknown has no series. */
+/** Returns costs as Prometheus metrics. What is unknown has no series. */
 export function costMetrics(prefix: string, series: readonly { cost: Cost | null; labels?: Labels }[]): Registry {
   const registry = new Registry()
   const labelNames = [...Object.keys(series[0]?.labels ?? {}), 'estimated']

@@ -6,7 +6,7 @@ export interface CostTotals {
   readonly bytes: number
   readonly cpuSeconds: number
   readonly joules: number
-  /** Those whose energy is known: the others must not make a token look cheaper. */
+  /** The number of tokens whose energy is known: the others must not make a token look cheaper. */
   readonly meteredTokens: number
   readonly sources: readonly EnergySource[]
 }
@@ -28,7 +28,7 @@ export function sumCosts(a: CostTotals, b: CostTotals): CostTotals {
   }
 }
 
-/** Null if nothing was measured. */
+/** Returns the totals with their costs per token; null if nothing was measured. */
 export function costOf({ tokens, bytes, cpuSeconds, joules, meteredTokens, sources }: CostTotals): Cost | null {
   if (cpuSeconds === 0) return null
   const per = (amount: number, count: number): number | null => (count > 0 ? amount / count : null)

@@ -4,7 +4,7 @@
  */
 export interface Curve {
   readonly means: readonly number[]
-  /** Values in each mean. */
+  /** The number of values in each mean. */
   readonly stride: number
   readonly sum: number
   readonly count: number

@@ -4,16 +4,19 @@ import { namesText } from './result-text.ts'
 
 type NameOf = (peer: string) => string
 
-/** Two significant digits, since a density may be far below 1%. */
+/** Formats a share as a percentage with two significant digits, since a density may be far below 1%. */
 export const shareText = (share: number): string => `${Number((100 * share).toPrecision(2))}%`
 
-/** "lab-b's link"; null without a limit. */
+/** Names what limits a site's updates under `sparse` averaging, such as "lab-b's link"; null without a limit. */
 export function limitText({ limit, limitedBy }: Delivery, nameOf: NameOf): string | null {
   if (limit === 'link') return limitedBy === undefined ? 'a link' : `${nameOf(limitedBy)}'s link`
   return limit === 'processor' ? 'its processor' : null
 }
 
-/** One line about all sites that deliver too little, the worst first; undefined if there are none. */
+/**
+ * Returns one line about all sites of whose learning too little reaches the shared model, the worst first; undefined if
+ * there are none.
+ */
 export function undeliveredText(
   sites: readonly { name: string; delivery?: SiteDelivery | undefined }[],
   nameOf: NameOf,

@@ -18,7 +18,11 @@ const comparisonSchema = z.object({
 /** The scores of the demo's swarm and of its lone peer. */
 export type DemoComparison = z.output<typeof comparisonSchema>
 
-/** @param directory a peer's run directory. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Stores the comparison for the demo's report.
+ * @param directory a peer's run directory
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function writeDemoComparison(directory: string, comparison: DemoComparison): Promise<void> {
   const path = join(directory, FILE)
   const text = `${JSON.stringify({ version: FORMAT_VERSIONS.comparison, ...comparison })}\n`
@@ -27,9 +31,13 @@ export async function writeDemoComparison(directory: string, comparison: DemoCom
   })
 }
 
-/** Undefined unless the directory has a readable comparison of this model. @throws MurmurError `FORMAT_TOO_NEW` */
+/**
+ * Reads the comparison; undefined unless the directory has a readable one of this model.
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
 export async function readDemoComparison(directory: string, model: string | null): Promise<DemoComparison | undefined> {
   const path = join(directory, FILE)
+  // The comparison only adds a sentence, so a file that cannot be read counts as absent.
   const text = await readFile(path, 'utf8').catch(() => '')
   const { data } = comparisonSchema.safeParse(parseStored('comparison', path, text))
   return data?.model === model ? data : undefined

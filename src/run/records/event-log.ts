@@ -13,9 +13,9 @@ export interface EventLogInit {
   path: string
   /** Milliseconds between writes to the disk. A SIGKILL loses at most the events of this time. Must be >= 1. @default 250 */
   flushEveryMs?: number
-  /** Most events waiting for the disk; further events are lost and counted. Must be >= 1. @default 10_000 */
+  /** The most events waiting for the disk; further events are lost and counted. Must be >= 1. @default 10_000 */
   maxPending?: number
-  /** Size of the file at which its older events are merged. @default 64 MiB */
+  /** The size in bytes at which the file's older events are merged. @default 64 MiB */
   maxBytes?: number
 }
 
@@ -27,7 +27,7 @@ export interface EventLogComponents {
 
 const CLOSE_MS = 2000
 
-/** The newest of each outlasts a full disk, or a finished run would look unfinished. */
+/** The types whose newest event is written again after a full disk, or a finished run would look unfinished. */
 const OUTCOME: readonly Recorded['type'][] = ['step', 'evaluation', 'final-mean', 'result']
 
 /** Appends recorded events to a file, one JSON object a line. Losing events never disturbs the peer that records them. */
@@ -60,7 +60,7 @@ export class EventLog implements RecordSink {
     this.#compactsAt = this.#maxBytes
   }
 
-  /** Events that did not reach the disk. */
+  /** The number of events that did not reach the disk. */
   get lost(): number {
     return this.#lost
   }
@@ -132,14 +132,14 @@ export class EventLog implements RecordSink {
   async #compactIfDue(): Promise<void> {
     const { signal } = this.#closing
     if ((this.#size ?? 0) < this.#compactsAt || signal.aborted) return
-    // Windows does not replace an open file.
+    // Windows does not replace an open file. All its writes have ended, so a failure to close it loses nothing.
     await this.#file?.close().catch(() => {})
     await compactEvents(this.#path, this.#maxBytes, signal).catch(() => {}) // the file is whole, and is tried again later
     await this.start().catch(error => this.#loseTo(1, error))
     this.#compactsAt = Math.max(this.#maxBytes, this.#size! + this.#maxBytes / 8)
   }
 
-  /** One write at a time and one timer, however slow the disk is. */
+  /** Schedules a flush. There is one write at a time and one timer, however slow the disk is. */
   #schedule(): void {
     if (this.#timer || this.#pending.length === 0) return
     this.#timer = true
@@ -155,7 +155,7 @@ export class EventLog implements RecordSink {
       )
   }
 
-  /** Truncates the file to its last whole line: a full disk may have stored part of a write. */
+  /** Truncates the file to its last whole line: a full disk may have stored half of a write. */
   async #cutTornLine(): Promise<void> {
     if (this.#size === undefined) return
     await truncate(this.#path, this.#size).then(

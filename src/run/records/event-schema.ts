@@ -10,7 +10,7 @@ import {
   waitSchema,
 } from './report-schema.ts'
 
-/** JSON has no NaN and no infinity and writes null for both: a diverged loss stays readable as NaN. */
+/** A number that may have diverged. JSON writes null for NaN and infinity, and this reads it back as NaN. */
 const real = z.union([z.number(), z.null().transform(() => Number.NaN)])
 const count = z.int().nonnegative()
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER)

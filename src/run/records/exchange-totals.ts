@@ -5,15 +5,18 @@ import { countStaleness, noStaleness, type StalenessCounts } from './staleness-c
 
 /** What exchange events add up to: of one peer, or of all peers of a run. */
 export interface ExchangeTotals {
-  /** By the initiator: each exchange once. */
+  /** The exchanges that the initiator recorded, which counts each one once. */
   readonly exchanges: ExchangeCounts
-  /** By the responder. */
+  /** The exchanges that the responder recorded. */
   readonly answered: ExchangeCounts
   /** Whether initiators publish to all peers. */
   readonly publishes: boolean
-  /** Of the successful exchanges, in local steps of the initiator; of the receiver, if initiators publish to all peers. */
+  /**
+   * The staleness of the successful exchanges, in local steps of the initiator, or of the receiver if initiators
+   * publish to all peers.
+   */
   readonly staleness: StalenessCounts
-  /** In either role. */
+  /** The bytes sent and received, in either role. */
   readonly bytesSent: number
   readonly bytesReceived: number
 }
@@ -27,7 +30,7 @@ export const emptyTotals: ExchangeTotals = {
   bytesReceived: 0,
 }
 
-/** The totals after one more exchange. Pure. */
+/** Returns the totals after one more exchange. Pure. */
 export function addExchange(totals: ExchangeTotals, event: ExchangeEvent): ExchangeTotals {
   const publishes = totals.publishes || isFormerPublication(event)
   const role = event.role === 'initiator' ? 'exchanges' : 'answered'
@@ -43,11 +46,17 @@ export function addExchange(totals: ExchangeTotals, event: ExchangeEvent): Excha
   }
 }
 
-/** Up to release 0.7, a peer recorded its publications as the exchanges that it initiated, and their receivers were responders. */
+/**
+ * Whether an event is a publication to all peers. Up to release 0.7, a peer recorded those as the exchanges that it
+ * initiated, and their receivers were responders.
+ */
 export const isFormerPublication = ({ role, partner }: ExchangeEvent): boolean =>
   role === 'initiator' && partner === ALL_PEERS
 
-/** Each exchange counts once: the initiator knows its staleness, or the receiver of what is published to all peers. */
+/**
+ * Whether this side of an exchange counts its staleness, so that each counts once: the initiator, or the receiver of
+ * what is published to all peers.
+ */
 export function knowsStaleness({ role, partner }: ExchangeEvent, publishes: boolean): boolean {
   return publishes ? role === 'responder' : role === 'initiator' && partner !== ALL_PEERS
 }

@@ -15,15 +15,15 @@ const SUBJECT = [
   'protocol',
 ]
 
-/** Equal for events of one type that can be merged. */
+/** Returns a key that is equal for events of one type that can be merged when the event log is compacted. */
 export const subjectOf = (event: Recorded): string =>
   event.type === 'cost' ? `${event.energy?.sources}` : SUBJECT.map(key => Reflect.get(event, key)).join()
 
-/** How many steps, exchanges, successful calls and so on an event stands for. */
+/** Returns how many steps, exchanges, successful calls and so on an event stands for. */
 export const countOf = (event: { merged?: number | undefined; type: string; ms?: unknown }): number =>
   event.merged ?? (Array.isArray(event.ms) ? event.ms.length : 1)
 
-/** The later of two events of one type and subject, with the totals of both. */
+/** Returns the later of two events of one type and subject, with the totals of both. */
 export function mergeEvents(earlier: Recorded, later: Recorded): Recorded {
   const merged = countOf(earlier) + countOf(later)
   const sums = <T extends object>(event: T, ...keys: (keyof T)[]): T => ({

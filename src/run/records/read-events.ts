@@ -4,18 +4,21 @@ import { parseStored } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import { recordedSchema } from './event-schema.ts'
 
-/** Bytes. Longer lines count as damaged, so that a reader's memory is bounded. A result that names 1,024 sites twice fits. */
+/**
+ * The longest line in bytes. Longer ones count as damaged, so that a reader's memory is bounded. A result that names
+ * 1,024 sites twice fits.
+ */
 export const MAX_LINE = 2 ** 20
 const NEWLINE = 0x0a
 
 export interface EventReader extends AsyncIterable<Recorded> {
-  /** Lines skipped so far because they were no valid event. */
+  /** The number of lines skipped so far because they were no valid event. */
   readonly damaged: number
 }
 
 /**
  * Reads events.jsonl as a stream and checks each line. Counts and skips damaged lines.
- * Iterating @throws MurmurError `STORAGE_FAILED` if the file cannot be read.
+ * @throws MurmurError `STORAGE_FAILED` while iterating, if the file cannot be read
  */
 export function readEvents(path: string, signal?: AbortSignal): EventReader {
   let damaged = 0
@@ -34,13 +37,16 @@ export function readEvents(path: string, signal?: AbortSignal): EventReader {
   }
 }
 
-/** One line of events.jsonl; undefined if it is no valid event. @throws MurmurError `FORMAT_TOO_NEW` */
+/** Parses one line of events.jsonl; undefined if it is no valid event. @throws MurmurError `FORMAT_TOO_NEW` */
 export function parseEvent(line: string, path = 'events.jsonl'): Recorded | undefined {
   if (!line.startsWith('{')) return undefined // avoids the cost of an exception: a damaged file may have many such lines
   return recordedSchema.safeParse(parseStored('events', path, line)).data
 }
 
-/** Lines without their newlines; undefined for one that is too long. Empty lines are left out. @param last offset of the last byte to read */
+/**
+ * Yields a file's lines without their newlines, and undefined for one that is too long. Empty lines are left out.
+ * @param last the offset of the last byte to read
+ */
 export async function* lines(path: string, signal?: AbortSignal, last?: number): AsyncGenerator<string | undefined> {
   let held: Buffer[] = []
   let length = 0

@@ -11,7 +11,7 @@ export interface RecorderComponents {
   sinks: readonly RecordSink[]
 }
 
-/** The telemetry port of one peer: adds time and author to each event and passes it to every sink. */
+/** Returns the telemetry port of one peer, which adds time and author to each event and passes it to every sink. */
 export function recorder(components: RecorderComponents, by: string): Telemetry {
   const { clock, sinks } = components
   return {

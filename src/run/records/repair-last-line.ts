@@ -27,7 +27,7 @@ export async function repairLastLine(path: string): Promise<void> {
   }
 }
 
-/** Offset after the last newline: the file's size if the last line is whole. */
+/** Returns the offset after the last newline: the file's size if the last line is whole. */
 export async function lastLineStart(file: FileHandle, size: number): Promise<number> {
   const chunk = Buffer.alloc(CHUNK)
   for (let end = size; end > 0; ) {

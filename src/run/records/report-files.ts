@@ -13,7 +13,7 @@ const BASELINE = 'baseline.json'
 
 export type Baseline = z.output<typeof baselineSchema>
 
-/** Where a site's measurements outlive a restart. */
+/** Stores a site's measurements, so that they outlive a restart. */
 export interface ReportStore {
   readonly baseline: Baseline | undefined
   readonly report: RunReport | undefined
@@ -33,7 +33,7 @@ async function read<T>(path: string, schema: z.ZodType<T>): Promise<T | null | u
 }
 
 /**
- * The report in a run directory; undefined until the run has finished.
+ * Reads the report in a run directory; undefined until the run has finished.
  * @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW`
  */
 export async function readReport(directory: string): Promise<RunReport | undefined> {
@@ -44,19 +44,29 @@ export async function readReport(directory: string): Promise<RunReport | undefin
   throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path } })
 }
 
-/** An event holds only the first sites. @returns the directory's report if that is about the same model, and else the event */
+/**
+ * Completes a report event, which holds only the first sites.
+ * @returns the directory's report if that is about the same model, and else the event
+ */
 export async function wholeReport(event: RunReport & { omitted: number }, directory: string): Promise<RunReport> {
+  // Without a readable file, the event's own sites are shown.
   const stored = event.omitted > 0 ? await readReport(directory).catch(() => undefined) : undefined
   return stored?.model === event.model && stored.sites.length >= event.sites.length + event.omitted ? stored : event
 }
 
-/** What a site noted for itself during a run. @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
+/**
+ * Reads what a site noted for itself during a run, such as its scores before training.
+ * @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW`
+ */
 export async function readBaseline(directory: string, run: string): Promise<ReportStore['baseline']> {
   const baseline = await read(join(directory, BASELINE), baselineSchema.extend(ofRun))
   return baseline?.run === run ? baseline : undefined
 }
 
-/** Damaged files, and those of another run, count as absent. @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW` */
+/**
+ * Opens a run directory's report and baseline. Damaged files, and those of another run, count as absent.
+ * @throws MurmurError `STORAGE_FAILED`, `FORMAT_TOO_NEW`
+ */
 export async function openReportStore(directory: string, run: string): Promise<ReportStore> {
   const write = async (name: string, content: object, mode?: number): Promise<void> => {
     const path = join(directory, name)

@@ -21,19 +21,22 @@ export interface ReportOverview {
   notable: ReportTable
 }
 
-/** Rows for each reason to stand out. */
+/** The most rows for each reason to stand out. */
 const MOST_ROWS = 3
 
 type Measure = [title: string, of: (site: ReportedSite) => number | null | undefined, format: (value: number) => string]
 
-/** The sites that measured the report's own model, the highest loss first. */
+/** Returns the sites that measured the report's own model, the highest loss first. */
 export const byFinalLoss = (sites: readonly ReportedSite[]): ReportedSite[] =>
   sites.filter(({ after, otherModel }) => after && !otherModel).sort((a, b) => b.after!.loss - a.after!.loss)
 
 const lossChange = ({ before, after, otherModel }: ReportedSite): number | null =>
   before && after && !otherModel ? after.loss - before.loss : null
 
-/** Undefined for a few sites, and for an event that holds only some. @param self the id of the site that reads it */
+/**
+ * Summarizes a report with many sites. Returns undefined for a few sites, and for an event that holds only some.
+ * @param self the id of the site that reads it
+ */
 export function reportOverview(
   report: RunReport & { omitted?: number },
   self?: string | null,

@@ -22,7 +22,7 @@ export const missingReason = z.enum([
   'removed',
 ])
 
-/** Bounded, so that sums and chart axes of other sites' numbers stay finite. */
+/** A measured number. It is bounded, so that sums and chart axes of other sites' numbers stay finite. */
 export const measured = z.number().min(-1e30).max(1e30)
 
 export const modelHash = z.string().regex(/^[0-9a-f]{64}$/)
@@ -100,14 +100,14 @@ export const scoresSchema = z.object({
   best: bestSchema.optional().catch(undefined),
 })
 
-/** Stays at its site. */
+/** What a site notes for itself during a run, in baseline.json. It never leaves the site. */
 export const baselineSchema = scoresSchema.omit({ after: true, best: true }).extend({
   start: modelHash.optional(),
   systemMessage: z.string().optional(),
   promptTraits: z
     .object({ variables: z.record(z.string(), z.unknown()), hasReasoning: z.boolean(), hasTools: z.boolean() })
     .optional(),
-  /** Its validation loss with the model in best/, if it withholds that. */
+  /** The site's validation loss with the model in best/, if it withholds that from the others. */
   bestLoss: measured.optional().catch(undefined),
   /** The model in best/. Releases up to 0.7.0 did not note it, so their runs deliver the final model. */
   kept: bestSchema

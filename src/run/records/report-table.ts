@@ -22,25 +22,25 @@ export interface ReportTable {
 export const NOT_COMPARED =
   'Not compared with training alone: a gain over the starting model does not show that joining paid.'
 
-/** With fewer validation examples, one of them is more than three points of exact match. */
+/** The number of validation examples below which one of them is more than three points of exact match. */
 const FEW = 30
 
 /** A loss that rose by less than this share counts as unchanged. */
 const NOISE = 0.02
 
-/** Share of the answers that a usable model ends by itself. */
+/** The share of the answers that a usable model ends by itself. */
 const MOSTLY = 0.9
 
 const MOST_SENTENCES = 3
 
 type Column = readonly [title: string, cell: (site: ReportedSite) => string | null]
 
-/** Never rounds up to 100%, which would claim that nothing was wrong. */
+/** Formats a share in whole percent. Never rounds up to 100%, which would claim that nothing was wrong. */
 export const percent = (share: number): string => `${Math.min(share < 1 ? 99 : 100, Math.round(100 * share))}%`
 export const decimal = (value: number): string =>
   Math.abs(value) < 1e6 && (value === 0 || Math.abs(value) >= 1e-3) ? value.toFixed(3) : value.toExponential(1)
 
-/** One of hundreds of sites has less than 1%. */
+/** Formats a share with two decimals, since one of hundreds of sites has less than 1%. */
 export const finePercent = (share: number): string => `${(100 * share).toFixed(2)}%`
 
 function exactText({ exactMatch, count }: Score): string | null {
@@ -72,6 +72,7 @@ function metricColumn(name: string): Column {
   return change(title, ({ metrics }) => (Object.hasOwn(metrics, name) ? format(metrics[name]!) : null))
 }
 
+/** Returns a run's report with a row for each site, and notes on what stands out. Empty columns are left out. */
 export function reportTable(report: RunReport & { omitted?: number }): ReportTable {
   const { sites } = report
   const metrics = new Set(sites.flatMap(({ after }) => Object.keys(after?.metrics ?? {})))
@@ -103,7 +104,10 @@ export function reportTable(report: RunReport & { omitted?: number }): ReportTab
   }
 }
 
-/** The mean over the sites that measured both models, each counting the same; undefined without any. */
+/**
+ * Returns a sentence with the mean scores of the sites that measured both the starting and the final model, each
+ * counting the same; undefined without any.
+ */
 export function overallText({ sites }: RunReport): string | undefined {
   const measured = sites.filter(({ before, after, otherModel }) => before && after && !otherModel)
   if (measured.length === 0) return undefined
@@ -124,7 +128,7 @@ export function overallText({ sites }: RunReport): string | undefined {
 
 const hasFew = ({ after }: ReportedSite): boolean => (after?.count ?? FEW) < FEW
 
-/** How a site got worse; undefined if it did not. */
+/** Says how a site got worse; undefined if it did not. */
 export function decline({ before, after }: ReportedSite): string | undefined {
   if (!before || !after) return undefined
   if (isExactMatchTelling(before) && (after.exactMatch ?? 1) < (before.exactMatch ?? 0))
@@ -159,7 +163,7 @@ const INCIDENT_WORDS: Record<Incident['kind'], string> = {
 function notesOf({ sites, shards, stoppedAt, stoppedBy, omitted = 0 }: RunReport & { omitted?: number }): string[] {
   const about = (applies: (site: ReportedSite) => unknown, sentence: (names: string) => string): string[] =>
     sites.some(applies) ? [sentence(namesText(sites.filter(applies)))] : []
-  /** A sentence for each site, or one for all where a large swarm has several. */
+  /** Returns a sentence for each site, or one for all where a large swarm has several. */
   const each = (
     sentence: (site: ReportedSite) => string | undefined | null,
     joint: (names: string) => string,

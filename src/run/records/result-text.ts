@@ -15,17 +15,20 @@ export const REASONS: Record<MissingSite['reason'], string> = {
   removed: 'was removed',
 }
 
-/** "a, b and 3 more" */
+/** Lists names, as in "a, b and 3 more". */
 export function namesText(sites: readonly Pick<NamedSite, 'name'>[], most = MOST_NAMED): string {
   const names = sites.slice(0, most).map(({ name }) => name)
   return names.join(', ') + (sites.length > most ? ` and ${sites.length - most} more` : '')
 }
 
-/** "lab-b (joined too late to count)" */
+/** Lists missing sites with their reasons, as in "lab-b (joined too late to count)". */
 export const missingText = (missing: readonly MissingSite[]): string =>
   namesText(missing.map(({ name, reason }) => ({ name: `${name} (${REASONS[reason]})` })))
 
-/** What a reader of a split model's results must know: a sentence for the shards that it lacks, and one for those that were reset. */
+/**
+ * Returns what a reader of a split model's results must know: a sentence for the shards that it lacks, and one for
+ * those that were reset.
+ */
 export function shardNotes(shards: readonly ShardResult[] = []): string[] {
   const lacking = shards
     .filter(({ hash }) => hash === null)

@@ -1,24 +1,29 @@
 import { partOf } from '../../core/part-layout.ts'
 import type { PeerSummary } from './summary.ts'
 
-/** In local steps of each peer or in tokens of all together; neither where the specification is unknown. */
+/**
+ * The length of a run, in local steps of each peer or in tokens of all together. It has neither if the specification is
+ * unknown.
+ */
 export interface RunLength {
   readonly steps?: number | undefined
   readonly tokens?: number | undefined
 }
 
-/** Whether a peer trains on the text of others alone. It then takes as many steps as they need. */
+/**
+ * Whether a peer hosts a later stage or slice, and so trains only on others' text. It takes as many steps as they need.
+ */
 export function servesOthers({ shards }: Pick<PeerSummary, 'shards'>): boolean {
   return shards.some(shard => (partOf(shard) ?? 0) > 0)
 }
 
-/** The run's length, for one of its peers. */
+/** Returns the run's length as it applies to one of its peers. */
 export function lengthFor(peer: Pick<PeerSummary, 'shards' | 'progress'>, length: RunLength): RunLength {
   if (servesOthers(peer)) return {}
   return peer.progress?.steps === undefined ? length : { steps: peer.progress.steps }
 }
 
-/** The share of the run that is done, in [0, 1], as far as this peer knows; undefined before its first step. */
+/** Returns the share of the run that is done, in [0, 1], as far as this peer knows; undefined before its first step. */
 export function shareDone(peer: PeerSummary, length: RunLength): number | undefined {
   const { step, lastStep } = peer
   const { steps, tokens } = lengthFor(peer, length)
@@ -27,7 +32,10 @@ export function shareDone(peer: PeerSummary, length: RunLength): number | undefi
   return tokens === undefined || swarmTokens === undefined ? peer.progress?.done : Math.min(1, swarmTokens / tokens)
 }
 
-/** Milliseconds until the run is over at the pace of the last half minute; undefined before the first steps. */
+/**
+ * Estimates the milliseconds until the run is over at the pace of the last half minute; undefined before the first
+ * steps.
+ */
 export function millisecondsLeft(peer: PeerSummary, length: RunLength): number | undefined {
   const { pace, step } = peer
   if (peer.progress?.millisecondsLeft !== undefined) return peer.progress.millisecondsLeft

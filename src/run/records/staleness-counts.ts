@@ -1,8 +1,11 @@
-/** Counts of whole numbers of steps, exact to 1023; everything above shares the last count. Bounded. */
+/**
+ * A histogram of staleness (the age of an update) in whole steps. It is exact to 1023; everything above shares the last
+ * count, so its size is bounded.
+ */
 export interface StalenessCounts {
   readonly counts: readonly number[]
   readonly total: number
-  /** Exact, even above the last count. */
+  /** The largest staleness, exact even above the last count. */
   readonly max: number
 }
 
@@ -37,7 +40,7 @@ export interface StalenessQuantiles {
   max: number
 }
 
-/** Nearest-rank quantiles, in local steps. All 0 when nothing was counted. */
+/** Returns nearest-rank quantiles, in local steps. All are 0 when nothing was counted. */
 export function stalenessQuantiles(state: StalenessCounts): StalenessQuantiles {
   return { p50: quantile(state, 0.5), p95: quantile(state, 0.95), max: state.max }
 }

@@ -24,23 +24,23 @@ import { addExchange, type ExchangeTotals, emptyTotals } from './exchange-totals
 import { countOf } from './merge-events.ts'
 
 /**
- * A summary of one peer's events. Its size does not grow with the run, so that a progress view, the demo, `inspect` and the
- * dashboard can keep one for every peer.
+ * A summary of one peer's events. Its size does not grow with the run, so that a progress view, the demo, `inspect` and
+ * the dashboard can hold one for every peer.
  */
 export interface PeerSummary extends ExchangeTotals {
   readonly peer: string
   readonly state: StateEvent['state']
   readonly detail: string | undefined
-  /** Progress of the task in `detail`, in [0, 1]. */
+  /** The progress of the task in `detail`, in [0, 1]. */
   readonly fraction: number | undefined
   /** Milliseconds since the Unix epoch of the first and the latest event. */
   readonly firstTime: number
   readonly lastTime: number
-  /** Names of the shards that it hosts; none before its trainer is ready. */
+  /** The names of the shards that the peer hosts; none before its trainer is ready. */
   readonly shards: readonly string[]
-  /** Local steps finished. */
+  /** The number of local steps finished. */
   readonly step: number
-  /** Tokens this peer has trained on. */
+  /** The number of tokens this peer has trained on. */
   readonly tokens: number
   /** The latest step, for its loss, learning rate and gradient norm. */
   readonly lastStep: StepEvent | undefined
@@ -52,20 +52,20 @@ export interface PeerSummary extends ExchangeTotals {
   /** Root mean square difference of the two peers' parameters in the latest exchange. */
   readonly distance: number | undefined
   readonly membership: MembershipSummary
-  /** Of experts that other peers train; undefined where there was none. */
+  /** The peer's copies of experts that other peers train; undefined if it had none. */
   readonly copies: CopySummary | undefined
-  /** Of the next stage of the model; undefined where there was none. */
+  /** The calls between this peer and the next stage of the model; undefined if there were none. */
   readonly calls: CallSummary | undefined
   readonly checkpoint: CheckpointEvent | undefined
-  /** Undefined until the run is over, and where this peer kept its own parameters. */
+  /** The exact average at the end. Undefined until the run is over, and if this peer stayed with its own parameters. */
   readonly finalMean: FinalMeanEvent | undefined
-  /** Only where sites train together, or until a deadline. */
+  /** The run's progress, only where sites train together or until a deadline. */
   readonly progress?: ProgressEvent | undefined
-  /** Only under `sparse`. */
+  /** How much of the site's learning reaches the shared model, only under `sparse` averaging. */
   readonly delivery?: SiteDelivery | undefined
-  /** As last told, while it lasts. */
+  /** The wait that the peer last reported, while it lasts. */
   readonly waiting?: (Wait & { time: number }) | undefined
-  /** Undefined until the run is over. */
+  /** The run's final model and who shares it; undefined until the run is over. */
   readonly result?: RunResult | undefined
   readonly report?: ReportEvent | undefined
   readonly best?: StateEvent['best']
@@ -76,7 +76,7 @@ export interface PeerSummary extends ExchangeTotals {
 interface ValidationSummary {
   readonly first: EvaluationEvent
   readonly last: EvaluationEvent
-  /** Lowest loss so far. */
+  /** The evaluation with the lowest loss so far. */
   readonly best: EvaluationEvent
 }
 
@@ -86,7 +86,7 @@ interface StepTimes {
   readonly steps: number
   readonly stepMs: number
   readonly wallMs: number
-  /** Of `wallMs`: see `Waited`. */
+  /** The milliseconds of `wallMs` spent waiting for sites, and for the network: see `Waited`. */
   readonly sitesMs?: number
   readonly networkMs?: number
   /** Tokens of the counted steps. */
@@ -95,19 +95,22 @@ interface StepTimes {
   readonly recentWallMs: number | undefined
   /** Tokens of the latest step. */
   readonly tokensPerStep: number
-  /** Steps about half a minute, about a quarter of a minute and no time ago: evaluations and pauses between them count. */
+  /**
+   * Three steps to measure the pace by: about half a minute ago, about a quarter of a minute ago, and the latest.
+   * Evaluations and pauses between them count.
+   */
   readonly marks: readonly [before: Mark, since: Mark, latest: Mark] | undefined
 }
 
 interface Mark {
   readonly time: number
   readonly step: number
-  /** 0 where the run's length is in steps. */
+  /** The tokens of all peers; 0 where the run's length is in steps. */
   readonly swarmTokens: number
 }
 
 interface MembershipSummary {
-  /** Live peers, this one included. */
+  /** The number of live peers, this one included. */
   readonly live: number
   readonly joined: number
   readonly left: number
@@ -117,16 +120,16 @@ interface MembershipSummary {
 interface CopySummary {
   readonly renewed: number
   readonly failed: number
-  /** Local steps for which the latest one had been used when it was renewed. */
+  /** The number of local steps for which the latest copy had been used when it was renewed. */
   readonly age: number
 }
 
-/** Those that it made, and the number that it answered. */
+/** The calls that the peer made, and the number that it answered (`served`). */
 interface CallSummary {
   readonly served: number
   readonly ok: number
   readonly failed: number
-  /** Milliseconds that a successful one took, in the mean. */
+  /** The mean time of a successful call, in milliseconds. */
   readonly ms: number
 }
 
@@ -136,7 +139,10 @@ interface WarningSummary {
   readonly reasons: Readonly<Record<string, number>>
 }
 
-/** The first steps of a session compile, fault memory in and fill caches. They are slower than those that follow. */
+/**
+ * The number of steps that count as warm-up. A session's first steps compile, fault memory in and fill caches, so they
+ * are slower than those that follow.
+ */
 const WARM_UP_STEPS = 10
 const RECENT_STEPS = 20
 const MAX_REASONS = 32
@@ -181,7 +187,7 @@ function emptySummary(peer: string, time: number): PeerSummary {
   }
 }
 
-/** The summary after one more event. Pure; `state` is undefined before the first. */
+/** Returns the summary after one more event. Pure; `state` is undefined before the first. */
 export function summarize(state: PeerSummary | undefined, event: Recorded): PeerSummary {
   const before = state ?? emptySummary(event.by, event.time)
   return { ...before, lastTime: event.time, ...changes(before, event) }
@@ -338,23 +344,23 @@ function afterWarning(before: WarningSummary, event: WarningEvent): WarningSumma
   }
 }
 
-/** Share of the wall time after warm-up that steps took, in [0, 1]; undefined during warm-up. */
+/** Returns the share of the wall time after warm-up that steps took, in [0, 1]; undefined during warm-up. */
 export function trainingShare({ pace }: PeerSummary): number | undefined {
   return pace.wallMs > 0 ? pace.stepMs / pace.wallMs : undefined
 }
 
-/** The shares of that time in which it waited for another site, and for the network. */
+/** Returns the shares of the wall time after warm-up in which the peer waited for another site, and for the network. */
 export function waitingShares({ pace }: PeerSummary): { sites: number; network: number } | undefined {
   const { wallMs, sitesMs = 0, networkMs = 0 } = pace
   return wallMs > 0 ? { sites: Math.min(1, sitesMs / wallMs), network: Math.min(1, networkMs / wallMs) } : undefined
 }
 
-/** Tokens per second of wall time after warm-up; undefined during warm-up. */
+/** Returns the tokens per second of wall time after warm-up; undefined during warm-up. */
 export function tokensPerSecond({ pace }: PeerSummary): number | undefined {
   return pace.wallMs > 0 ? (pace.tokens * 1000) / pace.wallMs : undefined
 }
 
-/** Tokens per second over about the last 20 steps, for a live view. */
+/** Returns the tokens per second over about the last 20 steps, for a live view. */
 export function recentTokensPerSecond({ pace }: PeerSummary): number | undefined {
   return pace.recentWallMs && pace.tokensPerStep ? (pace.tokensPerStep * 1000) / pace.recentWallMs : undefined
 }

@@ -5,11 +5,11 @@ import { type PeerSummary, tokensPerSecond } from './summary.ts'
 /** A summary of several peers. */
 export interface SwarmSummary {
   peers: number
-  /** Of all peers. */
+  /** The number of tokens that all peers have trained on. */
   tokens: number
   /** Each exchange counted once, by its initiator. */
   exchanges: ExchangeCounts
-  /** In local steps, over all successful exchanges. */
+  /** The staleness of all successful exchanges, in local steps. */
   staleness: StalenessQuantiles
   bytesSent: {
     /** Mean over the peers. */
@@ -17,7 +17,7 @@ export interface SwarmSummary {
     /** Bytes of all peers divided by tokens of all peers. */
     perToken: number
   }
-  /** After warm-up. */
+  /** The throughput after warm-up. */
   tokensPerSecond: {
     /** Mean over the peers. */
     perPeer: number
@@ -27,7 +27,7 @@ export interface SwarmSummary {
   trainingShare: number
 }
 
-/** Sums over no peers are 0. Pure. */
+/** Adds up the summaries of several peers. Sums over no peers are 0. Pure. */
 export function summarizeSwarm(peers: readonly PeerSummary[]): SwarmSummary {
   const total = (pick: (peer: PeerSummary) => number) => peers.reduce((sum, peer) => sum + pick(peer), 0)
   const tokens = total(peer => peer.tokens)
