@@ -6,9 +6,9 @@ import { isSettled, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
 
 /**
- * Reads a canonical specification from another peer or a checkpoint. A caller that knows the run's id must still compare it with
- * `runId` of the result.
- * @param what names it in messages
+ * Reads a canonical specification from another peer or a checkpoint. A caller that knows the run's id must still
+ * compare it with `runId` of the result.
+ * @param what the text's name in messages
  * @throws MurmurError `MESSAGE_INVALID` when it is too long, not canonical or not valid here
  */
 export function parseCanonical(text: string, what = 'the received run specification'): RunSpecification {
@@ -21,7 +21,7 @@ export function parseCanonical(text: string, what = 'the received run specificat
   if (canonicalSpecification(result.specification) !== text) {
     throw invalid('it is not in canonical form; another version of murmur may have written it')
   }
-  // The first peer of a run fills these in. Without them any file of this machine would do.
+  // The first peer of a run fills in the hashes. Without them any file of this machine would do.
   const { model, data } = result.specification
   if (model.kind === 'module' && model.sha256 === '') throw invalid('the SHA-256 of its model is missing')
   if (data.kind === 'text' && data.tokenizer.kind === 'file' && data.tokenizer.sha256 === '') {

@@ -8,7 +8,7 @@ import { settingAt, unsetEntries, withoutChoices } from './unset-keys.ts'
 type Checked = { specification: RunSpecification } | { problems: Problem[] }
 
 /**
- * Fills in the defaults of a file and checks everything: the specification, or all that is wrong with it.
+ * Fills in the defaults of a file and checks everything. Returns the specification, or all that is wrong with it.
  * @param file what the defaults depend on @default the former defaults, as for an experiment
  */
 export function checkSpecification(given: unknown, file: Facts['file'] = { keepsFormer: true }): Checked {
@@ -27,6 +27,7 @@ function validated(value: unknown, given: unknown): Checked {
   return { problems: problems.map(problem => asWritten(problem, given)) }
 }
 
+/** Makes PowerSGD the default compressor of secure `all-reduce`. */
 function withSecureCompressor(given: unknown): unknown {
   if (!isMapping(given) || !isMapping(given.averaging)) return given
   const { algorithm, secure, compressor = 'powersgd' } = given.averaging
@@ -35,7 +36,7 @@ function withSecureCompressor(given: unknown): unknown {
     : given
 }
 
-/** Many look for the default algorithm under the name of its family. */
+/** Suggests `pairwise` for `gossip`: many look for the default algorithm under the name of its family. */
 function withKnownName(problem: Problem): Problem {
   if (problem.path.join('.') !== 'averaging.algorithm' || problem.value !== 'gossip') return problem
   return {

@@ -6,19 +6,20 @@ import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**
- * Trained parameters above which a new run averages sparsely. Below, `pairwise` learns more, as its exchanges fit an ordinary link.
- * In a user's own loop frozen ones count too: an adapter on a pretrained base learns much less under `pairwise`.
+ * The number of trained parameters above which a new run averages sparsely. Below, `pairwise` learns more, as its
+ * exchanges fit an ordinary link. In a user's own loop frozen ones count too: an adapter on a pretrained base learns
+ * much less under `pairwise`.
  */
 const SPARSE_ABOVE = 10_000_000
 
 export interface AlgorithmFacts {
-  /** The model's size. Without it, a run keeps `pairwise`. */
+  /** The model's number of parameters. Without it, a run stays with `pairwise`. */
   parameters?: number | undefined
   /** Whether the founder trains with differential privacy. */
   isPrivate?: boolean | undefined
   /** The runs that have trained in the directory. The same command must resume them, whatever the default was at their start. */
   trained?: readonly RunSpecification[] | undefined
-  /** The run that this one follows. Its masks stay, so that a forgotten option sends nothing unmasked. */
+  /** The run that this one follows. Its secure aggregation stays, so that a forgotten option sends nothing unmasked. */
   predecessor?: RunSpecification | undefined
 }
 
@@ -36,7 +37,10 @@ function allowsSparse(run: RunSpecification): boolean {
   return conflictsOf(runFeatures(sparse)).length === 0 && !expectedScope(sparse)
 }
 
-/** The `averaging` section for a user who wrote none; undefined for `pairwise`. docs/reference/averaging.md#the-default-algorithm has the rules. */
+/**
+ * Returns the `averaging` section for a user who wrote none; undefined for `pairwise`.
+ * docs/reference/averaging.md#the-default-algorithm has the rules.
+ */
 export function defaultAveraging(run: RunSpecification, facts: AlgorithmFacts): Averaging | undefined {
   const { parameters, trained, predecessor } = facts
   if (predecessor && runFeatures(predecessor).secure) return predecessor.averaging
@@ -49,11 +53,12 @@ export function defaultAveraging(run: RunSpecification, facts: AlgorithmFacts): 
 }
 
 /**
- * Adam divides a step by the size of its gradient, which is mostly noise. The mean gradient of n sites has 1/√n of that, so one learning
- * rate suits any number of sites. Averaged parameters would need √n times the rate. docs/reference/results.md has the measurements.
+ * Whether a run with differential privacy should average gradients, by `all-reduce`. Adam divides a step by the size of
+ * its gradient, which is mostly noise. The mean gradient of n sites has 1/√n of that, so one learning rate suits any
+ * number of sites. Averaged parameters would need √n times the rate. docs/reference/results.md has the measurements.
  */
 function sumsNoise({ time, tokens, sites, model }: RunSpecification, { isPrivate, trained }: AlgorithmFacts): boolean {
-  // These are for sites of unequal speed or size, which would now make every step together.
+  // These settings are for sites of unequal speed or size, which `all-reduce` would force to make every step together.
   if ((time ?? tokens) !== undefined || sites?.pace === 'free' || sites?.weights === 'examples') return false
   // LoRA has all private defaults or none, also where its directory began without them.
   const isLora = model.kind === 'adapter' && !model.virtualTokens

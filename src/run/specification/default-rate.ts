@@ -9,13 +9,16 @@ interface RateSettings {
   tokens?: number | undefined
 }
 
-/** Learning rate times width. */
+/** The default learning rate times the model's width, for each optimizer. */
 const RATE_BY_WIDTH = { muon: 2, adamw: 1 }
 
-/** Limits of the factor for batch and length: beyond them nothing was measured. */
+/** The limits of `noiseFactor`: beyond them nothing was measured. */
 const FACTOR = { least: 1 / 3, most: 1.5 }
 
-/** The peak learning rate of a transformer; undefined where the optimizer's own default holds. docs/reference/training.md#learning-rate has the measurements. */
+/**
+ * Returns the peak learning rate of a transformer; undefined where the optimizer's own default holds.
+ * docs/reference/training.md#learning-rate has the measurements.
+ */
 export function defaultRate(
   { width, context }: { width: number; context: number },
   run: RateSettings,
@@ -27,8 +30,9 @@ export function defaultRate(
 }
 
 /**
- * The cube root of a batch's tokens over a peer's updates: small batches and long runs collect more noise, and need a lower rate.
- * More peers with as many updates each did not prefer a higher one.
+ * Returns the factor on the learning rate: the cube root of a batch's tokens over a peer's updates. Small batches and
+ * long runs collect more noise, and need a lower rate. More peers with as many updates each did not prefer a higher
+ * one.
  */
 function noiseFactor(batchTokens: number, { data, steps, tokens = Infinity }: RateSettings): number {
   const updates = steps ?? tokens / (data.partitions * batchTokens)
@@ -38,18 +42,21 @@ function noiseFactor(batchTokens: number, { data, steps, tokens = Infinity }: Ra
 /** The optimizers' own rates suit runs of this many steps and more. A shorter run's is higher, up to this factor. */
 const SHORT_RUN = { steps: 2000, mostFactor: 5 }
 
-/** The peak learning rate of an `mlp`, `cnn` or custom model. docs/internals/decisions/measured-defaults.md has the measurements. */
+/**
+ * Returns the peak learning rate of an `mlp`, `cnn` or custom model. docs/internals/decisions/measured-defaults.md has
+ * the measurements.
+ */
 export function rateOfLength(ofLongRun: number, steps: number): number {
   const factor = Math.min(SHORT_RUN.mostFactor, Math.max(1, Math.sqrt(SHORT_RUN.steps / steps)))
   return Number((factor * ofLongRun).toPrecision(2))
 }
 
-/** The steps of each peer in a run whose `tokens` counts images; undefined for any other run. */
+/** Returns the steps of each peer in a run whose `tokens` counts images; undefined for any other run. */
 export function stepsOfImages({ data, batch, tokens }: RateSettings): number | undefined {
   return tokens !== undefined && data.kind === 'images' ? tokens / (data.partitions * batch) : undefined
 }
 
-/** Longest warm-up, as a share of the run. With Muon, a tenth costs 0.01 nats in 500 steps. */
+/** The longest warm-up, as a share of the run. With Muon, a tenth costs 0.01 nats in 500 steps. */
 const WARMUP_SHARE: Record<OptimizerConfig['kind'], number> = { muon: 0.02, adamw: 0.1, sgd: 0.1 }
 
 export const longestWarmup = ({ kind }: Pick<OptimizerConfig, 'kind'>, steps: number): number =>

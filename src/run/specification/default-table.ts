@@ -11,7 +11,10 @@ import { DEFAULT_STEPS, type RunSpecification } from './schema.ts'
 import { obstacleToPacing, obstacleToWholeModel, siteSettings, trainsTogether } from './sites.ts'
 import { isUnset, settingAt } from './unset-keys.ts'
 
-/** The runs in the directory. A default that has changed since their release keeps its former value, so that the same command resumes them. */
+/**
+ * The runs in the directory. A default that has changed since their release retains its former value, so that the same
+ * command resumes them.
+ */
 type Stored = readonly RunSpecification[]
 
 /** What defaults depend on, by the stage at which it becomes known. */
@@ -23,7 +26,7 @@ export interface Facts {
     isPrivate?: boolean | undefined
     /** The files of `--data`. */
     data?: readonly string[] | undefined
-    /** An experiment's file keeps the defaults that it was written for, so that its results stay comparable. */
+    /** Whether to use the defaults that an experiment's file was written for, so that its results stay comparable. */
     keepsFormer?: boolean | undefined
   }
   /** The founder's data has been found. */
@@ -40,7 +43,9 @@ export type DefaultRule = {
   [Stage in keyof Facts]-?: {
     stage: Stage
     key: string
-    /** Undefined leaves the key as it is. A rule sees what the rules before it have set. */
+    /**
+     * Returns the key's default, or undefined to leave the key as it is. A rule sees what the rules before it have set.
+     */
     value(run: RunSpecification, facts: NonNullable<Facts[Stage]>): unknown
     /** Whether the rule may set its key. @default the user has left the key unset */
     isOpen?(run: RunSpecification): boolean
@@ -49,20 +54,24 @@ export type DefaultRule = {
 
 /** The learning rate of an adapter, whatever the size of its base: docs/reference/fine-tuning.md#settings. */
 const ADAPTER_RATE = 0.001
-/** A soft prompt has to move as far as embeddings lie apart. */
+/** The learning rate of a soft prompt, which has to move as far as embeddings lie apart. */
 const PROMPT_RATE = 0.01
 /** Seconds for an exchange of adapters: it waits for a step on both sides, which takes long with a large base. */
 const ADAPTER_TIMEOUT = 120
-/** Feed-forward units of a Llama. With half as many heads for keys and values as for queries, it is then as large as a GPT. */
+/**
+ * The feed-forward units of a Llama, as a multiple of its width. With half as many heads for keys and values as for
+ * queries, it is then as large as a GPT.
+ */
 const INNER_BY_WIDTH = 3
 /** The warm-up of a run with `time`, in steps. A slow site may make only a few dozen before the deadline. */
 const TIMED_WARMUP = 4
-/** Under `fragments`, two sites then meet in the middle with one exchange. */
+/** The averaging weight under `fragments`, with which two sites meet in the middle in one exchange. */
 const FRAGMENT_WEIGHT = 0.5
 
 /**
- * A fine-tuning in stages has at most two batches under way. These must hold what ordinary links, of 100 Mb/s and 25 ms, carry during
- * a round trip through all stages. Little data keeps a smaller batch, so that an epoch has enough steps.
+ * The bounds of the default batch in pipeline stages. Such a fine-tuning has at most two batches under way. These must
+ * hold what ordinary links, of 100 Mb/s and 25 ms, carry during a round trip through all stages. Little data gets a
+ * smaller batch, so that an epoch has enough steps.
  */
 const STAGED_BATCH = { tokensPerStage: 640, leastEpochSteps: 32 }
 
@@ -75,7 +84,7 @@ const constantRate = ({ optimizer: { kind } }: RunSpecification): number =>
 const constantWarmup = ({ schedule: { kind } }: RunSpecification): number =>
   createSchedule.settings.parse({ kind }).warmup
 
-/** The rate of an `mlp`, `cnn` or custom model, if the run's number of steps is known. */
+/** Returns the rate of an `mlp`, `cnn` or custom model, if the run's number of steps is known. */
 function fittedRate(run: RunSpecification): number | undefined {
   const steps = run.steps ?? stepsOfImages(run)
   if (!['mlp', 'cnn', 'module'].includes(run.model.kind) || run.optimizer.kind === 'sgd') return undefined
@@ -98,8 +107,9 @@ function leastSteps(run: RunSpecification, { epochSteps, stored = [] }: NonNulla
 }
 
 /**
- * Whether the sites' second moments can stand for one pooled batch. That takes sites that keep in step, and each of which computes
- * every tensor's gradient on its own batch: a later stage or an expert serves several sites at once.
+ * Whether the second moments of the sites' optimizers can stand for one pooled batch. That takes sites that stay in
+ * step, and each of which computes every tensor's gradient on its own batch: a later stage or an expert serves several
+ * sites at once.
  */
 function canPool(run: RunSpecification): boolean {
   const hasKey = run.averaging.algorithm === 'pairwise' || run.averaging.algorithm === 'fragments'
@@ -119,6 +129,7 @@ function beganUnpooled(
 /** Whether a release up to 0.7.0 began the directory's run in stages. */
 const hadFormerStages = (runs: Stored): boolean => runs.some(run => run.stages && run.staleness === undefined)
 
+/** Returns a batch size that fills the pipeline of a new fine-tuning in stages: see `STAGED_BATCH`. */
 function batchOfStages(
   run: RunSpecification,
   { tokens, epochSteps, stored = [] }: NonNullable<Facts['size']>,
@@ -128,7 +139,7 @@ function batchOfStages(
   return Math.max(run.batch, Math.min(filling, Math.floor((run.batch * epochSteps) / STAGED_BATCH.leastEpochSteps)))
 }
 
-/** A rule that gives new runs in stages a setting. */
+/** Returns a rule that gives new runs in stages a setting. */
 function ofNewStages(key: string, value: (run: RunSpecification) => unknown): DefaultRule {
   return {
     stage: 'start',
@@ -138,7 +149,10 @@ function ofNewStages(key: string, value: (run: RunSpecification) => unknown): De
   }
 }
 
-/** A rule that gives new runs of these algorithms their paper's setting. Masked groups need a least size, which a grid does not keep. */
+/**
+ * Returns a rule that gives new runs of these algorithms their paper's setting. Secure runs are exempt: masked groups
+ * need a least size, which a grid does not ensure.
+ */
 function asInPaper(key: string, value: unknown, algorithms: readonly string[]): DefaultRule {
   return {
     stage: 'start',
@@ -159,7 +173,7 @@ export const PAPER_DEFAULTS: readonly DefaultRule[] = [
   asInPaper('averaging.grid', true, ['moshpit']),
 ]
 
-/** The rules apply in this order. */
+/** The table of defaults, whose rules apply in this order. */
 export const DEFAULTS: readonly DefaultRule[] = [
   // Fine-tuning. A context of 0 is filled in from the base.
   { stage: 'file', key: 'model.context', value: (_, { isFineTuning }) => when(isFineTuning, 0) },

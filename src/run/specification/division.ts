@@ -1,7 +1,7 @@
 import type { Division } from '../../core/part-layout.ts'
 import type { RunSpecification } from './schema.ts'
 
-/** How the peers of a run share its model; undefined if each has all of it, or experts. */
+/** Returns how a run's model is split into stages or slices; undefined if each peer has all of it, or experts. */
 export function divisionOf({
   stages,
   stageBlocks,

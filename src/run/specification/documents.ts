@@ -15,7 +15,7 @@ const examples: Readonly<Record<string, string>> = {
 }
 
 /**
- * A specification for a kind of model, and for the data that it needs, with examples where there is no default.
+ * Returns a specification for a kind of model, and for the data that it needs, with examples where there is no default.
  * @throws MurmurError `SPECIFICATION_INVALID` for an override
  */
 export function exampleSpecification(model: ModelKind, overrides: readonly Override[] = []): RunSpecification {
@@ -30,7 +30,10 @@ export function exampleSpecification(model: ModelKind, overrides: readonly Overr
   return parseSpecification(JSON.stringify(Object.fromEntries(given)), { overrides })
 }
 
-/** A run.yaml with every key, its unit and its source: what `murmur init` writes. Other variants stand in comments. */
+/**
+ * Returns the run.yaml that `murmur init` writes, with every key, its unit and its source. Other variants stand in
+ * comments.
+ */
 export function commentedSpecification(specification: RunSpecification = exampleSpecification('gpt')): string {
   const head = [
     '# A run of murmur. Every key is optional; its value is the default, unless a comment beside it names another default.',
@@ -45,7 +48,7 @@ export function commentedSpecification(specification: RunSpecification = example
   return `${[...head, ...lines].join('\n')}\n`
 }
 
-/** Written out, the section would count as the user's choice of an algorithm. */
+/** Comments out the `averaging` section. Written out, it would count as the user's choice of an algorithm. */
 function leftOpen(averaging: readonly string[]): string[] {
   return [
     '# Without this section, a large model gets `sparse` and a small one `pairwise`. Any key in it turns that choice off,',
@@ -55,12 +58,13 @@ function leftOpen(averaging: readonly string[]): string[] {
 }
 
 /**
+ * Returns the lines of one key, with its comment and the keys below it.
  * @param value undefined for a key that the specification leaves open
  * @param derived the default, or those below a mapping, where they depend on other settings
  */
 function yamlLines(key: Key, value: unknown, derived: unknown): string[] {
   const comment = wrap(sentences(key)).map(line => `# ${line}`)
-  // Written out, it would stay as it is when the settings that it follows change.
+  // A derived default is commented out. Written out, it would stay as it is when the settings that it follows change.
   if (typeof derived === 'number' && value === derived)
     return [...comment, `# ${key.name}: ${derived} # follows other settings`]
   if (key.variants.length === 0) return [...comment, yamlLine({ ...key, default: derived ?? key.default }, value)]
@@ -81,7 +85,7 @@ function yamlLine(key: Key, value: unknown): string {
   return isDefault ? line : `${line} # default: ${yamlValue(key.default)}`
 }
 
-/** Another variant, commented out; what the default one has said already is not said again. */
+/** Returns the commented-out lines of another variant, without the descriptions that the chosen one already has. */
 function alternativeLines(variant: Variant, chosen?: Variant): string[] {
   const said = new Set(chosen?.keys.map(key => key.description))
   return variant.keys.flatMap(key => {
@@ -96,7 +100,7 @@ function alternativeLines(variant: Variant, chosen?: Variant): string[] {
   })
 }
 
-/** The reference of all keys: docs/reference/run-specification.md. */
+/** Returns the reference of all keys: docs/reference/run-specification.md. */
 export function specificationReference(): string {
   const top = keyTree(specificationSchema).variants[0]!.keys
   const groups = top.filter(key => key.variants.length > 0)
@@ -200,7 +204,7 @@ function descriptionOf({ description, only }: Pick<Key, 'description' | 'only'>)
   return only ? `${description} Only with \`${only}\`.` : description
 }
 
-/** JSON is YAML; plain numbers and words are nicer to read. */
+/** Formats a value as JSON, which is valid YAML. Plain words lose their quotes, to be easier to read. */
 function yamlValue(value: unknown): string {
   return typeof value === 'string' && /^[a-z][a-z0-9]*$/.test(value) ? value : JSON.stringify(value)
 }

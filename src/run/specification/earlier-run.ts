@@ -14,7 +14,9 @@ export function isEarlierRun(file: unknown, stored: RunSpecification): boolean {
   return gives(former, stored) && !gives(checkSpecification(file), stored)
 }
 
-/** Hashes of files are filled in, and compared, when the run starts. */
+/**
+ * Whether a checked file is the stored run. Missing hashes of files are ignored: the start fills in and compares them.
+ */
 function gives(result: ReturnType<typeof checkSpecification>, stored: RunSpecification): boolean {
   if ('problems' in result) return false
   return changesBetween(stored, result.specification).every(({ key, to }) => key.endsWith('.sha256') && to === '')

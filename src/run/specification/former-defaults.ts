@@ -2,7 +2,7 @@ import { CHOOSERS, isMapping } from '../../core/settings/merge.ts'
 
 /** What an earlier release did where a specification left a key out. */
 export interface FormerDefault {
-  /** `averaging.aggregation` */
+  /** The dotted key, such as `averaging.aggregation`. */
   key: string
   value: unknown
   /** The kinds, algorithms or policies of the key's section that it applies to. @default all */
@@ -58,7 +58,7 @@ export function withoutDefaults(given: unknown, filled: readonly FormerDefault[]
   return filled.reduce((value, each) => omit(value, each.key.split('.'), each), given)
 }
 
-/** Returns `given` itself if there is nothing to fill in. */
+/** Fills in one key, and returns `given` itself if there is nothing to fill in. */
 function fill(given: unknown, [name = '', ...rest]: readonly string[], former: FormerDefault): unknown {
   const section = given === undefined ? {} : given
   if (!isMapping(section)) return given

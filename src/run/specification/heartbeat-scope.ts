@@ -17,8 +17,8 @@ type Run = Parameters<typeof runFeatures>[0] & {
 }
 
 /**
- * Whether the default interval of a second grows with the swarm. Not where heartbeats carry what training waits for: token counts, the
- * steps of others, or the hosts of a split model.
+ * Whether the default interval of a second grows with the swarm. It does not where heartbeats carry what training waits
+ * for: token counts, the steps of others, or the hosts of a split model.
  */
 function heartbeatGrows(run: Run): boolean {
   const { stages, slices, experts, copies } = runFeatures(run)
@@ -27,6 +27,7 @@ function heartbeatGrows(run: Run): boolean {
   return run.heartbeat.interval === 1 && run.heartbeat.scope !== 'neighbours' && !isUrgent
 }
 
+/** Returns the settings with which a peer sends heartbeats and detects lost peers in this run. */
 export function membershipOf(
   run: Run & { heartbeat: Pick<MembershipInit, 'scope'> & { timeout: number }; limits: { peers: number } },
 ): Omit<MembershipInit, 'run'> {
@@ -41,7 +42,7 @@ export function membershipOf(
   }
 }
 
-/** What `heartbeat.scope` has to be instead, if the run needs every peer to know every other. */
+/** Returns what `heartbeat.scope` has to be instead, and why, if the run needs every peer to know every other. */
 export function expectedScope(run: Run): string | undefined {
   if (run.heartbeat.scope !== 'neighbours') return undefined
   const { stages, slices, experts, copies } = runFeatures(run)

@@ -1,4 +1,5 @@
-// Any key under `averaging` turns the automatic choice of an algorithm off. Released files keep that meaning, so the start warns instead.
+// Any key under `averaging` turns the automatic choice of an algorithm off. Files of earlier releases rely on that, so
+// the start warns instead.
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { defaultAveraging, dependsOnSize } from './default-algorithm.ts'
 import { runFeatures } from './run-features.ts'
@@ -6,8 +7,9 @@ import type { RunSpecification } from './schema.ts'
 import { isUnset, settingAt } from './unset-keys.ts'
 
 /**
- * The warning for a run that would have a better algorithm if its user had not set another key under `averaging`.
- * @param countParameters is asked only where the answer matters
+ * Returns the warning for a run that would have a better algorithm if its user had not set another key under
+ * `averaging`.
+ * @param countParameters called only where the answer matters
  */
 export async function displacedDefaultText(
   run: RunSpecification,

@@ -9,7 +9,10 @@ interface Command {
   data?: readonly string[] | undefined
 }
 
-/** @param file the user's file, without shorthands and overrides */
+/**
+ * Writes the kinds of model and data that the other settings imply into the file.
+ * @param file the user's file, without shorthands and overrides
+ */
 export function withImpliedKinds(file: unknown, command: Command): unknown {
   const typed = withImages(file, command)
   return isFineTuning(typed, command) ? merged({ model: { kind: 'adapter' } }, typed) : typed
@@ -24,14 +27,20 @@ function withImages(file: unknown, { overrides, data = [] }: Command): unknown {
   return isAsked ? merged({ data: { kind: 'images', images: data[0] } }, file) : file
 }
 
-/** Whether a run gets the defaults for fine-tuning. @param file as for `withImpliedKinds` */
+/**
+ * Whether a run gets the defaults for fine-tuning.
+ * @param file the user's file, without shorthands and overrides
+ */
 export function isFineTuning(file: unknown, command: Command): boolean {
   if (!isMapping(file)) return false
   const isAsked = command.overrides.some(({ key }) => key === 'base' || key === 'base.file')
   return Boolean(isAsked || file.base) && !hasReleasedDefaults(file, command)
 }
 
-/** Release 0.1.0 trained an explicit adapter for a GGUF file on plain text. Such a run keeps its defaults, and with them its id. */
+/**
+ * Whether release 0.1.0 could have begun this run: it trained an explicit adapter for a GGUF file on plain text. Such a
+ * run retains its defaults, and with them its id.
+ */
 function hasReleasedDefaults(file: Readonly<Record<string, unknown>>, { overrides, data }: Command): boolean {
   const set = (key: string): Override | undefined =>
     overrides.findLast(each => each.key === key || each.key.startsWith(`${key}.`))
@@ -42,7 +51,7 @@ function hasReleasedDefaults(file: Readonly<Record<string, unknown>>, { override
   return hasAdapter && /\.gguf\b/i.test(String(base)) && !/\.(jsonl?|[ct]sv|parquet)\b/i.test(String(paths))
 }
 
-/** `averaging.secure: true` without an algorithm means `local-sgd`, as released files expect. */
+/** Makes `averaging.secure: true` without an algorithm mean `local-sgd`, as files of earlier releases expect. */
 export function withSecureAlgorithm(file: unknown, overrides: readonly Override[]): unknown {
   if (!isMapping(file)) return file
   const { averaging = {} } = file

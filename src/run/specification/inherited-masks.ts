@@ -4,7 +4,10 @@ import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 import { isUnset } from './unset-keys.ts'
 
-/** An override of the algorithm replaces a file's `averaging` section. The file's masks stay, unless an override turns them off by name. */
+/**
+ * Adds an override that carries a file's secure aggregation over, since an override of the algorithm replaces the
+ * file's `averaging` section. Only an override that names `averaging.secure` turns it off.
+ */
 export function withMasksOfFile(file: unknown, overrides: readonly Override[]): readonly Override[] {
   const overridden = writtenIn('averaging', {}, overrides)
   if (writtenIn('averaging', file, []).secure !== true || !overridden.algorithm || 'secure' in overridden)
@@ -13,8 +16,8 @@ export function withMasksOfFile(file: unknown, overrides: readonly Override[]): 
 }
 
 /**
- * A directory that has trained with secure aggregation goes on with it, so that a forgotten option sends nothing unmasked.
- * A run without averaging settings inherits them as its default.
+ * Ensures that a directory that has trained with secure aggregation goes on with it, so that a forgotten option sends
+ * nothing unmasked. A run without averaging settings inherits them as its default.
  * @throws MurmurError `RUN_MISMATCH` for other averaging settings that do not say whether they mean to drop it
  */
 export function requireMasksKept(run: RunSpecification, last: RunSpecification | undefined): void {

@@ -23,16 +23,19 @@ export interface LoadSpecificationInit {
   data?: readonly string[]
   /** The file of a model that is a module. @default where the specification says */
   model?: string
-  /** The same for an averaging rule, which a file in a run directory cannot name. */
+  /** The file of a custom averaging rule, which a specification in a run directory cannot name. */
   rule?: string | undefined
-  /** Hears of settings that an override discards. @default nobody is told */
+  /** Called with a warning about settings that an override discards. @default nobody is told */
   onDropped?(message: string): void
-  /** For a command that resumes the run in its directory, by default the one below runs/. @default it begins a new run */
+  /**
+   * Set by a command that resumes the run in its directory, by default the one below runs/. @default it begins a new
+   * run
+   */
   resumes?: {
     directory?: string | undefined
     /** Where the command puts a run instead of the default directory. */
     moved?: ((directory: string) => string) | undefined
-    /** Whether it has `--privacy`. */
+    /** Whether the command has `--privacy`. */
     isPrivate?: boolean
   }
 }
@@ -50,7 +53,7 @@ export async function loadSpecification(
   const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
   const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
   const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
-  // Another run than the one whose file this may be: it begins with other parameters.
+  // Lineage is dropped: this is another run than the one whose file this may be, and begins with other parameters.
   const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
   if (onDropped && overrides) {
     const file = yamlSource(own, path ?? 'run.yaml', MAXIMUM_BYTES).value()
@@ -77,16 +80,23 @@ export function defaultDirectory(name: string): string {
   return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
 }
 
-/** A run keeps the defaults that it began with, and so its id, whether or not a later command has `--privacy`. */
+/**
+ * Whether the run gets the defaults for differential privacy. A run retains those that it began with, and so its id,
+ * whether or not a later command has `--privacy`.
+ */
 async function hasPrivateDefaults(
   { name }: RunSpecification,
   { directory, moved = same => same, isPrivate = false }: NonNullable<LoadSpecificationInit['resumes']>,
 ): Promise<boolean> {
+  // A directory that cannot be read is reported when the run is placed.
   const stored = await readRunSpecification(runPaths(directory ?? moved(defaultDirectory(name)))).catch(() => undefined)
   return stored ? hasFrozenA(stored.model) : isPrivate
 }
 
-/** The stored form of a file whose run began under other defaults: the same command must resume it after an upgrade. */
+/**
+ * Returns the stored form of a file whose run began under other defaults: the same command must resume it after an
+ * upgrade.
+ */
 async function earlierText(text: string, path = 'run.yaml', directory?: string): Promise<string | undefined> {
   const file = withoutVersion('specification', path, yamlSource(text, path, MAXIMUM_BYTES).value())
   const name = isMapping(file) && typeof file.name === 'string' ? file.name : parseSpecification('').name
@@ -96,7 +106,8 @@ async function earlierText(text: string, path = 'run.yaml', directory?: string):
 }
 
 /**
- * The file in a run directory may come from another peer, which could name any file of this machine.
+ * Refuses the data paths of a file in a run directory. It may come from another peer, which could name any file of this
+ * machine.
  * @throws MurmurError `CORPUS_MISSING`
  */
 async function requireOwnPaths(path: string, specification: RunSpecification): Promise<void> {

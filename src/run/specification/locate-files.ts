@@ -12,14 +12,17 @@ export interface PathReport {
 }
 
 interface FileOrigin {
-  /** Of the settings file. */
+  /** The path of the settings file. */
   path?: string | undefined
   overrides?: readonly Override[]
-  /** Of `--data`, which replaces the file's data paths. */
+  /** The files of `--data`, which replace the file's data paths. */
   data?: readonly string[] | undefined
 }
 
-/** Where a path in a settings file leads: it stays as written if the working directory has it, else it may be beside that file. */
+/**
+ * Resolves a path in a settings file. It stays as written if the working directory has it, else it may be beside that
+ * file.
+ */
 function locateFile(written: string, settingsPath: string, report?: PathReport): string {
   const folder = resolve(dirname(settingsPath))
   if (written === shippedText || isAbsolute(expandHome(written)) || folder === process.cwd()) return written
@@ -36,7 +39,10 @@ function firstMatch(pattern: string, cwd: string): string | undefined {
   return first && realpathSync(first)
 }
 
-/** `locateFile` for every path of a run. Paths are part of its id, so a run that can be resumed keeps the given specification. */
+/**
+ * Applies `locateFile` to every path of a run. Paths enter a run's id, so callers go on using the given specification
+ * for a run that can be resumed.
+ */
 export function locateFiles(
   given: RunSpecification,
   { path, overrides = [], data: own }: FileOrigin,

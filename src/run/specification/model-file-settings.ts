@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { fileHash, keyDocumentation, PATH_FORM, path } from '../../core/settings/setting.ts'
 
-/** Beyond what a peer can hold in memory as float32. */
+/** The largest model file in bytes, which is beyond what a peer can hold in memory as float32. */
 const LARGEST_MODEL = 2 ** 40
 
 /** The keys that name the file of a model which a run reads and does not train. */
@@ -22,7 +22,7 @@ const modelFile = z.strictObject(modelFileSettings)
 /** A model's file as a specification names it. */
 export type ModelFile = z.output<typeof modelFile>
 
-/** A block takes about a hundred bytes of it. */
+/** The largest index in bytes. Each block of the base takes about a hundred. */
 const LARGEST_INDEX = 2 ** 22
 
 export const baseFile = z.strictObject({

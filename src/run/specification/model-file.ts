@@ -4,7 +4,7 @@ import { expandHome } from '../../core/expand-home.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**
- * The same run with the SHA-256 of its model's file, and where that file is. Nothing of it is run.
+ * Returns the specification with the SHA-256 of its custom model's file, and where that file is. The file is not run.
  * @param path the file, if not where the specification says
  * @param folder what the specification's path is relative to, and does not lead out of
  * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`

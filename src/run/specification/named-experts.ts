@@ -5,9 +5,9 @@ import { expertName } from '../../core/expert-layout.ts'
 export const ALL_EXPERTS = 'all'
 
 /**
- * The experts that a user asked for.
- * @param wanted `expert-2`, or `all`
- * @param option with which the user named them, for the message
+ * Resolves the names of the experts that a user asked for.
+ * @param wanted names such as `expert-2`, or `all`
+ * @param option the flag with which the user named them, for the message
  * @returns their indices, ascending
  * @throws MurmurError `USAGE` for one that the model does not have
  */

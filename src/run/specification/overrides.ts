@@ -8,24 +8,28 @@ import { yamlSource } from './yaml-source.ts'
 
 /** A setting that has priority over the specification's file. */
 export interface Override {
-  /** Its place in the specification: `optimizer.learningRate`. */
+  /** The dotted key in the specification, such as `optimizer.learningRate`. */
   key: string
-  /** YAML. */
+  /** The value, as YAML. */
   value: string
   /** How the user gave it, for messages: `--learning-rate 0.004`. */
   from: string
-  /** Marks a command's own setting, which counts as part of the file: another kind or algorithm discards it. @default false */
+  /**
+   * Marks a command's own setting, which counts as if the file had it: another kind or algorithm discards it.
+   * @default false
+   */
   isPreset?: boolean
 }
 
 /**
- * The value of a specification with overrides. The last one for a key wins. A changed kind, algorithm or policy replaces the file's
- * mapping, and keeps the overrides that fit it, wherever they stand.
+ * Applies overrides to a parsed file. The last one for a key wins. A changed kind, algorithm or policy replaces the
+ * file's mapping, and retains the overrides that fit it, wherever they stand.
  * @throws MurmurError `SPECIFICATION_INVALID` for a value that is not YAML
  */
 export function overridden(value: unknown, overrides: readonly Override[]): unknown {
   if (!isMapping(value) || overrides.length === 0) return value
-  // A later choice of the algorithm replaces its mapping, which must not turn masking off in silence.
+  // `averaging.secure` goes last: a later choice of the algorithm replaces its mapping, which must not turn masking off
+  // in silence.
   const isSecure = ({ key, value }: Override): number => Number(key === 'averaging.secure' && value !== 'false')
   const given = overrides.toSorted((a, b) => isSecure(a) - isSecure(b))
   // A file that names no kind has the default one: naming the same again must not replace the mapping.
@@ -50,13 +54,14 @@ function withDiscarded(value: unknown, overrides: readonly Override[]): unknown 
   return restored(discarded.filter(({ key }) => !refused.some(path => `${key}.`.startsWith(`${path}.`))))
 }
 
-/** Sorts outer keys before inner ones, and the choice of a variant before its settings. */
+/** Returns a rank that sorts outer keys before inner ones, and the choice of a variant before its settings. */
 export const rankOf = (key: string): number =>
   2 * key.split('.').length - Number(CHOOSERS.includes(key.split('.').at(-1)!))
 
 /**
- * The warning for settings that an override drops by choosing a kind, algorithm or policy: the file's, and overrides that this variant
- * refuses. Undefined if there are none. Settings of a variant that the user had named are meant to go with it.
+ * Returns the warning for settings that an override drops by choosing a kind, algorithm or policy: the file's, and
+ * overrides that this variant refuses. Undefined if there are none. Settings of a variant that the user had named are
+ * meant to go with it.
  */
 export function droppedSettingsText(file: unknown, overrides: readonly Override[]): string | undefined {
   const final = keysOf(overridden(file ?? {}, overrides))
@@ -73,13 +78,13 @@ export function droppedSettingsText(file: unknown, overrides: readonly Override[
   return undefined
 }
 
-/** The dotted keys of all values in nested mappings. */
+/** Returns the dotted keys of all values in nested mappings. */
 function keysOf(value: unknown, prefix = ''): string[] {
   if (!isMapping(value)) return prefix === '' ? [] : [prefix]
   return Object.entries(value).flatMap(([key, item]) => keysOf(item, prefix === '' ? key : `${prefix}.${key}`))
 }
 
-/** The keys of a section that the file or any override sets, without defaults. */
+/** Returns the keys of a section that the file or any override sets, without defaults. */
 export function writtenIn(section: string, file: unknown, overrides: readonly Override[]): Record<string, unknown> {
   const files = [withoutShorthands(file), ...overrides.map(asFile)].filter(isMapping)
   return Object.assign({}, ...files.map(each => each[section]).filter(isMapping))
@@ -96,14 +101,14 @@ function mergedRun(base: unknown, over: unknown): unknown {
   return merged(Object.fromEntries(Object.entries(base).filter(([key]) => !LENGTHS.includes(key))), over)
 }
 
-/** The mappings of a value with nothing but the keys that select a variant. */
+/** Returns the mappings of a value with nothing but the keys that select a variant. */
 function variantsOf(value: unknown): unknown {
   if (!isMapping(value)) return undefined
   const entries = Object.entries(value).map(([key, item]) => [key, CHOOSERS.includes(key) ? item : variantsOf(item)])
   return Object.fromEntries(entries.filter(([, item]) => item !== undefined))
 }
 
-/** Without the tokenizer, which a run may have from its base or teacher. */
+/** Returns the default specification without the tokenizer, which a run may have from its base or teacher. */
 function defaults(): unknown {
   const result = checkSpecification({})
   if ('problems' in result) return {}
@@ -111,8 +116,8 @@ function defaults(): unknown {
 }
 
 /**
- * The error of the override that causes one of these problems; undefined if the file has them on its own.
- * @param value the file's
+ * Returns the error of the override that causes one of these problems; undefined if the file has them on its own.
+ * @param value the parsed file, without overrides
  */
 export function overrideError(
   problems: readonly Problem[],
@@ -137,7 +142,7 @@ function nested([name, ...rest]: readonly string[], value: unknown): unknown {
   return { [name!]: rest.length > 0 ? nested(rest, value) : value }
 }
 
-/** An override of the same section caused a contradiction there; else any may have. */
+/** Guesses which override caused a contradiction: the last one of the same section, or else the first of all. */
 function nearest({ path }: Problem, overrides: readonly Override[]): Override | undefined {
   return overrides.findLast(({ key }) => key.split('.')[0] === path[0]) ?? overrides[0]
 }

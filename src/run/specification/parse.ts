@@ -18,7 +18,7 @@ export interface ParseSpecificationInit {
   overrides?: readonly Override[]
   /** The files that a fine-tuning run names, unless the text names some. */
   data?: readonly string[] | undefined
-  /** LoRA gets the defaults for differential privacy. @default false */
+  /** Whether LoRA gets the defaults for differential privacy. @default false */
   isPrivate?: boolean | undefined
 }
 
@@ -53,7 +53,7 @@ export function parseSpecification(
   throw overrideError(problems, value, applied) ?? source.problem(problems.map(problem => asWritten(problem, written)))
 }
 
-/** A program may save a parsed specification as its file. That file then sets every key. */
+/** Drops `choices` from a parsed specification that a program saved as its file. Such a file sets every key. */
 function withoutOldChoices(file: unknown): unknown {
   return isMapping(file) && isMapping(settingAt(file, 'choices.unset')) ? withoutChoices(file) : file
 }
@@ -69,11 +69,12 @@ interface Sources {
 /** The keys whose defaults can change after the file has been read. */
 const LATER_KEYS = [...new Set(DEFAULTS.filter(rule => rule.stage !== 'file' && !rule.isOpen).map(({ key }) => key))]
 
+/** Records which keys the user left unset, so that later defaults may still change them. */
 function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: Sources): Choices {
   const averaging = Object.keys(writtenIn('averaging', isStored ? {} : file, overrides)).toSorted()
   const hasSection =
     settingAt(file, 'averaging') !== undefined || overrides.some(({ key }) => key.split('.')[0] === 'averaging')
-  // The keys that a stored run's algorithm lacks keep their meaning.
+  // The keys that a stored run's algorithm lacks get no new default, so that the run's meaning stays.
   const isKept = isStored && settingAt(file, 'averaging.algorithm') === run.averaging.algorithm
   const isLeft = (key: string): boolean =>
     key === 'averaging' ? !hasSection : settingAt(whole, key) === undefined && !(isKept && key.startsWith('averaging.'))

@@ -4,12 +4,12 @@ import { MOST_AUTHORS } from '../../core/model-version.ts'
 import { MOST_SITES } from '../records/report-schema.ts'
 import { paceOf } from './sites.ts'
 
-/** Under `sparse` and under masks, each site sends to every other. */
+/** The most peers under `sparse` and under secure aggregation, where each site sends to every other. */
 const MOST_ALL_TO_ALL = 64
 
 type Run = Parameters<typeof paceOf>[0] & { limits: { peers: number } }
 
-/** The most peers that a run can have, and why. */
+/** Returns the most peers that a run can have, and why. */
 export function peerLimit(run: Run): { most: number; reason: string } {
   const { ending, synchronous } = traitsOf(run.averaging)
   const hasOwnData = paceOf(run, true).sites !== 'replaceable'
@@ -25,7 +25,7 @@ export function peerLimit(run: Run): { most: number; reason: string } {
   return { most, reason }
 }
 
-/** @throws MurmurError `TOPOLOGY_IMPOSSIBLE` */
+/** Refuses more peers than the run can have. @throws MurmurError `TOPOLOGY_IMPOSSIBLE` */
 export function requireRoom(run: Run, peers: number): void {
   const { most, reason } = peerLimit(run)
   if (peers <= most) return

@@ -3,7 +3,10 @@ import { DEFAULTS, type DefaultRule, type Facts } from './default-table.ts'
 import type { RunSpecification } from './schema.ts'
 import { isUnset, unsetEntries } from './unset-keys.ts'
 
-/** Applies the table's rules for the stages whose facts are given. The result depends on nothing but the arguments' values. */
+/**
+ * Fills in derived defaults: applies the rules of `DEFAULTS` for the stages whose facts are given. The result depends
+ * on nothing but the arguments' values.
+ */
 export function resolveDefaults(given: RunSpecification, facts: Facts): RunSpecification {
   return DEFAULTS.reduce((run, rule) => {
     const wasUnset = isUnset(run, rule.key)
@@ -17,7 +20,9 @@ export function resolveDefaults(given: RunSpecification, facts: Facts): RunSpeci
   }, given)
 }
 
-/** The values that the rules for a file give this run, by their keys, whether or not its user has set others. */
+/**
+ * Returns the values that the rules for a file give this run, by their keys, whether or not its user has set others.
+ */
 export function derivedDefaults(run: RunSpecification): Readonly<Record<string, unknown>> {
   return DEFAULTS.reduce((all, rule) => {
     const value = ruleValue(rule, run, { file: {} })

@@ -5,9 +5,11 @@ import { expandHome } from '../../core/expand-home.ts'
 import type { RunSpecification } from './schema.ts'
 
 /**
- * The same run with the SHA-256 of its averaging rule and without that file's folder, and where the file is. Nothing of it is run.
+ * Returns the specification with the SHA-256 of its custom averaging rule and without that file's folder, and where the
+ * file is. The file is not run.
  * @param named the file, as this machine's user named it
- * @param folder what the specification's own path is relative to. Leave it out unless this user wrote the specification.
+ * @param folder what the specification's own path is relative to. Leave it out unless this user wrote the
+ * specification.
  * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`, `USAGE`
  */
 export function withRuleFile(

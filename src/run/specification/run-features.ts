@@ -13,7 +13,9 @@ interface Run {
   slices?: number | undefined
 }
 
-/** The features that a run's specification asks for. */
+/**
+ * Returns the features that a run's specification asks for, by which `conflictsOf` finds those that exclude each other.
+ */
 export function runFeatures({
   model,
   data,

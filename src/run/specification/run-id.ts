@@ -5,22 +5,25 @@ import type { RunSpecification } from './schema.ts'
 import { withoutChoices } from './unset-keys.ts'
 
 /**
- * On a specification of an earlier release: the keys that it lacked, which are no part of its id. A symbol follows copies made by
- * spreading, but is no setting. Between threads and processes, pass the canonical text.
+ * Marks a specification of an earlier release with the keys that it lacked, which do not enter its id. A symbol follows
+ * copies made by spreading, but is no setting. Between threads and processes, pass the canonical text.
  */
 export const ADDED_LATER: unique symbol = Symbol('keys added later')
 
 export type StoredSpecification = RunSpecification & { [ADDED_LATER]?: readonly FormerDefault[] }
 
 /**
- * The one text of a specification: JSON without white space, keys sorted at every level, with all defaults of the release that
- * began the run. Two files that mean the same run have the same.
+ * Returns the canonical text of a specification: JSON without white space, keys sorted at every level, with all
+ * defaults of the release that began the run. Two files that mean the same run have the same text.
  */
 export function canonicalSpecification(specification: StoredSpecification): string {
   return canonicalJson(withVersion(withoutDefaults(withoutChoices(specification), specification[ADDED_LATER] ?? [])))
 }
 
-/** Earlier releases lack these keys. The version makes them ask for an upgrade instead of reporting a damaged run. */
+/**
+ * Adds the format version that a specification's newest keys need. An earlier release, which lacks these keys, then
+ * asks for an upgrade instead of reporting a damaged run.
+ */
 export function withVersion(value: unknown): unknown {
   if (!isMapping(value)) return value
   if (isMapping(value.sites) && value.sites.leastSteps !== undefined) return { ...value, version: 7 }
@@ -41,8 +44,8 @@ export function canonicalJson(value: unknown): string {
 }
 
 /**
- * The name of a run: the first 128 bits of the SHA-256 of its canonical specification, in 32 hexadecimal digits. They
- * suffice that no other specification with the same name can be made.
+ * Returns the id of a run: the first 128 bits of the SHA-256 of its canonical specification, in 32 hexadecimal digits.
+ * They suffice that no other specification with the same name can be made.
  */
 export function runId(specification: RunSpecification): string {
   return idOfCanonical(canonicalSpecification(specification))

@@ -17,7 +17,7 @@ import { runFeatures } from './run-features.ts'
 import { epochCount, obstacleToPacing, obstacleToWholeModel, siteSettings } from './sites.ts'
 import type { Choices } from './unset-keys.ts'
 
-/** Most bytes of a specification, as a file and on the wire. */
+/** The most bytes of a specification, as a file and on the wire. */
 export const MAXIMUM_BYTES = 64 * 1024
 
 export const MOST_ANCESTORS = 64
@@ -44,7 +44,7 @@ const checkpoint = z.strictObject({
   }),
 })
 
-/** A user's own loop often runs on a GPU, which steps faster. */
+/** The default number of steps between two validations. A user's own loop often runs on a GPU, which steps faster. */
 export const EVALUATION_STEPS = { builtIn: 100, external: 1000 }
 
 const evaluation = z.strictObject({
@@ -77,10 +77,13 @@ const teacher = z.strictObject({
   }),
 })
 
-/** Length of a run that has neither `steps` nor `tokens`. */
+/** The length of a run that has neither `steps` nor `tokens`. */
 export const DEFAULT_STEPS = 2000
 
-/** Keys in the order in which they are documented and written. Every one has a default but those of `images`. */
+/**
+ * The schema of run.yaml, with its keys in the order in which they are documented and written. Every key has a default
+ * but those of `images`.
+ */
 export const specificationSchema = z
   .strictObject({
     name: z
@@ -325,7 +328,11 @@ export function withLength(given: unknown): unknown {
   return { ...given, steps: DEFAULT_STEPS }
 }
 
-/** Writes out what may be said in short: `model: {module: ...}` for `{kind: module, module: ...}`, `tokenizer: gpt2` for `{kind: gpt2}`, `{file: ...}` for `{kind: file, file: ...}`, `base: model.gguf` for `{file: model.gguf}`, `adapter: {...}` for `model: {kind: adapter, ...}`, `tokens: 20M` for 20000000. */
+/**
+ * Writes out what may be said in short: `model: {module: ...}` for `{kind: module, module: ...}`, `tokenizer: gpt2` for
+ * `{kind: gpt2}`, `{file: ...}` for `{kind: file, file: ...}`, `base: model.gguf` for `{file: model.gguf}`,
+ * `adapter: {...}` for `model: {kind: adapter, ...}`, `tokens: 20M` for 20000000.
+ */
 export function withoutShorthands(specification: unknown): unknown {
   if (!isMapping(specification)) return specification
   const { adapter, ...rest } = specification
@@ -347,7 +354,7 @@ export function withoutShorthands(specification: unknown): unknown {
 
 const UNITS: Readonly<Record<string, number>> = { k: 1e3, M: 1e6, G: 1e9, B: 1e9, T: 1e12 }
 
-/** The number of "1.5M"; any other text as it is. */
+/** Returns the number of a text such as "1.5M", and any other text as it is. */
 function fullCount(text: string): number | string {
   const [, value, unit] = /^(\d+(?:\.\d+)?) ?([kMGBT])$/.exec(text) ?? []
   return value !== undefined && unit !== undefined ? Math.round(Number(value) * UNITS[unit]!) : text
@@ -355,13 +362,16 @@ function fullCount(text: string): number | string {
 
 const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, min: 60, h: 3600, d: 86_400 }
 
-/** The seconds of "1.5h"; any other text as it is. */
+/** Returns the seconds of a text such as "1.5h", and any other text as it is. */
 function fullTime(text: string): number | string {
   const [, value, unit] = /^(\d+(?:\.\d+)?) ?(s|m|min|h|d)$/.exec(text) ?? []
   return unit === undefined ? text : Number(value) * SECONDS[unit]!
 }
 
-/** One path stands for a list, one side for a square, and a number for the class folder of that name. */
+/**
+ * Writes out the shorthands of `data`: one path stands for a list, one side for a square, and a number for the class
+ * folder of that name.
+ */
 function fullData(data: Readonly<Record<string, unknown>>): unknown {
   const { tokenizer, paths, size, classes } = data
   return {
@@ -384,6 +394,6 @@ export type RunSpecification = z.output<typeof specificationSchema> & {
   choices?: Choices | undefined
 }
 
-/** False while something depends on the founder's base or data: see `settleRun`. */
+/** Whether nothing in a specification still depends on the founder's base or data: see `settleRun`. */
 export const isSettled = ({ epochs, model }: RunSpecification): boolean =>
   epochs === undefined && !(model.kind === 'adapter' && model.context === 0)

@@ -36,26 +36,29 @@ type Run = Parameters<typeof runFeatures>[0] & {
   heartbeat: { scope?: string | undefined }
 }
 
-/** A run with a deadline has no number of steps. Its schedule and privacy budget are laid out for this many. */
+/**
+ * The number of steps for which a run with a deadline, which has none of its own, lays out its schedule and privacy
+ * budget.
+ */
 export const STEPS_OF_TIME = 1000
 
-/** What keeps a run's sites from training together, if anything. */
+/** Names what prevents a run's sites from training together, if anything. */
 export function obstacleToPacing(run: Run): string | undefined {
   if (traitsOf(run.averaging).ending === 'alone') return 'a run without averaging'
   return run.heartbeat.scope === 'neighbours' ? '`heartbeat.scope: neighbours`' : undefined
 }
 
-/** What keeps a run's sites from training one model that each of them holds whole, if anything. */
+/** Names what prevents a run's sites from training one model that each of them holds whole, if anything. */
 export function obstacleToWholeModel(run: Run): string | undefined {
   const { stages, slices, experts, copies } = runFeatures(run)
   return stages || slices || experts || copies ? 'a model in stages, slices or experts' : obstacleToPacing(run)
 }
 
-/** Whether every site counts until the end: docs/guides/sites.md. */
+/** Whether the sites stay in step, so that every one counts until the end: docs/guides/sites.md. */
 export const trainsTogether = (run: Run): boolean =>
   run.sites !== undefined && run.sites.pace !== 'free' && obstacleToPacing(run) === undefined
 
-/** How a site keeps to the others. It is resolved once, when the site's trainer is known. */
+/** How a site's speed is tied to the others'. It is resolved once, when the site's trainer is known. */
 export interface Pace {
   /** `free`: at its own speed. `paced`: it waits for sites that are behind. `deadline`: all end at one moment. */
   mode: 'free' | 'paced' | 'deadline'
@@ -68,7 +71,7 @@ export interface Pace {
   servesSites?: true
 }
 
-/** The pace of a peer without data in a run whose other peers have this one. */
+/** Returns the pace of a peer without data in a run whose other peers have this one. */
 export const servingPace = ({ sites }: Pace): Pace => ({
   mode: 'free',
   sites: 'replaceable',
@@ -78,7 +81,10 @@ export const servingPace = ({ sites }: Pace): Pace => ({
 /** Whether the run's peers with data each have their own. */
 export const hasSites = (pace: Pace): boolean => pace.sites !== 'replaceable' || pace.servesSites === true
 
-/** @param hasSteps whether this site knows its number of steps, which a user's loop need not say */
+/**
+ * Returns the pace of a site with data in this run.
+ * @param hasSteps whether this site knows its number of steps, which a user's loop need not say
+ */
 export function paceOf(run: Run & { time?: number | undefined; tokens?: number | undefined }, hasSteps: boolean): Pace {
   const isTogether = trainsTogether(run)
   if (isTogether && (run.time ?? run.tokens) !== undefined) return { mode: 'deadline', sites: 'needed' }

@@ -2,7 +2,7 @@ import { stringify } from 'yaml'
 import { canonicalJson, canonicalSpecification, idOfCanonical, runId, withVersion } from './run-id.ts'
 import type { RunSpecification } from './schema.ts'
 
-/** The run.yaml of a run directory. Every later release reads it as the same run. */
+/** Returns the text of a run directory's run.yaml. Every later release reads it as the same run. */
 export function storedYaml(specification: RunSpecification): string {
   const head = `# Run ${runId(specification)}, with all defaults. Written by murmur: another specification is another run.\n`
   return head + stringify(JSON.parse(canonicalSpecification(specification)))

@@ -1,6 +1,9 @@
 import { valueAt } from '../../core/settings/problems.ts'
 
-/** What a user has left to the defaults. This is plain data, so every copy of a specification has it. It is no part of the run's id. */
+/**
+ * What a user has left to the defaults. This is plain data, so every copy of a specification has it. It does not enter
+ * the run's id.
+ */
 export interface Choices {
   /** The dotted keys that the user did not set, each with its present value or null. A program that changes a value has set it. */
   unset: Readonly<Record<string, unknown>>
@@ -15,12 +18,12 @@ export function isUnset(run: { choices?: Choices | undefined }, key: string): bo
   return JSON.stringify(run.choices?.unset[key]) === JSON.stringify(settingAt(run, key) ?? null)
 }
 
-/** The entries of `Choices.unset` for these keys. */
+/** Returns the entries of `Choices.unset` for these keys. */
 export function unsetEntries(run: unknown, keys: readonly string[]): Choices['unset'] {
   return Object.fromEntries(keys.map(key => [key, settingAt(run, key) ?? null]))
 }
 
-/** The settings alone, as a run stores and compares them. */
+/** Returns the settings alone, as a run stores and compares them. */
 export function withoutChoices<T extends { choices?: Choices | undefined }>({
   choices: _,
   ...run

@@ -2,17 +2,24 @@ import { type Document, isCollection, isMap, isPair, isScalar, LineCounter, pars
 import { MurmurError } from '../../core/errors.ts'
 import type { Problem } from '../../core/settings/problems.ts'
 
-/** A YAML text that knows where everything in it stands. */
+/** A parsed YAML text that knows the line and column of everything in it, for error messages. */
 export interface YamlSource {
-  /** What it means; an empty text means a mapping without keys. @throws MurmurError `SPECIFICATION_INVALID` */
+  /**
+   * Returns the text's value; an empty text gives a mapping without keys.
+   * @throws MurmurError `SPECIFICATION_INVALID`
+   */
   value(): unknown
-  /** Of several problems the first in the text, what is missing after what is there: one line with file, line, column, key, value and what was expected. */
+  /**
+   * Returns an error for the problem that comes first in the text; missing keys come last. Its message is one line with
+   * file, line, column, key, value and what was expected.
+   */
   problem(problems: readonly Problem[]): MurmurError
 }
 
 /**
+ * Parses a YAML text.
  * @param path where the text comes from, for messages
- * @param maximumBytes how long it may be
+ * @param maximumBytes how long the text may be
  * @throws MurmurError `SPECIFICATION_INVALID`
  */
 export function yamlSource(text: string, path: string, maximumBytes: number): YamlSource {
@@ -73,7 +80,7 @@ class Source implements YamlSource {
     return this.#error(offset, problem.message + others, { key: path.join('.'), value, expected, suggestion })
   }
 
-  /** Where a value stands, or its key; what is missing is looked for where its parent stands. */
+  /** Returns the offset of a problem's value or key. Something that is missing gets the offset of its parent. */
   #offset({ path, atKey }: Problem): number {
     for (let depth = path.length; depth > 0; depth--) {
       const parent: unknown = depth > 1 ? this.#document.getIn(path.slice(0, depth - 1), true) : this.#document.contents
