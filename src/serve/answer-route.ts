@@ -23,24 +23,28 @@ export interface AnswerRouteComponents {
   queue: FairQueue
   constrained: ConstrainedDecoding
   metrics: ServiceMetrics
-  /** For the names of answers, and the seeds of questions that have none. */
+  /** The source of the responses' ids, and of seeds for requests that have none. */
   random: Random
 }
 
 export interface AnswerRouteInit {
   format: AnswerFormat
-  /** Makes a question of a request's body. @throws Refusal */
+  /** Parses a request's body. @throws Refusal */
   read(body: unknown, models: ServedModels, json: string): Question
-  /** Most tokens of an answer. */
+  /** The most tokens of an answer. */
   longest: number
 }
 
+/** The longest time that a request waits for a place. */
 const QUEUE_MS = 300_000
 
-/** What proxies log of a client that left. */
+/** The status that proxies log for a client that left. */
 const CLIENT_LEFT = 499
 
-/** Answers the questions of one route: waits for a place, generates, and writes what comes. */
+/**
+ * Handles the requests of one route of the OpenAI API: waits for a place in the queue, generates, and writes the
+ * response.
+ */
 export class AnswerRoute {
   readonly #components: AnswerRouteComponents
   readonly #init: AnswerRouteInit
@@ -50,7 +54,11 @@ export class AnswerRoute {
     this.#init = init
   }
 
-  /** @param signal ends the answer where it is @throws Refusal */
+  /**
+   * Handles one request.
+   * @param signal cuts the answer off where it is
+   * @throws Refusal
+   */
   async open(c: Context<{ Bindings: HttpBindings }>, signal: AbortSignal): Promise<Response> {
     const { metrics, models } = this.#components
     const { outgoing } = c.env
@@ -107,7 +115,7 @@ export class AnswerRoute {
   }
 }
 
-/** Fires when the client has left, or with the signal. */
+/** Returns a signal that fires when the client has left, or with the given signal. */
 function stopWith(response: ServerResponse, signal: AbortSignal): AbortSignal {
   const stop = new AbortController()
   response.once('close', () => stop.abort())
@@ -115,9 +123,9 @@ function stopWith(response: ServerResponse, signal: AbortSignal): AbortSignal {
   return stop.signal
 }
 
-/** The parts of an answer as server-sent events. */
+/** Sends the chunks of an answer as server-sent events. */
 async function sendParts(response: ServerResponse, parts: AsyncGenerator<object>): Promise<void> {
-  let part = await parts.next() // what fails before the first has a status of its own
+  let part = await parts.next() // a failure before the first chunk can still set the HTTP status
   const stream = new EventStream(response)
   const send = (data: object | string) =>
     stream.sendText(`data: ${typeof data === 'string' ? data : JSON.stringify(data)}\n\n`)

@@ -6,17 +6,17 @@ import type { ServedModel } from './served-model.ts'
 
 type Generating = Pick<ServedModel, 'tokenizer' | 'chat' | 'begins' | 'ends' | 'generator'>
 
-/** Has either `prompt` or `messages`. */
+/** The options of `generate`. Give either `prompt` or `messages`. */
 export interface GenerateInit extends SamplerInit {
   /** Text to continue. */
   prompt?: string
   /** A conversation to answer, through the model's chat template. */
   messages?: readonly ChatMessage[]
-  /** The end of the context limits it too. @default 256 */
+  /** The most tokens to generate. The end of the context limits them too. @default 256 */
   maxTokens?: number
   /** The text ends before the first of these strings. @default none */
   stop?: string | readonly string[]
-  /** @default 0 */
+  /** The seed for sampling. @default 0 */
   seed?: number
   /** Streams the text as it is generated, in whole characters. A promise that it returns is awaited. */
   onText?(piece: string): unknown
@@ -24,7 +24,7 @@ export interface GenerateInit extends SamplerInit {
 }
 
 export interface Generation {
-  /** Without the prompt. */
+  /** The generated text, without the prompt. */
   text: string
   /** `stop` at an end token or a stop string; `length` at `maxTokens` or the end of the context. */
   finishReason: 'stop' | 'length'

@@ -8,7 +8,10 @@ import { errorBody } from './protocol/refusal.ts'
 
 export interface ModelServerInit extends Omit<HttpServerInit, 'connections' | 'errorBody'>, ModelServiceInit {}
 
-/** Clients behind one proxy have one address. Those for whom there is no place hear so only once they are connected. */
+/**
+ * The limits on connections. They are high because clients behind one proxy have one address, and because a client
+ * learns that the queue is full only once it is connected.
+ */
 const CONNECTIONS = { all: 1024, perAddress: 512 }
 
 const PAGE = fileURLToPath(new URL('page', import.meta.url))
@@ -26,7 +29,11 @@ export class ModelServer {
     this.#init = init
   }
 
-  /** @returns where to open it, with the token where one is needed, and room for other peers. @throws MurmurError `PORT_IN_USE` */
+  /**
+   * Starts listening.
+   * @returns the URL to open, with the token where one is needed, and the places for other peers' requests
+   * @throws MurmurError `PORT_IN_USE`
+   */
   async start(): Promise<{ url: string; port: number; guests: GuestPlaces; probed: Probed }> {
     const files = await pageFiles(PAGE)
     this.#service = new ModelService({ ...this.#components, files }, this.#init)
@@ -34,7 +41,7 @@ export class ModelServer {
     return { ...(await this.#server.start()), guests: this.#service.guests, probed: this.#service }
   }
 
-  /** Refuses new questions, lets answers end within some seconds, and releases the port. Idempotent. */
+  /** Refuses new requests, lets answers end within some seconds, and releases the port. Idempotent. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop()
     return this.#stopped

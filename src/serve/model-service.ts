@@ -28,16 +28,16 @@ export interface ModelServiceComponents {
   models: ServedModels
   random: Random
   files: PageFiles
-  /** Is told of tokens and bytes. @default no cost is reported */
+  /** The meter that is told of generated tokens and sent bytes. @default no cost is reported */
   cost?: CostMeter | undefined
 }
 
 export interface ModelServiceInit {
-  /** Questions that are answered at the same time. Must be an integer >= 1. @default 4 */
+  /** The number of requests that are answered at the same time. Must be an integer >= 1. @default 4 */
   places?: number
-  /** Questions that may wait. Must be an integer >= 0. @default 64 */
+  /** The number of requests that may wait. Must be an integer >= 0. @default 64 */
   waiting?: number
-  /** Most tokens of an answer. Must be an integer >= 1. @default what the model's context has room for */
+  /** The most tokens of an answer. Must be an integer >= 1. @default what the model's context has room for */
   longest?: number
 }
 
@@ -50,14 +50,14 @@ const CUT_MS = 1000
 const NO_RESPONSES =
   'The Responses API is not supported: use chat completions (POST /v1/chat/completions, client.chat.completions.create)'
 
-/** All that is served of a model: OpenAI's API, its health, metrics and the page. */
+/** The HTTP routes of a served model: OpenAI's API, health, metrics and the chat page. */
 export class ModelService implements Probed {
   readonly routes: Routes = new Hono()
-  /** For questions of other peers. */
+  /** The places in the queue that other peers' requests may take. */
   readonly guests: GuestPlaces
   readonly #components: ModelServiceComponents
   readonly #queue: FairQueue
-  /** Each resolves when a question's response is complete, or its client has left. */
+  /** One promise for each open request, which resolves when its response is complete or its client has left. */
   readonly #open = new Set<Promise<void>>()
   readonly #cut = new AbortController()
   readonly #metrics: ServiceMetrics
@@ -92,7 +92,10 @@ export class ModelService implements Probed {
     addPage(routes, files, '/browser/chat/index.html')
   }
 
-  /** A full queue leaves it ready: otherwise a peak would take all replicas out of their load balancer. */
+  /**
+   * Returns the state for health probes. A full queue leaves the service ready: otherwise a peak would take all
+   * replicas out of their load balancer.
+   */
   health(): Health {
     if (this.#isStopping) return { status: 'stopping', live: true, ready: false }
     const isOpen = this.#components.models.values().every(({ generator }) => generator.isOpen)
@@ -103,7 +106,7 @@ export class ModelService implements Probed {
     return this.#metrics.text()
   }
 
-  /** Refuses new questions, and ends the answers that take too long. Idempotent. */
+  /** Refuses new requests, and ends the answers that take too long. Idempotent. */
   async stop(): Promise<void> {
     this.#isStopping = true
     const reason = new Refusal({ status: 503, code: 'stopping', message: 'The server is shutting down' })
@@ -114,9 +117,10 @@ export class ModelService implements Probed {
     await this.#constrained.close()
   }
 
-  /** Resolves when no question is open, or when the time is over. */
+  /** Resolves when no request is open, or when the time is over. */
   async #complete(ms: number): Promise<void> {
     const all = () => Promise.all(this.#open)
+    // Only the deadline rejects, and stopping goes on after it.
     await withDeadline(this.#components.clock, ms, 'the last answers', undefined, all).catch(() => {})
   }
 

@@ -7,15 +7,15 @@ import { findModel } from '../run/model-files/find-model.ts'
 import { requireInteger } from './generate.ts'
 import { type ServedModel, servedModel } from './served-model.ts'
 
-/** `signal` stops the download and the opening. `from` takes run directories. */
+/** The options of `openModel`. `signal` stops the download and the opening. `from` takes run directories. */
 export interface OpenModelInit extends Partial<FetchInit>, CheckpointPlaces {
   /** How the weights are held in memory. @default int8, or float32 for a model without a KV cache */
   weights?: WeightFormat
-  /** @default 1 */
+  /** The number of threads that compute. @default 1 */
   threads?: number
-  /** Longest sequence, in tokens. @default the model's */
+  /** The longest sequence, in tokens. @default the model's */
   context?: number
-  /** Requests that are computed in one batch; more wait their turn. @default 4 */
+  /** The number of requests that are computed in one batch; more wait their turn. @default 4 */
   parallel?: number
 }
 

@@ -1,6 +1,6 @@
 import type { ServedModel, ServedModels } from './served-model.ts'
 
-/** A served model that another can take the place of, while the requests that it has accepted finish on it. */
+/** Holds a served model that another can replace, while the requests that it has accepted finish on it. */
 export class ReplaceableModel implements AsyncDisposable {
   readonly #models = new Map<string, ServedModel>()
   #retire: () => Promise<void> = async () => {}
@@ -10,8 +10,10 @@ export class ReplaceableModel implements AsyncDisposable {
   }
 
   /**
-   * New requests get this model at once. Resolves when the one before has answered its last and is closed, with its KV cache.
-   * @param resources of the model, which must have the same tokenizer
+   * Serves this model to new requests at once. Resolves when the one before has answered its last and is closed, with
+   * its KV cache.
+   * @param resources what to dispose of when this model is retired
+   * @param model must have the same tokenizer as the one before
    */
   async replace(model: ServedModel, resources: AsyncDisposable): Promise<void> {
     const open = new Set<Promise<void>>()
@@ -25,7 +27,7 @@ export class ReplaceableModel implements AsyncDisposable {
         },
       }
     }
-    // Compiled grammars belong to a tokenizer, and hold nothing of a model.
+    // The first tokenizer stays in use: compiled grammars belong to a tokenizer, and hold nothing of a model.
     const { tokenizer } = this.#models.values().next().value ?? model
     const retire = this.#retire
     this.#models.clear()

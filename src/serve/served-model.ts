@@ -2,22 +2,22 @@ import type { TokenGenerator } from '../compute/generate/token-generator.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
 import type { Escalation } from './escalation/escalation.ts'
 
-/** What answers under one name. Its generator may hold the weights in another form than the model. */
+/** A model that answers requests under one name. Its generator may hold the weights in another form than the model. */
 export interface ServedModel extends Pick<LanguageModel, 'name' | 'tokenizer' | 'chat' | 'begins' | 'ends'> {
   generator: TokenGenerator
   /** The Hub name or path that it was opened by, which requests may use too. */
   alias?: string | undefined
   /** Number of parameters. */
   parameters: number
-  /** Where rounds replace each other under one name. */
+  /** The round of training that gave the model, and its hash. Set where rounds replace each other under one name. */
   version?: { round: number; hash: string } | undefined
-  /** Keeps it open for one request, where it may be replaced. */
+  /** Holds the model open for one request, until the result is disposed of. Present where the model may be replaced. */
   hold?(): Disposable
-  /** Undefined where the model answers alone. */
+  /** The larger remote models that requests may be passed to; undefined where the model answers alone. */
   escalation?: Escalation | undefined
 }
 
-/** By name. The first one answers requests that name none. */
+/** The served models by name. The first one answers requests that name none. */
 export type ServedModels = ReadonlyMap<string, ServedModel>
 
 export function byName(...models: readonly ServedModel[]): ServedModels {

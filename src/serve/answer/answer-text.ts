@@ -16,13 +16,16 @@ export interface TextPart {
 
 const NOTHING: TextPart = { text: '', tokens: [] }
 
-/** Turns tokens into the text of an answer, which ends before the first of some strings, also where one spans several tokens. */
+/**
+ * Turns tokens into the text of an answer, which ends before the first of some stop strings, also where one spans
+ * several tokens.
+ */
 export class AnswerText {
   readonly #decoder: TokenDecoder
   readonly #stops: readonly string[]
   /** Text that may still turn out to begin a stop string. */
   #held = ''
-  /** Characters before the held ones. */
+  /** The number of characters that have been released, before the held ones. */
   #released = 0
   #tokens: PlacedToken[] = []
   #stopped = false
@@ -37,14 +40,14 @@ export class AnswerText {
     return this.#stopped
   }
 
-  /** What this token makes certain; its text is often empty. */
+  /** Adds a token, and returns the text that it makes certain, which is often empty. */
   push(token: GeneratedToken): TextPart {
     this.#tokens.push({ ...token, offset: this.#released + this.#held.length })
     this.#held += this.#decoder.push(token.token)
     return this.#release(this.#certain())
   }
 
-  /** The rest, when no more tokens come. */
+  /** Returns the remaining text. Call it when no more tokens come. */
   end(): TextPart {
     if (this.#stopped) return NOTHING
     this.#held += this.#decoder.end()
@@ -52,7 +55,7 @@ export class AnswerText {
     return this.#release(this.#stopped ? certain : this.#held.length)
   }
 
-  /** How many of the held characters belong to the answer. */
+  /** Returns how many of the held characters belong to the answer. */
   #certain(): number {
     const found = this.#stops.map(stop => this.#held.indexOf(stop)).filter(at => at >= 0)
     this.#stopped = found.length > 0

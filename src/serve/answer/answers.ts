@@ -11,11 +11,11 @@ import { AnswerText, type TextPart } from './answer-text.ts'
 export interface AnswersComponents {
   clock: Clock
   meter: AnswerMeter
-  /** Absent in browsers. */
+  /** Holds answers to a JSON Schema or to tool calls. Absent in browsers. */
   constrained?: ConstrainedDecoding
 }
 
-/** Hears of answers as they come. */
+/** Is told of each token and of the end of each answer, for metrics. */
 export interface AnswerMeter {
   token(token: WrittenToken): void
   end(origin: Origin): void
@@ -23,28 +23,31 @@ export interface AnswerMeter {
 
 export interface AnswersInit {
   question: Question
-  /** Where the question has none. */
+  /** The seed for a request that has none. */
   seed: number
-  /** Most tokens of an answer, whatever the question says. */
+  /** The most tokens of an answer, whatever the request says. */
   longest: number
 }
 
-/** Some text of an answer, or its end. `choice` is the answer's index among all to a question. */
+/** Some text of an answer, or its end. `choice` is the answer's index among all of one request. */
 export type AnswerEvent = ({ type: 'text'; choice: number } & TextPart) | ({ type: 'end'; choice: number } & AnswerEnd)
 
 interface AnswerEnd {
   reason: 'stop' | 'length'
-  /** All that were generated. */
+  /** The number of tokens that were generated. */
   tokens: number
   origin: Origin
   /** The whole text as a larger model has it, if it disagrees. */
   correction: string | undefined
 }
 
-/** A correction comes without probabilities. */
+/** The probabilities given to the tokens of a correction, which comes without any. */
 const UNMEASURED = { logProbability: 0, margin: 0, alternatives: [] }
 
-/** The answers to a question, one after the other: together they take one place. @throws the signal's reason */
+/**
+ * Generates all answers to a request, one after the other, so that together they take one place in the queue.
+ * @throws the signal's reason
+ */
 export async function* answers(
   components: AnswersComponents,
   { question, seed, longest }: AnswersInit,
@@ -75,7 +78,10 @@ function generatorFor(
   }
 }
 
-/** Tokens of an answer that its question does not limit: as many as fit the local model, or the larger one that reads the prompt. */
+/**
+ * Returns the length of an answer that its request does not limit: as many tokens as fit the local model, or the larger
+ * one that reads the prompt.
+ */
 function roomAfter({ length }: readonly number[], { escalation, generator }: AnsweringModel): number {
   return (length < generator.context ? generator.context : escalation!.larger.context) - length
 }
@@ -108,7 +114,10 @@ async function* answer(
   yield { type: 'end', choice, reason: stopped ? 'stop' : ending, tokens, origin, correction }
 }
 
-/** What a larger model would have written, if it disagrees. @param text takes its tokens */
+/**
+ * Returns what a larger model would have written, if it disagrees.
+ * @param text an empty text that receives the correction's tokens
+ */
 async function correctionOf(answer: WrittenAnswer, text: AnswerText, signal: AbortSignal): Promise<string | undefined> {
   let correction = ''
   const isLast = (token: number) => {

@@ -5,25 +5,28 @@ import { longestBeginning } from './longest-beginning.ts'
 export interface ParsedCall {
   id: string
   name: string
-  /** JSON text. */
+  /** The arguments, as JSON text. */
   arguments: string
 }
 
-/** More of the call at `index`. Only its first delta has its id and name. */
+/** A further piece of the call at `index`. Only a call's first delta has its id and name. */
 export type CallDelta = Partial<ParsedCall> & { index: number; arguments: string }
 
 /** Separates an answer into content and tool calls as it streams. The grammar has already made the calls well-formed. */
 export class ToolCallParser {
   readonly calls: ParsedCall[] = []
-  /** Tool names, by the texts that lead up to their arguments. */
+  /** Tool names by their heads: the texts that lead up to a call's arguments. */
   readonly #heads = new Map<string, string>()
   readonly #id: string
-  /** May turn out to begin a head. */
+  /** Text that may turn out to begin a head. */
   #held = ''
-  /** Defined within the arguments of the last call. */
+  /** The position in the JSON; defined only within the arguments of the last call. */
   #json: { depth: number; isInString: boolean; isEscaped: boolean } | undefined
 
-  /** @param constraint without one, all text is content @param id unique to the answer */
+  /**
+   * @param constraint the tools and their syntax; without it, all text is content
+   * @param id a text unique to the answer, from which the calls' ids are made
+   */
   constructor(constraint: CallConstraint | undefined, id: string) {
     this.#id = id
     if (!constraint) return
@@ -51,12 +54,12 @@ export class ToolCallParser {
     return { content, deltas }
   }
 
-  /** The content that was held back. */
+  /** Returns the content that was held back. Call it after the last `push`. */
   end(): string {
     return this.#release(this.#held.length)
   }
 
-  /** A call that was cut off, also by a stop string, must not look complete. */
+  /** Returns the API's `finish_reason`. A call that was cut off, also by a stop string, must not look complete. */
   finishReason(reason: 'stop' | 'length'): 'stop' | 'length' | 'tool_calls' {
     if (this.#json || reason === 'length') return 'length'
     return this.calls.length > 0 ? 'tool_calls' : 'stop'
@@ -84,7 +87,7 @@ export class ToolCallParser {
     else if (character === '}' && --json.depth === 0) this.#json = undefined
   }
 
-  /** After the first call, text is only syntax. */
+  /** Releases held characters as content. After the first call they are only syntax, and are dropped. */
   #release(length: number): string {
     const text = this.#held.slice(0, length)
     this.#held = this.#held.slice(length)

@@ -9,8 +9,8 @@ export interface BegunInit {
 }
 
 /**
- * Resolves to the items when the first has come. What fails later fails while they are read.
- * @param start its signal fires with the given one, and after the deadline
+ * Starts a stream, and resolves to its items once the first has come. Later failures are thrown while they are read.
+ * @param start opens the stream; its signal fires with the given one, and after the deadline
  * @throws MurmurError `TIMED_OUT`; the failure before the first item; the signal's reason
  */
 export async function begun<T>(

@@ -1,7 +1,10 @@
 import type { Answerer, LargerModels } from '../../compute/generate/larger-models.ts'
 import type { GenerationInit, ReviewedToken } from '../../compute/generate/token-generator.ts'
 
-/** In nats: a larger model disagrees clearly if it prefers its own token by that much to any other. Below, both are good ways to go on. */
+/**
+ * The margin, in nats, from which a larger model disagrees clearly: it prefers its own token by that much to any other.
+ * Below it, both are good ways to go on.
+ */
 const CLEARLY = 1
 
 /** What a larger model makes of a complete answer. */
@@ -12,8 +15,10 @@ export interface Checked {
 }
 
 /**
- * Lets a larger model read an answer in one pass. From the first token with which it clearly disagrees, it writes the answer anew.
- * @param init with which the answer was written @param isLast hears each token of a correction, and says whether that is complete
+ * Lets a larger model read an answer in one pass. From the first token with which it clearly disagrees, it writes the
+ * answer anew.
+ * @param init the options with which the answer was written
+ * @param isLast called with each token of a correction; returns whether that is complete
  * @throws as `LargerModels.review` does
  */
 export async function checkAnswer(
@@ -35,7 +40,7 @@ export async function checkAnswer(
   return { by, correction }
 }
 
-/** All tokens of an answer, of which the first ones are good and the next one is known. */
+/** Yields all tokens of a corrected answer: the `good` ones, then `next`, then what a larger model generates. */
 async function* writeAnew(
   larger: LargerModels,
   init: GenerationInit,

@@ -7,29 +7,32 @@ import { TokenRedaction } from '../redaction/token-redaction.ts'
 import type { Sureness } from './sureness.ts'
 
 /**
- * When a larger model writes: `auto` from where the local one is not sure enough, or has no more room; `confirm` checks what the local one has written;
- * `always` and `never` say it.
+ * The modes that say when a larger remote model generates. `auto`: from where the local one is not sure enough, or has
+ * no more room. `confirm`: it checks what the local one has written. `always` and `never` mean what they say.
  */
 export const escalationModes = ['auto', 'confirm', 'always', 'never'] as const
 export type EscalationMode = (typeof escalationModes)[number]
 
-/** Larger models, and when they are asked. */
+/** The larger remote models that a request may be passed to, and when that happens. */
 export interface Escalation {
   larger: LargerModels
-  /** Of questions that say nothing else. */
+  /** The mode of requests that name none. */
   mode: EscalationMode
-  /** Of the local model. Without it no answer escalates for want of confidence. */
+  /** Judges the local model's confidence. Without it no answer escalates for want of confidence. */
   sureness?: Sureness | undefined
-  /** What larger models never see. @default nothing */
+  /** Finds the personal data that larger models must never see. @default nothing */
   personalData?: PersonalData | undefined
   /** Whether a sequence ends in the middle of personal data: the local model completes that before a larger one writes on. @default never */
   isHalfWritten?: (tokens: readonly number[]) => boolean
 }
 
-/** Makes text of an answer. */
+/** Decodes the tokens of an answer. */
 export type AnswerTokenizer = Pick<Tokenizer, 'decoder'>
 
-/** For one question: its personal data does not leave, and is back in the text of what comes. */
+/**
+ * Wraps a model for one request: larger models get placeholders instead of personal data, and the decoded answer has
+ * the data back.
+ */
 export function withoutPersonalData<T extends { tokenizer: Tokenizer; escalation?: Escalation | undefined }>(
   model: T,
 ): T & { tokenizer: AnswerTokenizer } {

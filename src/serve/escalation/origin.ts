@@ -4,15 +4,15 @@
  */
 export type EscalationReason = 'asked' | 'question' | 'confidence' | 'context' | 'failure'
 
-/** Who wrote an answer, as its clients read it. */
+/** Which model wrote an answer, as clients read it in the response's field `murmur`. */
 export interface Origin {
   /** The model that wrote the end. */
   answered_by: string
-  /** Where that is; undefined for the local model. */
+  /** The peer that serves that model; undefined for the local model. */
   peer?: string
   /** Whether a larger model wrote some of it. */
   escalated: boolean
-  /** Why it was asked, also if it could not answer. */
+  /** Why a larger model was asked, also if it could not answer. */
   reason?: EscalationReason
   /** Why none of the larger models wrote to the end. */
   unavailable?: string
@@ -20,6 +20,6 @@ export interface Origin {
   confidence?: number
   /** Whether a larger model agrees, where it read the answer. */
   confirmed?: boolean
-  /** Which one. */
+  /** The name of the model that read it. */
   checked_by?: string
 }

@@ -4,26 +4,34 @@ import type { GeneratedToken } from '../../compute/generate/token-generator.ts'
 /** How far one answer moves the limit, as a share of all answers. */
 const STEP = 0.05
 
-/** Questions of late that a new one is compared with. */
+/** The number of recent questions that a new one is compared with. */
 const RECENT = 100
 
-/** How much more unusual a question is than the texts that the local model learned from; 0 if it is not. */
+/** Returns how much more unusual a question is than the texts that the local model learned from; 0 if it is not. */
 export type Strangeness = (question: string) => number
 
 /**
- * Says which questions the local model should not answer, and of which tokens it is sure enough. Long answers, and questions unlike those of the curve,
- * have more guesses: the limit follows, so that the wished share of answers is handed over. Gibbs and Candès 2021, arXiv:2106.00263.
+ * Decides when an answer is handed over to a larger model: for a question that the local model should not answer, or at
+ * a token of which it is not sure enough. Long answers, and questions unlike those on which the confidence curve was
+ * measured, have more guesses. The limit therefore adapts, so that the wished share of answers is handed over (Gibbs
+ * and Candès 2021, arXiv:2106.00263).
  */
 export class Sureness {
   readonly #curve: ConfidenceCurve
   readonly #share: number
-  /** Share of the curve's answers that would be handed over for a token. Below 0 none is: strange questions have taken the wished share. */
+  /**
+   * The share of the curve's answers that would be handed over for a token. Below 0 none is: strange questions have
+   * taken the wished share.
+   */
   #limit: number
   readonly #strangeness: Strangeness
-  /** Questions of late, and whether they were handed over as strange. */
+  /** The recent questions, and whether they were handed over as strange. */
   readonly #recent: { strangeness: number; isStrange: boolean }[] = []
 
-  /** @param share of answers to hand over, in [0, 1] @param strangeness @default no question is strange */
+  /**
+   * @param share the share of answers to hand over, in [0, 1]
+   * @param strangeness rates each question. @default no question is strange
+   */
   constructor(curve: ConfidenceCurve, share: number, strangeness: Strangeness = () => 0) {
     this.#curve = curve
     this.#share = share
@@ -32,8 +40,8 @@ export class Sureness {
   }
 
   /**
-   * Whether a question is unlike what the local model learned from. If there are more such questions than are to be handed over, those that are among the
-   * strangest of late.
+   * Records a question, and returns whether it is unlike what the local model learned from. If there are more such
+   * questions than are to be handed over, only the strangest of the recent ones count.
    */
   isStrange(question: string): boolean {
     const strangeness = this.#strangeness(question)
@@ -46,7 +54,7 @@ export class Sureness {
     return isStrange
   }
 
-  /** The probability that a larger model agrees with a token. */
+  /** Returns the probability that a larger model agrees with a token. */
   confidenceIn({ margin }: GeneratedToken): number {
     return confidenceIn(this.#curve, margin)
   }
@@ -55,7 +63,9 @@ export class Sureness {
     return this.#limit <= 0 || margin >= marginFor(this.#limit, this.#curve)
   }
 
-  /** Hears of each answer whether it was handed over, for a token or for the question. */
+  /**
+   * Adapts the limit. Call it after each answer, with whether that was handed over, for a token or for the question.
+   */
   learn(wasHandedOver: boolean): void {
     const next = this.#limit + STEP * (this.#share - Number(wasHandedOver))
     this.#limit = Math.min(1, Math.max(-this.#share, next))

@@ -19,15 +19,18 @@ export interface WrittenAnswerComponents {
   model: AnsweringModel
 }
 
-/** Milliseconds that an answer waits for the first token of a larger model: altogether, and for each token that it has to read before. */
+/**
+ * Milliseconds that an answer waits for the first token of a larger model: a fixed time, and more for each token that
+ * it has to read before.
+ */
 const PATIENCE = { ms: 5000, perToken: 20 }
 
-/** The same for an answer that has no token yet, which the local model could begin at once. */
+/** The shorter wait for an answer that has no token yet, which the local model could begin at once. */
 const PATIENCE_AT_FIRST = { ms: 1500, perToken: 20 }
 
 export type WrittenToken = GeneratedToken & Partial<Pick<RemoteToken, 'by'>>
 
-/** What an answer is to. */
+/** What the request says about one answer. */
 export interface Asked {
   /** When a larger model writes. @default as the model's escalation says */
   mode: EscalationMode | undefined
@@ -42,8 +45,8 @@ interface Continuation {
 }
 
 /**
- * An answer that the local model writes as long as it is sure. A larger one continues the same tokens, so nothing is taken back. If none can, the own
- * one goes on alone.
+ * Generates one answer with escalation: the local model writes as long as it is sure, and then a larger remote one
+ * continues the same tokens, so nothing is taken back. If none can, the local one goes on alone.
  */
 export class WrittenAnswer {
   readonly #components: WrittenAnswerComponents
@@ -56,13 +59,13 @@ export class WrittenAnswer {
   #by: Answerer | undefined
   #isEscalated = false
   #reason: EscalationReason | undefined
-  /** Of the larger models: they are not asked again. */
+  /** Why the larger models failed. Once it is set, they are not asked again. */
   #failure: Error | undefined
   #confidence: number | undefined
   #checked: Checked | undefined
   #ending: 'stop' | 'length' | undefined
 
-  /** @param init its `count` may go beyond the contexts, which then end the answer */
+  /** @param init the options for generating; its `count` may go beyond the contexts, which then end the answer */
   constructor(components: WrittenAnswerComponents, init: GenerationInit, { mode, text }: Asked) {
     this.#components = components
     this.#init = init
@@ -71,7 +74,7 @@ export class WrittenAnswer {
     this.#tokens = [...init.prompt]
   }
 
-  /** Complete when all tokens are read. */
+  /** Which model wrote the answer. It is complete once all tokens are read. */
   get origin(): Origin {
     return {
       answered_by: this.#by?.model ?? this.#components.model.name,
@@ -85,12 +88,15 @@ export class WrittenAnswer {
     }
   }
 
-  /** `length`: it has all tokens that were asked for, or that there is room for. */
+  /** Why the answer ended. `length` means that it has all tokens that were asked for, or that there is room for. */
   get ending(): 'stop' | 'length' {
     return this.#ending ?? 'stop'
   }
 
-  /** @throws the last failure if nobody could write on; the signal's reason */
+  /**
+   * Yields the answer's tokens, from whichever model writes them.
+   * @throws the last failure if nobody could write on; the signal's reason
+   */
   async *tokens(signal: AbortSignal): AsyncGenerator<WrittenToken> {
     const { sureness } = this.#components.model.escalation ?? {}
     if (this.#mode === 'always') await this.#askLarger('asked', signal)
@@ -105,8 +111,9 @@ export class WrittenAnswer {
   }
 
   /**
-   * Lets a larger model read the complete answer, if that was asked for.
-   * @param isLast hears each token of a better one, and says whether that is complete @returns whether there is a better one
+   * Lets a larger model read the complete answer, in the mode `confirm`. Call it after `tokens` has ended.
+   * @param isLast called with each token of a better answer; returns whether that is complete
+   * @returns whether there is a better one
    */
   async check(isLast: (token: number) => boolean, signal: AbortSignal): Promise<boolean> {
     const { clock, model } = this.#components
@@ -153,11 +160,11 @@ export class WrittenAnswer {
     if (this.#tokens.length < end) this.#ending = 'stop'
   }
 
-  /** The sequence is complete, or has no more room here. */
+  /** Ends a sequence that is complete, or passes one that fills the local context to a larger model. */
   async #leaveContext(signal: AbortSignal): Promise<void> {
     const { length } = this.#tokens
     if (length < this.#end && (await this.#askLarger('context', signal))) return
-    // It ends where the context does, unless that was the prompt's length, or a larger model has failed further on.
+    // The answer ends with the context, unless the prompt filled that, or a larger model has failed further on.
     const { context } = this.#components.model.generator
     const isWithin = length > this.#init.prompt.length && length <= context
     if (this.#failure && !isWithin) throw needsLarger(length, context, this.#failure)
@@ -179,7 +186,10 @@ export class WrittenAnswer {
     }
   }
 
-  /** @returns whether one has begun to write on */
+  /**
+   * Asks a larger model to continue the sequence, and returns whether one has begun.
+   * @returns whether one has begun to write on
+   */
   async #askLarger(reason: EscalationReason, signal: AbortSignal, patience = PATIENCE): Promise<boolean> {
     const { clock, model } = this.#components
     const { escalation } = model
@@ -199,14 +209,17 @@ export class WrittenAnswer {
     return this.#larger !== undefined
   }
 
-  /** False if the larger models have less room for this answer than the local one. Where none is known, asking says so. */
+  /**
+   * Whether the larger models have as much room for this answer as the local one. True if none is known, so that asking
+   * reports that.
+   */
   get #hasRoomElsewhere(): boolean {
     const { escalation, generator } = this.#components.model
     const { context } = escalation!.larger
     return context === 0 || context >= Math.min(this.#end, generator.context)
   }
 
-  /** Length of the sequence when it has all tokens that were asked for. */
+  /** The length of the sequence when it has all tokens that were asked for. */
   get #end(): number {
     return this.#init.prompt.length + this.#init.count
   }

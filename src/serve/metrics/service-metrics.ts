@@ -13,7 +13,7 @@ const RECENT = { percentiles: [0.5, 0.95], maxAgeSeconds: 600, ageBuckets: 5 }
 
 const CONFIDENCE = Array.from({ length: 10 }, (_, i) => (i + 1) / 10)
 
-/** What a service does, as Prometheus metrics (docs/reference/serving-api.md). */
+/** Counts what a model server does, as Prometheus metrics (docs/reference/serving-api.md). */
 export class ServiceMetrics {
   readonly #clock: Pick<Clock, 'now'>
   readonly #registry = new Registry()
@@ -77,7 +77,10 @@ export class ServiceMetrics {
     this.#requests.inc({ status })
   }
 
-  /** @param since when the question came */
+  /**
+   * Returns the meter for one request's answers.
+   * @param since when the request came
+   */
   follow(since: number, promptTokens: number): AnswerMeter {
     this.#prompt.inc(promptTokens)
     let last = since

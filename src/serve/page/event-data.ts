@@ -1,4 +1,4 @@
-/** The data of server-sent events, one by one. Whoever stops reading ends the stream. */
+/** Yields the data of server-sent events, one by one. A caller that stops reading ends the stream. */
 export async function* eventData(body: ReadableStream<Uint8Array<ArrayBuffer>>): AsyncGenerator<string> {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader()
   let held = ''
@@ -9,6 +9,6 @@ export async function* eventData(body: ReadableStream<Uint8Array<ArrayBuffer>>):
       for (const line of lines) if (line.startsWith('data: ')) yield line.slice('data: '.length)
     }
   } finally {
-    reader.cancel().catch(() => {}) // a broken stream has said so to the loop
+    reader.cancel().catch(() => {}) // a broken stream has already thrown in the loop
   }
 }

@@ -3,7 +3,7 @@ import { Refused } from '../../browser/chat/answering-model.ts'
 import type { Origin } from '../../browser/chat/origin.ts'
 import { eventData } from './event-data.ts'
 
-/** What comes through the stream: a part of an answer, or why there is no more. */
+/** One event of the stream: a chunk of an answer, or why there is no more. */
 interface Part {
   choices?: {
     delta?: { content?: string }
@@ -16,10 +16,10 @@ interface Part {
 }
 
 const LIST_MS = 15_000
-/** A question may wait in the server's queue for five minutes. */
+/** The silence after which the page gives up. A request may wait in the server's queue for five minutes. */
 const SILENCE_MS = 330_000
 
-/** The model of the server that this page came from. */
+/** The chat page's client for the model of the server that the page came from. */
 export const modelClient: AnsweringModel = { describe, ask }
 
 async function describe(): Promise<ServedModel> {
@@ -69,6 +69,7 @@ function pieceOf({ choices = [], usage, error }: Part): Piece {
 }
 
 async function refusal(response: Response): Promise<Refused> {
+  // A body that is no JSON, such as a proxy's error page, leaves the status as the message.
   const body = (await response.json().catch(() => undefined)) as Partial<ErrorBody> | undefined
   const error = body?.error ?? { message: `The server answered ${response.status}` }
   const seconds = Number(response.headers.get('retry-after') ?? Number.NaN)

@@ -9,11 +9,14 @@ export interface AnswerWriterInit {
   format: AnswerFormat
   question: Question
   tokenizer: Tokenizer
-  /** Of all parts of an answer: its id, when it began in seconds since the Unix epoch, and the model's name. */
+  /**
+   * The fields of every chunk of a response: its id, when it began in seconds since the Unix epoch, and the model's
+   * name.
+   */
   head: { id: string; created: number; model: string; system_fingerprint?: string }
 }
 
-/** Writes the answers to a question as OpenAI's clients read them: in one piece, or part by part. */
+/** Writes the answers to a request as OpenAI's clients read them: as one response, or as a stream of chunks. */
 export class AnswerWriter {
   readonly #init: AnswerWriterInit
   #generated = 0
@@ -47,7 +50,7 @@ export class AnswerWriter {
     return { ...head, object: format.object.whole, choices, usage: this.#usage() }
   }
 
-  /** The parts of a stream. */
+  /** Yields the chunks of a streamed response. */
   async *parts(events: AsyncIterable<AnswerEvent>): AsyncGenerator<object> {
     const { format, question } = this.#init
     const parsers: ToolCallParser[] = []

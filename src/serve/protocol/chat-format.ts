@@ -3,6 +3,7 @@ import type { TokenProbability } from '../../compute/generate/token-generator.ts
 import type { CallDelta } from '../answer/tool-calls.ts'
 import { type AnswerFormat, finite, tokenBytes, tokenText } from './answer-format.ts'
 
+/** The responses of `/v1/chat/completions`. */
 export const chatFormat: AnswerFormat = {
   prefix: 'chatcmpl-',
   object: { whole: 'chat.completion', part: 'chat.completion.chunk' },

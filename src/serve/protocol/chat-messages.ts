@@ -25,7 +25,10 @@ export const messageFields = z.object({
   function_call: unsupported(() => false),
 })
 
-/** `developer` is the newer name of `system`. @throws Refusal */
+/**
+ * Converts a message of a request to what chat templates take. `developer` is the newer name of `system`.
+ * @throws Refusal
+ */
 export function chatMessage(given: z.output<typeof messageFields>, index: number): TemplateMessage {
   const { role, content = [], tool_calls: calls = [], tool_call_id, reasoning_content } = given
   if (given.content === undefined && role !== 'assistant') throw invalidField(`messages.${index}.content`, 'a text')
@@ -43,7 +46,7 @@ export function chatMessage(given: z.output<typeof messageFields>, index: number
   }
 }
 
-/** The API has arguments as JSON text, and templates take an object. */
+/** Converts a tool call. The API has its arguments as JSON text, and templates take an object. */
 function toolCall({ id, function: { name, arguments: given } }: z.output<typeof call>, field: string): ToolCall {
   const values = typeof given === 'string' ? parsed(given || '{}') : (given ?? {})
   if (!isMapping(values)) throw invalidField(`${field}.function.arguments`, 'a JSON object')

@@ -7,7 +7,7 @@ import { isMapping } from '../../core/settings/merge.ts'
 import { requireShallow } from './fields.ts'
 import { invalidField } from './refusal.ts'
 
-/** As transformers and vLLM name them. */
+/** The request's fields that steer the chat template, as transformers and vLLM name them. */
 export const templateFields = {
   chat_template_kwargs: z
     .unknown()
@@ -18,9 +18,10 @@ export const templateFields = {
   continue_final_message: z.boolean().default(false),
 }
 
+/** Marks the end of the last message, so that the template's closing text can be cut off behind it. */
 const CUT = 'MURMURCONTINUES'
 
-/** @throws Refusal */
+/** Renders a conversation as the text of a prompt. @throws Refusal */
 export function chatPrompt(
   chat: ChatTemplate,
   messages: readonly TemplateMessage[],
@@ -38,7 +39,10 @@ export function chatPrompt(
   throw invalidField('continue_final_message', "false, as the prompt does not end with the last message's text")
 }
 
-/** The tools of a valid request, with their keys and numbers as the client wrote them: so does training read them. */
+/**
+ * Returns the tools of a valid request with their keys and numbers as the client wrote them, which is how training
+ * reads them.
+ */
 export function writtenTools(body: unknown, json: string): Tool[] {
   requireShallow(body, 'body', 200)
   return (parseAsWritten(json) as { tools: Tool[] }).tools.map(tool => toolOf(tool.function))

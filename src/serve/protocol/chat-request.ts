@@ -31,7 +31,7 @@ const fields = z.object({
   functions: unsupported(isEmpty),
 })
 
-/** The body of `/v1/chat/completions`. @throws Refusal */
+/** Parses the body of `/v1/chat/completions`. @throws Refusal */
 export function chatQuestion(body: unknown, models: ServedModels, json?: string): Question {
   const given = parseFields(fields, body)
   const model = modelNamed(models, given.model)

@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { type AnswerFormat, finite, tokenBytes, tokenText } from './answer-format.ts'
 
+/** The responses of `/v1/completions`. */
 export const completionFormat: AnswerFormat = {
   prefix: 'cmpl-',
   object: { whole: 'text_completion', part: 'text_completion' },
@@ -18,7 +19,10 @@ export const completionFormat: AnswerFormat = {
   }),
 }
 
-/** A part of a character is named by its bytes: as text, all such alternatives would have the same key. */
+/**
+ * Returns a token's name. A fragment of a character is named by its bytes: as text, all such alternatives would have
+ * the same key.
+ */
 function tokenName(token: number, tokenizer: Tokenizer): string {
   const bytes = tokenBytes(token, tokenizer)
   if (isUtf8(Uint8Array.from(bytes))) return tokenText(token, tokenizer)

@@ -15,7 +15,7 @@ import { checkPrompt, encodePrompt } from './prompt.ts'
 import type { Question } from './question.ts'
 import { Refusal } from './refusal.ts'
 
-/** OpenAI's default for this route. */
+/** OpenAI's default of `max_tokens` for this route. */
 const STANDARD_COUNT = 16
 const MOST_PROMPTS = 8
 
@@ -38,7 +38,7 @@ const fields = z.object({
   suffix: unsupported(value => value === ''),
 })
 
-/** The body of `/v1/completions`. @throws Refusal */
+/** Parses the body of `/v1/completions`. @throws Refusal */
 export function completionQuestion(body: unknown, models: ServedModels): Question {
   const given = parseFields(fields, body)
   const model = modelNamed(models, given.model)
@@ -61,7 +61,7 @@ export function completionQuestion(body: unknown, models: ServedModels): Questio
   }
 }
 
-/** One text, one list of tokens, or a list of both. */
+/** Returns a list of prompts for one text, one list of tokens, or a list of both. */
 function promptsOf(prompt: z.output<typeof fields>['prompt']): (string | number[])[] {
   if (typeof prompt === 'string') return [prompt]
   const isTokens = (prompt: (string | number | number[])[]): prompt is number[] => typeof prompt[0] === 'number'

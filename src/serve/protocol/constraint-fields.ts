@@ -19,7 +19,7 @@ export const formatFields = {
     .object({
       type: z.enum(['text', 'json_object', 'json_schema']),
       json_schema: z.object({ schema }).optional(),
-      /** Where llama.cpp's clients put it. */
+      /** The schema, where llama.cpp's clients put it. */
       schema,
     })
     .optional(),
@@ -38,7 +38,7 @@ export const toolFields = {
 type FormatFields = z.output<z.ZodObject<typeof formatFields>>
 type ToolFields = z.output<z.ZodObject<typeof toolFields>>
 
-/** @throws Refusal */
+/** Returns the JSON Schema that `response_format` holds the answer to; undefined for free text. @throws Refusal */
 export function formatConstraint({ response_format: format }: FormatFields): Constraint | undefined {
   if (!format || format.type === 'text') return undefined
   const given = format.json_schema?.schema ?? format.schema
@@ -47,7 +47,7 @@ export function formatConstraint({ response_format: format }: FormatFields): Con
   return { content: bounded(given ?? { type: 'object' }, 'response_format') }
 }
 
-/** The tools for the prompt, and what the answer is held to. @throws Refusal */
+/** Returns the tools for the prompt, and what the answer is held to. @throws Refusal */
 export function chatConstraint(
   given: FormatFields & ToolFields,
   chat: ChatTemplate,

@@ -7,12 +7,15 @@ import type { ServedModel } from '../served-model.ts'
 import type { Question } from './question.ts'
 import { invalidField, notJson, Refusal } from './refusal.ts'
 
-/** Answers to one request. */
+/** The most answers to one request. */
 export const MOST_CHOICES = 8
 const MOST_STOPS = 16
 export const MOST_ALTERNATIVES = 20
 
-/** Of all lists in a request. A million wrong ones would take minutes to look through, in which nobody else is answered. */
+/**
+ * The most items in all lists of a request. A million wrong ones would take minutes to look through, in which nobody
+ * else is answered.
+ */
 const MOST_ITEMS = 1 << 16
 
 const MOST_LEVELS = 64
@@ -23,7 +26,7 @@ const VERBATIM = new Set(['schema', 'parameters', 'arguments'])
 const stop = z.string().max(256)
 const penalty = z.number().min(-2).max(2).default(0)
 
-/** As in llama.cpp, -1 means no limit. */
+/** A limit on an answer's tokens. As in llama.cpp, -1 means no limit. */
 export const tokenLimit = z
   .int()
   .min(-1)
@@ -32,7 +35,7 @@ export const tokenLimit = z
 
 export const countOf = (limit: number | undefined): number | undefined => (limit === -1 ? undefined : limit)
 
-/** What both routes take. Other fields are ignored, as OpenAI's clients expect. */
+/** The request fields that both chat and completions take. Other fields are ignored, as OpenAI's clients expect. */
 export const sharedFields = {
   model: z.string().optional(),
   max_tokens: tokenLimit,
@@ -53,7 +56,10 @@ export const sharedFields = {
 
 type SharedFields = z.output<z.ZodObject<typeof sharedFields>>
 
-/** A field that would change the answer, and is not supported: any value but one without effect is refused, not ignored. */
+/**
+ * Returns the schema of a field that would change the answer, and is not supported. Any value but one without effect is
+ * refused, not ignored.
+ */
 export function unsupported(hasNoEffect: (value: unknown) => boolean): z.ZodType {
   return z.unknown().refine(hasNoEffect, 'left out, as it is not supported here').optional()
 }
@@ -62,7 +68,7 @@ export function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.keys(value).length === 0
 }
 
-/** What the fields of both routes say. @throws Refusal for fields that exclude each other */
+/** Converts the fields that both routes share. @throws Refusal for fields that exclude each other */
 export function sharedQuestion(
   given: SharedFields,
   model: ServedModel,
@@ -88,7 +94,10 @@ export function sharedQuestion(
   }
 }
 
-/** The protocol between peers carries neither grammars nor penalties. @throws Refusal if a larger model is demanded */
+/**
+ * Turns escalation off, since the protocol between peers carries neither grammars nor penalties.
+ * @throws Refusal if a larger model is demanded
+ */
 function localOnly({ escalate }: SharedFields, { escalation }: ServedModel): 'never' {
   const isDemanded = escalate === undefined ? escalation?.mode === 'always' : escalate !== 'never'
   if (!escalation || !isDemanded) return 'never'
@@ -102,7 +111,7 @@ export function requireShallow(value: unknown, field: string, levels = MOST_LEVE
   for (const each of Object.values(value)) requireShallow(each, field, levels - 1)
 }
 
-/** @throws Refusal that names the first wrong field */
+/** Validates a request's body, and fills in the defaults. @throws Refusal that names the first wrong field */
 export function parseFields<T extends z.ZodObject>(schema: T, body: unknown): z.output<T> {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) throw notJson()
   if (countItems(body) > MOST_ITEMS) {
@@ -117,7 +126,7 @@ export function parseFields<T extends z.ZodObject>(schema: T, body: unknown): z.
   throw new Refusal({ status: 400, code: 'invalid_value', message, param: path.join('.') })
 }
 
-/** Typed clients send null for what is unset, down to the tool calls of a message. */
+/** Drops null fields. Typed clients send null for what is unset, down to the tool calls of a message. */
 function withoutNulls(value: unknown, depth = 6): unknown {
   if (typeof value !== 'object' || value === null || depth === 0) return value
   if (Array.isArray(value)) return value.map(each => withoutNulls(each, depth - 1))
@@ -127,7 +136,7 @@ function withoutNulls(value: unknown, depth = 6): unknown {
   )
 }
 
-/** Items of all lists in a body, down to the parts of its messages. */
+/** Counts the items of all lists in a body, down to the content lists of its messages. */
 function countItems(value: unknown, depth = 4): number {
   if (typeof value !== 'object' || value === null || depth === 0) return 0
   const own = Array.isArray(value) ? value.length : 0

@@ -3,10 +3,16 @@ import { notJson, Refusal } from './refusal.ts'
 
 const MAX_BYTES = 4 << 20
 
-/** Clients hear of a refusal when they have sent everything, so this much of a body that is too large is read and dropped. */
+/**
+ * The most bytes of an oversized body that are read and dropped. Clients hear of a refusal only when they have sent
+ * everything.
+ */
 const DROPPED_BYTES = 64 << 20
 
-/** The body of a request, whether or not it says its length. @throws Refusal if it is too large or no JSON */
+/**
+ * Reads and parses the body of a request, whether or not it says its length.
+ * @throws Refusal if it is too large or no JSON
+ */
 export async function jsonBody(request: IncomingMessage): Promise<{ body: unknown; json: string }> {
   if (Number(request.headers['content-length']) > DROPPED_BYTES) throw tooLarge()
   try {

@@ -1,7 +1,11 @@
 import type { ServedModel, ServedModels } from '../served-model.ts'
 import { Refusal } from './refusal.ts'
 
-/** @param name undefined for the first model @throws Refusal if there is none of that name */
+/**
+ * Returns the served model with this name or alias.
+ * @param name undefined for the first model
+ * @throws Refusal if there is none of that name
+ */
 export function modelNamed(models: ServedModels, name: string | undefined): ServedModel {
   const model =
     name === undefined

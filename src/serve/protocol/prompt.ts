@@ -7,14 +7,21 @@ export interface PromptLimits {
   /** The request's field that it comes from. */
   field: 'messages' | 'prompt'
   model: Pick<ServedModel, 'tokenizer' | 'generator' | 'escalation'>
-  /** See `Question`. */
+  /** The request's mode of escalation: see `Question`. */
   escalate: EscalationMode | undefined
 }
 
-/** For each token of the context: longer texts are not even encoded. It can take seconds, in which nobody else is answered. */
+/**
+ * The most characters for each token of the context. Longer texts are not even encoded: that can take seconds, in which
+ * nobody else is answered.
+ */
 const MOST_CHARACTERS = 16
 
-/** @param begins tokens in front of the text @throws Refusal */
+/**
+ * Encodes a prompt, and checks it as `checkPrompt` does.
+ * @param begins the tokens to put in front of the text
+ * @throws Refusal
+ */
 export function encodePrompt(text: string, limits: PromptLimits, begins: readonly number[] = []): readonly number[] {
   const { tokenizer } = limits.model
   if (text.length > MOST_CHARACTERS * roomFor(limits).context) throw tooLong(`${text.length} characters`, limits)
@@ -39,7 +46,7 @@ function tooLong(length: string, limits: PromptLimits): Refusal {
   return new Refusal({ status: 400, code: 'context_length_exceeded', message, param: limits.field })
 }
 
-/** The longest context of the models that may answer. */
+/** Returns the longest context of the models that may answer. */
 function roomFor({ model: { generator, escalation }, escalate }: PromptLimits): { context: number; reason: string } {
   if (!escalation || (escalate ?? escalation.mode) === 'never') {
     return { context: generator.context, reason: `the model's context is ${generator.context}` }

@@ -6,27 +6,27 @@ import type { ServedModel } from '../served-model.ts'
 /** What a request asks for, whichever route it took. */
 export interface Question {
   model: ServedModel
-  /** What to continue, each by itself. */
+  /** The prompts to continue, each by itself. */
   prompts: readonly Prompt[]
-  /** Answers to each prompt. */
+  /** The number of answers to each prompt. */
   choices: number
-  /** Most tokens of an answer; undefined for as many as there is room for. */
+  /** The most tokens of an answer; undefined for as many as there is room for. */
   count: number | undefined
-  /** An answer ends before the first of them. */
+  /** The stop strings. An answer ends before the first of them. */
   stops: readonly string[]
   sampling: { temperature: number; topP: number; topK: number } & Penalties
-  /** Undefined for free text. */
+  /** The JSON Schema or tool calls that the answer is held to; undefined for free text. */
   constraint?: Constraint | undefined
   seed: number | undefined
-  /** Most probable tokens to report beside each token; undefined where no probabilities are wanted. */
+  /** The number of most probable tokens to report beside each token; undefined where no probabilities are wanted. */
   alternatives: number | undefined
-  /** When a larger model writes; undefined for what is usual here. */
+  /** When a larger model writes; undefined for the server's default. */
   escalate: EscalationMode | undefined
-  /** Sends the answer while it is written. */
+  /** Whether the answer is sent while it is generated. */
   stream: boolean
-  /** Ends the stream with the numbers of tokens. */
+  /** Whether the stream ends with the numbers of tokens. */
   streamUsage: boolean
-  /** Tells clients with one address apart. */
+  /** The request's `user`, by which the queue tells clients with one address apart. */
   user: string
 }
 

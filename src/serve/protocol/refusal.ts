@@ -15,7 +15,7 @@ export interface RefusalInit {
 
 const TYPES: Partial<Record<Status, string>> = { 429: 'requests', 500: 'server_error', 503: 'server_error' }
 
-/** Why a request is not answered. */
+/** An error that says why a request is not answered, with the HTTP status and body to send. */
 export class Refusal extends Error {
   readonly status: Status
   readonly code: string
@@ -35,7 +35,7 @@ export class Refusal extends Error {
   }
 }
 
-/** What a client hears of any failure. */
+/** Converts any failure to the refusal that the client gets. */
 export function refusalFor(error: unknown): Refusal {
   if (error instanceof Refusal) return error
   const message = messageOf(error)
@@ -57,7 +57,7 @@ export function refusalFor(error: unknown): Refusal {
   return new Refusal({ status: 500, code: 'failed', message })
 }
 
-/** An error as OpenAI's clients read it. */
+/** Returns an error's body as OpenAI's clients read it. */
 export function errorBody(
   code: string,
   message: string,

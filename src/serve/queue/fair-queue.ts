@@ -3,15 +3,15 @@ import type { Clock } from '../../core/clock.ts'
 import { Turns } from './turns.ts'
 
 export interface FairQueueInit {
-  /** Requests that have a place at the same time. Must be an integer >= 1. */
+  /** The number of requests that have a place at the same time. Must be an integer >= 1. */
   places: number
-  /** Requests that may wait for one. Must be an integer >= 0. */
+  /** The number of requests that may wait for one. Must be an integer >= 0. */
   waiting: number
 }
 
-/** There is no room for a request. */
+/** The error for a request that finds no room in the queue. */
 export class QueueFull extends Error {
-  /** Seconds after which there probably is. */
+  /** The seconds after which there is probably room. */
   readonly retryAfter: number
 
   constructor(retryAfter: number) {
@@ -21,11 +21,11 @@ export class QueueFull extends Error {
 }
 
 interface Waiting extends PromiseWithResolvers<void> {
-  /** It has got a place. */
+  /** Whether the request has got a place. */
   begun: boolean
 }
 
-/** Weight of the newest request in the mean time that one keeps its place. */
+/** The weight of the newest request in the mean time for which one holds its place. */
 const NEWEST = 0.2
 
 const MOST_RETRY_SECONDS = 60
@@ -34,8 +34,9 @@ const MOST_RETRY_SECONDS = 60
 export type Client = readonly [address: string, user: string]
 
 /**
- * Places for requests, and a queue in which clients take turns: however many requests one of them sends, another's first comes
- * next. When the queue is full, the client with the most waiting requests gives way.
+ * Limits how many requests are answered at once: each needs a place. The others wait in a queue in which clients take
+ * turns: however many requests one of them sends, another's first comes next. When the queue is full, the client with
+ * the most waiting requests gives way.
  */
 export class FairQueue {
   readonly #clock: Pick<Clock, 'now'>
@@ -50,12 +51,12 @@ export class FairQueue {
     this.#init = init
   }
 
-  /** Requests that have a place. */
+  /** The number of requests that have a place. */
   get busy(): number {
     return this.#busy
   }
 
-  /** Places that nobody has. */
+  /** The number of places that nobody has. */
   get free(): number {
     return this.#init.places - this.#busy
   }
@@ -77,7 +78,11 @@ export class FairQueue {
     return this.#begin()
   }
 
-  /** Takes a place that nobody has. @returns as `enter` does @throws QueueFull if there is none; why the queue was closed */
+  /**
+   * Takes a free place without waiting.
+   * @returns a function that frees it; call it once
+   * @throws QueueFull if there is none; why the queue was closed
+   */
   enterNow(): () => void {
     if (this.#closed) throw this.#closed
     if (this.free === 0) throw this.full()
@@ -104,7 +109,7 @@ export class FairQueue {
     }
   }
 
-  /** The newest request of the client with the most gives way, unless that is the one that asks. */
+  /** Refuses the newest request of the client with the most waiting, or throws if that is the client that asks. */
   #makeRoom(client: Client): void {
     const last = this.#turns.makeRoom(client)
     if (!last) throw this.full()
@@ -119,7 +124,7 @@ export class FairQueue {
     }
   }
 
-  /** Says when there is probably room. */
+  /** Returns the error for a full queue, which says when there is probably room. */
   full(): QueueFull {
     const seconds = Math.ceil((this.#meanMs * (this.waiting + 1)) / this.#init.places / 1000)
     return new QueueFull(Math.min(seconds, MOST_RETRY_SECONDS))

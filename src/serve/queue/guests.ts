@@ -3,12 +3,13 @@ import type { GuestPlaces } from '../../peer/answering/guest-places.ts'
 import type { FairQueue } from './fair-queue.ts'
 
 /**
- * The places of a queue that its own users do not need, for other peers. Nobody waits for one: a peer that hears at once that there is none
- * asks elsewhere. A host that has some gets another only while more than those are free.
+ * Lends the places of a queue that its own users do not need to other peers' requests. Nobody waits for one: a peer
+ * that hears at once that there is none asks elsewhere. A host that holds some gets another only while more than those
+ * are free.
  */
 export class Guests implements GuestPlaces {
   readonly #queue: FairQueue
-  /** Places that stay free for users. */
+  /** The number of places that stay free for users. */
   readonly #kept: number
   readonly #held = new Map<string, number>()
 

@@ -1,11 +1,12 @@
 /**
- * Items that wait, by paths such as an address and a user there. The groups of each level take turns: after an item of one address comes one of
- * the next, and after an item of one user there, one of the next user.
+ * A round-robin queue whose items are grouped by paths, such as an address and a user there. The groups of each level
+ * take turns: after an item of one address comes one of the next, and after an item of one user there, one of the next
+ * user.
  */
 export class Turns<T> {
-  /** In the order of their turns. */
+  /** The groups of the next level, in the order of their turns. */
   readonly #groups = new Map<string, Turns<T>>()
-  /** Of the path that ends here. */
+  /** The items of the path that ends here. */
   #items: T[] = []
 
   get size(): number {

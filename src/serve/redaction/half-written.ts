@@ -1,14 +1,17 @@
 import type { Finding } from '../../compute/data/personal/finding.ts'
 
-/** Characters. Longer beginnings of addresses and numbers are found as such. */
+/**
+ * The number of characters at a text's end that are searched. Longer beginnings of addresses and numbers are found as
+ * such.
+ */
 const LONGEST = 100
 
 const WORD_STARTS = /(?<![\p{L}\p{N}])./gsu
 
 /**
- * Where a text ends with the beginning of data that it also contains in full, because a model is repeating it; undefined if it does not. No pattern finds
- * half an address.
- * @param findings in the text
+ * Returns the offset at which a text ends with the beginning of personal data that it also contains in full, because a
+ * model is repeating it; undefined if it does not. No pattern finds half an address.
+ * @param findings the personal data found in the text
  */
 export function halfWritten(text: string, findings: readonly Finding[]): number | undefined {
   const last = text.slice(-LONGEST).toLowerCase()

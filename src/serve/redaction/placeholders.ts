@@ -2,7 +2,10 @@ import type { Finding } from '../../compute/data/personal/finding.ts'
 import type { TokenDecoder, Tokenizer } from '../../compute/data/tokenizer.ts'
 import { longestBeginning } from '../answer/longest-beginning.ts'
 
-/** What stands for personal data in a conversation, always the same for the same text: `[mail-1]`. */
+/**
+ * Gives out placeholders such as `[mail-1]` for the personal data in a conversation, always the same for the same text,
+ * and puts the data back into answers.
+ */
 export class Placeholders {
   readonly #byText = new Map<string, string>()
   readonly #texts = new Map<string, string>()
@@ -16,7 +19,10 @@ export class Placeholders {
     return placeholder
   }
 
-  /** Puts the text back where a placeholder is; only the rest of it if the first half is there already. @param before in front of the text */
+  /**
+   * Puts the text back where a placeholder is; only the rest of it if the first half is there already.
+   * @param before what has been written in front of the text
+   */
   #restore(text: string, before: string): string {
     return text.replaceAll(/\[\w+-\d+\]/g, (found, at: number) => {
       const whole = this.#texts.get(found)
@@ -26,12 +32,12 @@ export class Placeholders {
     })
   }
 
-  /** Decodes tokens as another tokenizer does, with the text in its place. */
+  /** Wraps a tokenizer so that its decoders give the original text in place of each placeholder. */
   restoring(tokenizer: Pick<Tokenizer, 'decoder'>): Pick<Tokenizer, 'decoder'> {
     return { decoder: after => this.#restoringDecoder(tokenizer.decoder(after)) }
   }
 
-  /** A placeholder that may have begun is held back. */
+  /** Wraps one decoder. Text that may begin a placeholder is held back. */
   #restoringDecoder(decoder: TokenDecoder): TokenDecoder {
     let released = ''
     let held = ''

@@ -2,7 +2,7 @@ import type { LargerModels, RemoteToken, Review } from '../../compute/generate/l
 import type { GenerationInit } from '../../compute/generate/token-generator.ts'
 import type { TokenRedaction } from './token-redaction.ts'
 
-/** Larger models that never see personal data. What they write contains placeholders. */
+/** Wraps the larger remote models so that they never see personal data. What they write contains placeholders. */
 export class RedactedModels implements LargerModels {
   readonly #larger: LargerModels
   readonly #redaction: TokenRedaction
@@ -22,7 +22,9 @@ export class RedactedModels implements LargerModels {
     return this.#larger.generate({ ...init, prompt, count }, signal)
   }
 
-  /** It has nothing to say about tokens that were replaced. */
+  /**
+   * Has a larger model review the redacted sequence. Tokens that were replaced count as agreed, as it never saw them.
+   */
   async review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<Review> {
     const redacted = this.#redaction.apply(tokens)
     const places = redacted.places.slice(first)

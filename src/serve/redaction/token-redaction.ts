@@ -7,11 +7,11 @@ import type { Placeholders } from './placeholders.ts'
 /** A sequence without personal data. */
 export interface RedactedTokens {
   tokens: number[]
-  /** Where each token of the whole sequence is now; undefined for one that was replaced. */
+  /** The index in `tokens` of each token of the original sequence; undefined for one that was replaced. */
   places: (number | undefined)[]
 }
 
-/** A part of the text, and what stands there instead. */
+/** A range of the text, and what stands there instead. */
 interface Replacement {
   start: number
   end: number
@@ -25,7 +25,10 @@ interface Stretch {
   replacements: Replacement[]
 }
 
-/** Replaces the tokens that contain personal data by placeholders. All others stay as they are: a text may not give the same ones again. */
+/**
+ * Replaces the tokens that contain personal data by placeholders. All others stay as they are: encoding their text
+ * again might give other tokens.
+ */
 export class TokenRedaction {
   readonly #tokenizer: Tokenizer
   readonly #data: PersonalData
@@ -59,7 +62,9 @@ export class TokenRedaction {
     return { tokens: redacted, places }
   }
 
-  /** Half-written data at the end is left out: who writes on begins it anew. */
+  /**
+   * Returns the replacements for a text. Half-written data at the end is left out: whoever writes on begins it anew.
+   */
   #replacementsIn(text: string): Replacement[] {
     const findings = this.#data.in(text)
     const half = halfWritten(text, findings) ?? text.length
@@ -81,7 +86,10 @@ function replaced(text: string, from: number, to: number, replacements: readonly
   return replaced + text.slice(done, to)
 }
 
-/** @param starts of the tokens, and the end of the text */
+/**
+ * Groups replacements by the tokens that they touch.
+ * @param starts the offset of each token in the text, and then the text's end
+ */
 function stretches(replacements: readonly Replacement[], starts: readonly number[]): Stretch[] {
   const all: Stretch[] = []
   for (const replacement of replacements) {
