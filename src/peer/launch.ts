@@ -109,7 +109,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const paths = runPaths(init.directory)
   // With bootstrap addresses or a shared key this is one more peer of a run, not its first.
   const isFirst = init.nextRound || (init.network.bootstrap.length === 0 && init.runKey === undefined)
-  // // Such a run may get a random id: its joiners and enrolled sites are told the id, and need not compute it.
+  // Such a run may get a random id: its joiners and enrolled sites are told the id, and need not compute it.
   const isUnique = init.nextRound || isEnrolled(paths) || (!init.public && init.runKey === undefined)
   const site = await bindSite(paths, init, resources)
   init = site.init
@@ -392,7 +392,7 @@ export async function trainAlone(
   const transport = memoryNetwork().transport('alone')
   await transport.start()
   resources.defer(() => transport.stop())
-  // // Some models round differently with another number of threads. The number is fixed for the whole session, so that
+  // Some models round differently with another number of threads. The number is fixed for the whole session, so that
   // the run can be repeated.
   const compute = { ...init.compute, threads: init.compute.threads ?? (await threadShare()) }
   const partition = init.partition ?? 0

@@ -116,7 +116,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
     invitations,
   })
   telemetry.record({ type: 'peer', name })
-  // // Network problems are watched only from here on, because a terminal shows no event before `onListening`.
+  // Network problems are watched only from here on, because a terminal shows no event before `onListening`.
   resources.defer(transport.watchProblems?.(problem => telemetry.record({ ...problem, type: 'warning' })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
   if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
@@ -194,7 +194,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       specification,
       resumed,
       averager: peer.averager,
-      // // `resumed` lists no hosts if it comes from a snapshot of a swarm or from a loop's own checkpoint.
+      // `resumed` lists no hosts if it comes from a snapshot of a swarm or from a loop's own checkpoint.
       isFounding: !joins && !reportStore.baseline && (peer.continues !== undefined || !resumed?.hosts),
       introducer,
       alone,

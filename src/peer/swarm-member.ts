@@ -301,7 +301,7 @@ export class SwarmMember {
     const groups = shardGroupsOf(this.shards, {
       peers: () => this.membership.peers().filter(({ peer }) => !this.#c.site.isApart(peer)),
     })
-    // // Only a loop's groups are cut into pieces: earlier releases expect those of built-in models whole.
+    // Only a loop's groups are cut into pieces: earlier releases expect those of built-in models whole.
     return this.#init.specification.model.kind === 'external' ? groups.flatMap(inPieces) : groups
   }
 
@@ -329,7 +329,7 @@ export class SwarmMember {
       peer,
       delivered.map(({ partner }) => partner),
     )
-    // // Computed from steps, because `progress.tokens` leaves out what this peer computes on other sites' text.
+    // Computed from steps, because `progress.tokens` leaves out what this peer computes on other sites' text.
     const worked = (this.progress.step - this.#firstStep) * this.#c.trainer.description.tokensPerStep
     this.others.receive(peer, status.tokens, worked)
     this.#c.onStatus?.(peer, status)

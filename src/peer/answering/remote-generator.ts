@@ -45,7 +45,7 @@ export class RemoteGenerator implements TokenGenerator {
   }
 
   forget(): void {
-    // // There is no local cache to clear.
+    // There is no local cache to clear.
   }
 
   async close(): Promise<void> {

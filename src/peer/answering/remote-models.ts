@@ -74,7 +74,7 @@ export class RemoteModels implements LargerModels {
     let failure: Error | undefined
     for (;;) {
       signal.throwIfAborted()
-      // // Hosts that failed lately are asked only after another has failed at this request.
+      // Hosts that failed lately are asked only after another has failed at this request.
       const host = this.#best(this.#reliable(), length, tried) ?? (failure && this.#best(this.#larger(), length, tried))
       if (!host) throw failure ?? this.#nobody(length)
       tried.add(host.peer)
@@ -154,7 +154,7 @@ export class RemoteModels implements LargerModels {
       this.#reputation.delivered(peer)
       if (question.type === 'continue') this.#pace.measured(peer, answered - 1, clock.now() - firstAt)
     } catch (error) {
-      // // An asker that timed out has not left. The host was too slow, and unless that counts, would be first again.
+      // An asker that timed out has not left. The host was too slow, and unless that counts, would be first again.
       const hasLeft = signal.aborted && !isErrorCode(signal.reason, 'TIMED_OUT')
       outcome = hasLeft ? 'cancelled' : isErrorCode(error, 'BUSY') ? 'busy' : failureOf(error)
       if (isErrorCode(error, 'BUSY')) this.#avoidWhileBusy(peer, error)

@@ -35,9 +35,9 @@ import type { Announcer } from './announcer.ts'
 import { archiveRound, copySiteFiles } from './replace-run.ts'
 import { resultOf } from './round-result.ts'
 
-// // An enrolled site that missed a round fetches its result from any other. Only parameters travel: those of the
-// adopted model, whose hash the organizer's key has signed, and the result of the announced round, which an organizer
-// that was away needs before it can sign.
+// An enrolled site that missed a round fetches its result from any other. Only parameters travel: those of the adopted
+// model, whose hash the organizer's key has signed, and the result of the announced round, which an organizer that was
+// away needs before it can sign.
 
 /** The number of values that are received at a time. */
 const PAGE = 2 ** 20

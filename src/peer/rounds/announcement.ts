@@ -11,8 +11,8 @@ import { adoptedSchema } from '../../run/checkpoint/kept-rounds.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
 
-// // An announcement is the organizer's signed message to the enrolled sites: which round is open, which model is
-// current, and who is removed. The newest one says all that a site needs, so a site that missed some skips them.
+// An announcement is the organizer's signed message to the enrolled sites: which round is open, which model is current,
+// and who is removed. The newest one says all that a site needs, so a site that missed some skips them.
 
 /** The most bytes of an announcement: enough for two specifications and a full list of revocations. */
 export const MOST_ANNOUNCED_BYTES = 512 * 1024

@@ -159,6 +159,7 @@ export class Announcer implements AsyncDisposable {
         await Promise.all(this.#busy.values())
       }
     }
+    // A timeout is no error, since sites are often away.
     await withDeadline(this.#clock, ms, 'hearing the sites', signal, all).catch(() => signal.throwIfAborted())
   }
 
@@ -224,8 +225,8 @@ export class Announcer implements AsyncDisposable {
     const own = await readAnnouncement(paths)
     const now = this.#clock.now()
     const connected = this.transport.connected()
-    // // Both addresses are dialled separately. One dial would try them in turn, and a firewall may let that of the
-    // direct one hang.
+    // Both addresses are dialled separately. One dial would try them in turn, and a firewall may let that of the direct
+    // one hang.
     const known = (await readEnrolledSites(paths)).flatMap(({ relayed, address }) =>
       [relayed ?? [], address ?? []].flat(),
     )

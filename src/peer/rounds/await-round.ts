@@ -100,7 +100,7 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
     pruned = sequence
   }
   let judged = ''
-  // // A waiting organizer ends its own open round, because after a reboot nothing starts its command again before the
+  // A waiting organizer ends its own open round, because after a reboot nothing starts its command again before the
   // next week.
   const endOwnRound = async ({ addresses }: AnnouncedRound): Promise<void> => {
     const { key } = enrolment

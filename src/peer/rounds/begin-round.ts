@@ -188,7 +188,7 @@ async function isAskedFor(
   }
   if (asked.round !== undefined) return asked.round !== present
   if (change !== 'edited' || same !== runs.at(-1)) return Boolean(change)
-  // // Edited data begins a round only after the last has finished. Other sites may still be training, and correcting a
+  // Edited data begins a round only after the last has finished. Other sites may still be training, and correcting a
   // line must not leave them behind.
   const found = await latestPaged(runPaths(last.directory).checkpoints, { runId: last.run })
   return !found || isFinished(found.state, last.specification)

@@ -74,12 +74,12 @@ export async function bindSite<Init extends SiteInit>(
 async function optionsNow(paths: RunPaths, stored: SiteOptions | undefined, init: SiteInit): Promise<SiteOptions> {
   const chosen = defined({ ...init.chosen, privacy: init.chosen?.privacy && checkPrivacy(init.chosen.privacy) })
   const { name, shareMetrics, moments } = stored ?? {}
-  // // A site that joins by hand may be on another network each time, so few stored options apply. Its terms, privacy
+  // A site that joins by hand may be on another network each time, so few stored options apply. Its terms, privacy
   // ledger and data record preserve its other protections.
   if (!isEnrolled(paths) && !init.nextRound && !init.enrols)
     return { ...defined({ name, moments }), ...(shareMetrics === false && { shareMetrics }), ...chosen }
   const held = stored ?? (await formerOptions(paths))
-  // // Stored protections override a script's keywords, which are code that the site's operator may not have written.
+  // Stored protections override a script's keywords, which are code that the site's operator may not have written.
   const protections = init.external && !init.enrols && defined({ shareMetrics, moments })
   return { ...held, ...chosen, ...defined({ redaction: merged(chosen.redaction, held.redaction) }), ...protections }
 }

@@ -11,8 +11,8 @@ import { groupId, readRunKey } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { hasLeft } from '../ending/steering/left-file.ts'
 
-// // A site enrols (`join --stay`) with a ticket for the run's key instead of for one run. That admits it to no
-// training: it lets the site hear announcements, and ask a holder of the key for each round's own ticket.
+// A site enrols (`join --stay`) with a ticket for the run's key instead of for one run. That admits it to no training:
+// it lets the site hear announcements, and ask a holder of the key for each round's own ticket.
 
 const contents = z.object({
   /** The standing invitation. Absent at the organizer, which has the key instead. */

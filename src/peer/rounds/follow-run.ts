@@ -114,6 +114,7 @@ export async function joinerDirectory(
   for (const name of await readdir(dirname(path)).catch(() => [])) {
     if (!/^[0-9a-f]{32}/.test(name) || name.slice(run.length) !== host) continue
     const other = join(dirname(path), name)
+    // A damaged directory is passed over.
     const specification = await readRunSpecification(runPaths(other)).catch(() => undefined)
     if (specification) held.set(runId(specification), other)
   }

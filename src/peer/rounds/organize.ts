@@ -21,7 +21,7 @@ import { readEnrolledSites } from './enrolled-sites.ts'
 import { type Enrolment, readEnrolment } from './enrolment.ts'
 import type { TransferAudit } from './transfer-audit.ts'
 
-// // The organizer, which holds the run's key, announces rounds and adopted models to the enrolled sites. This file
+// The organizer, which holds the run's key, announces rounds and adopted models to the enrolled sites. This file
 // connects it to those sites, and decides what it announces and when.
 
 /**
@@ -154,7 +154,7 @@ export async function adoptRound(paths: RunPaths, round: number, signal: AbortSi
   const { model } = await finishedRound(paths.root, round)
   const changes = async (last: Announcement | undefined) => {
     const present = (await readRound(paths.root))!
-    // // The result of a round that is still under way replaces the adopted model when that round finishes.
+    // The result of a round that is still under way replaces the adopted model when that round finishes.
     const until = Math.max(present.round - Number(!present.model), last?.adopted?.round ?? 0)
     await writeAdopted(paths.root, { model, round: until })
     // The operator has chosen, so the sites' results for a round that is still open must not overrule that later.

@@ -23,7 +23,7 @@ export async function pruneRounds(root: string, keep: number = KEPT_ROUNDS): Pro
   const empty = (): Promise<void> => rm(trash, { recursive: true, force: true, maxRetries: 3 })
   for (const name of old) {
     const folder = join(root, ROUNDS, name)
-    // A round that cannot be read is deleted like any other old one.
+    // A round that cannot be read names no model, and is deleted like any other old one.
     const { model, run } = (await readRound(folder).catch(() => undefined)) ?? {}
     if (model && needed.includes(model)) continue
     try {

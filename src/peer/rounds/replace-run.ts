@@ -113,7 +113,7 @@ async function archiveEarlier(root: string): Promise<string> {
 async function installNext(root: string): Promise<void> {
   const pending = join(root, PENDING)
   for (const name of await readdir(pending)) {
-    // // Opening a run directory creates an empty `checkpoints` folder, which a rename on Windows does not replace.
+    // Opening a run directory creates an empty `checkpoints` folder, which a rename on Windows does not replace.
     if (name === 'checkpoints' && existsSync(join(root, name))) await rmdir(join(root, name))
     await renameFile(join(pending, name), join(root, name))
   }

@@ -17,7 +17,7 @@ export async function resultOf({ round, run, model, checkpoint, specification }:
   const { finalMean, sharedWith = [], notSharedWith = [], missing = [] } = progress?.result ?? {}
   const { secure, gradientAveraging } = runFeatures(specification)
   const mayTravel = !divisionOf(specification) && (!secure || gradientAveraging || finalMean)
-  // // A site that declined the final mean has trained the model all the same.
+  // A site that declined the final mean has trained the model all the same.
   const contributors = notSharedWith.filter(site => !missing.some(({ peer }) => peer === site.peer))
   const sites = [...sharedWith, ...contributors].map(({ peer }) => peer)
   return { round, run, model, sites, parameters: mayTravel ? await hashLong(parameters, clock) : undefined }

@@ -6,7 +6,7 @@ import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readEvents } from '../../run/records/read-events.ts'
 import { beginsWithText } from '../starting/setup/first-state.ts'
 
-// // Decides what `--weights` means for a later round, which must start from a model of its own series of runs.
+// Decides what `--weights` means for a later round, which must start from a model of its own series of runs.
 
 /** Returns the folder of the stored round that a path lies in, if it does. */
 export function keptRoundAt(root: string, path: string): string | undefined {
@@ -36,7 +36,7 @@ export async function copiedRoundAt(root: string, path: string): Promise<string 
 export async function requireFirstWeights(root: string, path: string | undefined): Promise<void> {
   if (path === undefined) return
   const kept = await keptRounds(root)
-  // // Once the first round is deleted its weights cannot be told from others, and the peer warns that it ignores them.
+  // Once the first round is deleted its weights cannot be told from others, and the peer warns that it ignores them.
   if (kept[0]?.round !== 1) return
   for (const { directory } of kept) {
     const { events } = runPaths(directory)

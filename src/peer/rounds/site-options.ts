@@ -66,7 +66,7 @@ export async function readSiteOptions(paths: RunPaths): Promise<SiteOptions | un
 
 /** Writes a directory's `site.json`. @throws MurmurError `STORAGE_FAILED` */
 export function writeSiteOptions(paths: RunPaths, options: SiteOptions): Promise<void> {
-  // // The paths of list files are made absolute, since the next command may run in another working directory.
+  // The paths of list files are made absolute, since the next command may run in another working directory.
   const [allow, deny] = [options.allow, options.deny].map(entries =>
     entries?.map(entry => (entry.startsWith('@') ? `@${resolve(entry.slice(1))}` : entry)),
   )

@@ -127,7 +127,7 @@ export async function requireTerms(root: string, asked: Terms, { isEnrolled, isT
   const { accepted = asked } = await readTerms(root)
   const objections = objectionsTo(accepted, asked, isEnrolled).filter(({ kind }) => isTrained || kind !== 'restart')
   if (objections.length === 0) {
-    // // The larger batch stays stored: the bound refers to what the operator saw, so it cannot be moved week by week.
+    // The larger batch stays stored: the bound refers to what the operator saw, so it cannot be moved week by week.
     const { batch } = isEnrolled ? accepted.specification : asked.specification
     const specification = batch > asked.specification.batch ? { ...asked.specification, batch } : asked.specification
     return await writeTerms(root, { ...asked, specification })

@@ -254,7 +254,7 @@ export class ExternalHost implements PeerTrainer {
     const saveOwnState = async (): Promise<void> => {
       if (loop === 'new') return
       const saving = trainer.onCheckpoint?.(step, { isReplaced: loop === 'replaced' })
-      // // Only a resting loop is awaited. Any other may be busy for long, and a peer that must stop has little time.
+      // Only a resting loop is awaited. Any other may be busy for long, and a peer that must stop has little time.
       if (loop === 'resting') await saving
       else saving?.catch(discard("saving the loop's state"))
     }

@@ -40,8 +40,8 @@ export function externalSpecification(
     checkpoint: { every: PERIOD },
     evaluation: { every: EVALUATION_STEPS.external },
   }
-  // // Keys that choose a variant, such as the algorithm, go first. A key that the chosen variant lacks is then
-  // refused, wherever it stands in the dictionary.
+  // Keys that choose a variant, such as the algorithm, go first. A key that the chosen variant lacks is then refused,
+  // wherever it stands in the dictionary.
   const entries = Object.entries(settings).toSorted(([a], [b]) => rankOf(a) - rankOf(b))
   return parseSpecification(JSON.stringify(defaults), { overrides: entries.map(overrideOf) })
 }

@@ -50,6 +50,7 @@ export class LoopRests {
   }
 
   async #released(signal: AbortSignal): Promise<void> {
+    // This rejects only when the signal fires, which the caller sees for itself.
     await abortable(Promise.all(this.#holds), signal).catch(discard('waiting for a checkpoint'))
   }
 

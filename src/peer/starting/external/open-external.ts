@@ -133,6 +133,7 @@ export async function serveAdapterList(
   const { model, base } = specification
   if (model.kind !== 'adapter' || stage) return
   const describe = async (): Promise<Uint8Array> => {
+    // Without the tokens the list is still usable: a joiner's tokenizer then goes unchecked.
     const tokens = base && (await keptModel(base).then(baseTokens).catch(discard("reading the base's tokens")))
     return encodeTensorList({ ...adapterModelOf(layout, model), ...(tokens && { tokens }) })
   }

@@ -59,7 +59,7 @@ export function encodeTensorList(model: ExternalModel): Uint8Array {
     tokens,
     chatTemplate,
   })
-  // // A list that uses nothing of version 2 is written as earlier releases wrote it, so that the run's id is the same.
+  // A list that uses nothing of version 2 is written as earlier releases wrote it, so that the run's id is the same.
   const isFirstVersion = !(data && hasRoles(data)) && !(fixed || labels || features || tokens)
   if (data) return Buffer.from(JSON.stringify(isFirstVersion ? data : { version: 2, ...data }))
   throw new MurmurError({ code: 'MODEL_INVALID', message: `Cannot average these tensors: ${z.prettifyError(error)}` })

@@ -141,7 +141,7 @@ export class Download {
     const { membership, layout: whole, hosting } = this.#c.member
     const { experts } = hosting
     const alone = experts?.unshared() ?? []
-    // // Shards that this peer does not host, or that it alone hosts, retain their values.
+    // Shards that this peer does not host, or that it alone hosts, retain their values.
     const keepsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length
     if (keepsSome || this.#isUntrained) await trainer.snapshot(0, parameters, signal)
     const restore = await this.#saveExperts(parameters, signal)
@@ -154,7 +154,7 @@ export class Download {
     const unknown = [...alone, ...fetched.missing].filter(name => !this.#init.resumed || this.added.includes(name))
     await experts?.begin(unknown, parameters, signal)
     const kept = [...alone, ...fetched.missing]
-    // // No other peer can contradict the only host of an expert, so the expert's size is checked instead.
+    // No other peer can contradict the only host of an expert, so the expert's size is checked instead.
     for (const { name } of oversizedExperts(whole, parameters)) {
       restore(name)
       kept.push(name)
@@ -190,7 +190,7 @@ export class Download {
   async awaitHosts(signal: AbortSignal): Promise<void> {
     const { member, pace } = this.#c
     const shards = this.#isNew ? member.hosts.filter(name => isExpert(name) || partOf(name) !== undefined) : this.added
-    // // The introducer has all that is needed. Other runs wait all the same, because a short loop could end before the
+    // The introducer has all that is needed. Other runs wait all the same, because a short loop could end before the
     // first heartbeat arrives, and would then wait for nobody.
     if (this.#isNew && shards.length === 0 && pace.mode === 'free' && pace.sites === 'replaceable') return
     const { introducer, specification } = this.#init
@@ -202,6 +202,7 @@ export class Download {
     const unwatch = member.membership.watch(look)
     look()
     const over = AbortSignal.any([signal, heard.signal])
+    // The sleep rejects when all have been heard, which is no error.
     await this.#c.clock.sleep(1000 * (introducer ? timeout : 2 * interval), over).catch(() => signal.throwIfAborted())
     unwatch()
   }

@@ -47,6 +47,7 @@ export class ExpertHosting {
     const { membership, layout } = this.#c
     if (names.length === 0) return
     for (const other of this.#all.filter(expert => !names.includes(expert) && membership.hosts(expert).length > 0)) {
+      // If this expert cannot be fetched, the next one is tried.
       const fetched = await fetchPart(this.#c, expertLayout(layout, other), membership.hosts(other), signal).catch(() =>
         signal.throwIfAborted(),
       )

@@ -49,6 +49,7 @@ export async function fetchCheckedState(
     if (others.length === 0) break
     const copy = scratchOf(components, into.length)
     await copyLong(copy, into)
+    // If no further peer sends its parameters, the choice is among those that have come.
     const other = await check({ ...components, candidates: () => others, mirrors: [] }, copy, signal).catch(() =>
       release(copy),
     )

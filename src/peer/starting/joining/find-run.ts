@@ -78,7 +78,7 @@ class RunSearch {
   async run(bootstrap: readonly string[], onWaiting: () => void): Promise<FoundRun> {
     const { address, run } = this.#invitation
     if (run === undefined) {
-      // // Without a run id, only the invitation's own address is asked: any other peer might be in another run.
+      // Without a run id, only the invitation's own address is asked: any other peer might be in another run.
       return await this.#ask(await this.#dial(address)).catch((error: unknown) => {
         throw hasNoRun(error) ? withHint(error, address) : error
       })

@@ -65,7 +65,7 @@ export async function checkOwnData(
   fields: Fields | undefined,
 ): Promise<void> {
   const { base, data } = run
-  // // In other runs, computing the files' fingerprint checks them. A joiner of a split model computes none.
+  // In other runs, computing the files' fingerprint checks them. A joiner of a split model computes none.
   if (!(base || fields || divisionOf(run)) || !paths || data.kind !== 'text') return
   const places = { paths, validationPaths: validation, directory: process.cwd() }
   requireFields(await findTrainingFiles(places, withReading(data, reading)), fields)

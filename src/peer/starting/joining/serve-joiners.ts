@@ -22,7 +22,7 @@ interface JoinersInit {
 export async function serveJoiners({ transport, specification, tokenizer, own }: JoinersInit): Promise<void> {
   if (tokenizer) await serveFile({ transport, clock: systemClock }, 'tokenizer', tokenizer)
   await serveRun(transport, canonicalSpecification(specification))
-  // // Peers are introduced to the subscribers of the run's topic. Subscribing early spares them the wait until a large
+  // Peers are introduced to the subscribers of the run's topic. Subscribing early spares them the wait until a large
   // model is open.
   await transport.subscribe(statusTopic(runId(specification)), () => 'ignore')
   await new ResourceServer({ transport, clock: systemClock, random: random(transport.id), own }).start()

@@ -81,6 +81,7 @@ class StateSource {
   /** Sends `preparing` until the work is done: a large model takes longer to copy and hash than a joiner waits. */
   async #reassure(channel: Channel, work: Promise<unknown>, signal: AbortSignal): Promise<void> {
     for (;;) {
+      // A timeout only means that the work is not done yet.
       const isDone = await this.#within(ANSWER_TIMEOUT / 4, signal, () => Promise.allSettled([work])).catch(() =>
         signal.throwIfAborted(),
       )

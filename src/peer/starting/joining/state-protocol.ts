@@ -99,8 +99,9 @@ export type Refusal = z.infer<typeof refused>
  *     source             manifest | refused         [float32 values]
  *
  * An `ask` names shards, and the manifest lists those that the source hosts with the same layout. A `want` names one of
- * them. The source keeps the copy that the manifest describes until the stream ends, and a little longer if it breaks. A joiner resumes
- * by naming the manifest's `snapshot` in its next `ask`, and the number of values that it has in its `want`. Earlier releases name no snapshot.
+ * them. The source retains the copy that the manifest describes until the stream ends, and a little longer if it
+ * breaks. A joiner resumes by naming the manifest's `snapshot` in its next `ask`, and the number of values that it has
+ * in its `want`. Earlier releases name no snapshot.
  *
  * A source says `preparing` to a `patient` joiner until its copy is ready. Where the manifest has `compares`, a `want` may list the
  * digests of the blocks that the joiner holds: the source then answers `differs`, and sends those blocks alone.

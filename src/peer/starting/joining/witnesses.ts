@@ -91,7 +91,7 @@ export async function serveWitness(components: ServingComponents): Promise<void>
         Promise.all(
           offsets.map((offset, i) => parameters.snapshot(offset, values.subarray(i * ROW, (i + 1) * ROW), inner)),
         )
-      // // A step may end while the rows are read. They are read again only once, since a GPU ends a step every time.
+      // A step may end while the rows are read. They are read again only once, since a GPU ends a step every time.
       let stamps = await read()
       if (new Set(stamps.map(({ step }) => step)).size > 1) stamps = await read()
       const [{ step }] = stamps as [Stamp]

@@ -51,7 +51,7 @@ export async function openRunModels(
   const shared = new Map<string, ServedFile | 'soon'>(named.map(({ file }) => [file.sha256, 'soon']))
   const { base, stages, stageBlocks } = specification
   const { index }: Partial<BaseFile> = base ?? {}
-  // // Until the founder has cut its file into shards, it cannot tell which hashes are theirs, and answers "soon".
+  // Until the founder has cut its file into shards, it cannot tell which hashes are theirs, and answers "soon".
   let isCutting = index !== undefined && (await allowsCopies(paths, base!.sha256))
   await serveModels({ transport, clock, find: sha256 => shared.get(sha256) ?? (isCutting ? 'soon' : undefined) })
   await keepSources(paths.root, named, cache)

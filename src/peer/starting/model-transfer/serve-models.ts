@@ -71,8 +71,8 @@ class ModelSource {
       })
       if (begin + bytes === model.bytes) break
     }
-    // // Waits until the joiner hangs up, which makes this reject. A stream that is closed here is reset soon, even
-    // with the last piece on its way.
+    // Waits until the joiner hangs up, which makes this reject. A stream that is closed here is reset soon, even with
+    // the last piece on its way.
     await this.#receive(channel, signal, transferTimeout(PIECE)).catch(() => {})
   }
 

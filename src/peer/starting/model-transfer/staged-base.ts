@@ -9,8 +9,8 @@ import type { OnProgress } from '../joining/fetch-progress.ts'
 import type { ServedFile } from './serve-models.ts'
 import { servedFile } from './served-file.ts'
 
-// // Transfers the frozen base of a run with pipeline `stages`, of which each peer needs only its own blocks. The run's
-// id pins an index, and the index every shard, so each travels and is verified like a model file of its own.
+// Transfers the frozen base of a run with pipeline `stages`, of which each peer needs only its own blocks. The run's id
+// pins an index, and the index every shard, so each travels and is verified like a model file of its own.
 
 /** Returns the index and the shards of a whole file, by their hashes. */
 export async function servedShards(path: string, signal: AbortSignal): Promise<Map<string, ServedFile>> {
@@ -54,7 +54,7 @@ export async function obtainStage(
     sha256: shard.sha256,
     bytes: shardBytes(shard),
   })
-  // // Offers every shard on disk, also those of a stage that this peer hosted earlier, which nobody else may have.
+  // Offers every shard on disk, also those of a stage that this peer hosted earlier, which nobody else may have.
   for (const shard of shards)
     if (await cache.shards.has(fileOf(shard))) await offer(fileOf(shard), shardPath(path, shard))
   const take = async (names: readonly string[]): Promise<void> => {

@@ -27,7 +27,7 @@ export async function countParameters(
         }
       : { kind: data.kind, ...imageShape(data) }
   const transformer = transformerOf(model)
-  // // Transformers are counted by formula: creating one would load TensorFlow.js into the main thread at every start.
+  // Transformers are counted by formula: creating one would load TensorFlow.js into the main thread at every start.
   if (transformer && shape.kind === 'text') {
     const matrices = transformer.kind === 'llama' ? 3 : 2
     const rows = blocksOf(transformer).map(

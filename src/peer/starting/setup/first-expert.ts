@@ -38,11 +38,11 @@ export async function restoreExpert(
   for await (const checkpoint of earlierCheckpoints(place, resumed?.step)) {
     const stored = await readExpert(stateFolderOf(checkpoint), tensors).catch(passOver)
     if (!stored) continue
-    // // Another run's optimizer state is reset: it may have another optimizer, and a new round resets the shared
+    // Another run's optimizer state is reset: it may have another optimizer, and a new round resets the shared
     // adapter's too.
     return await expert.write(stored.runId === runId(specification) ? stored : { ...stored, optimizerAge: 0 })
   }
-  // // No expert is expected after a swarm's snapshot, which names no hosts, or from an earlier run, which may have had
+  // No expert is expected after a swarm's snapshot, which names no hosts, or from an earlier run, which may have had
   // none.
   if (resumed?.hosts && resumed.step > 0 && !continues)
     warn(telemetry, 'local-state-missing', "No expert lies beside this site's checkpoints, so it begins a new one")

@@ -13,7 +13,7 @@ import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import type { SwarmMemberInit } from '../../swarm-member.ts'
 import type { FirstWeights } from './first-weights.ts'
 
-// // Gives a peer's trainer its first state: the checkpoint of its last session, or given weights.
+// Gives a peer's trainer its first state: the checkpoint of its last session, or given weights.
 
 /** Continues from the newest checkpoint of the run, if there is one. */
 export async function resume(
@@ -28,7 +28,7 @@ export async function resume(
   for (const { message } of found.problems) {
     warn(telemetry, 'checkpoint-damaged', message)
   }
-  // // The loop's latest state belongs to the damaged checkpoint, so the one beside this checkpoint is loaded.
+  // The loop's latest state belongs to the damaged checkpoint, so the one beside this checkpoint is loaded.
   if (found.problems.length > 0) await trainer.siteState?.load(resolve(stateFolderOf(found.path)))
   await restoreCheckpoint(trainer, found.state)
   const { step, tokens, othersTokens, hosts, progress } = found.state
@@ -67,7 +67,7 @@ export async function fittedState(
   const initial = await trainer.save()
   const { parameters, optimizer } = initial
   const known = new Set(state.tensors.map(({ name }) => name))
-  // // All slices have tensors of the same names, so only the hosted shards tell them apart.
+  // All slices have tensors of the same names, so only the hosted shards tell them apart.
   const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
   if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
   copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })

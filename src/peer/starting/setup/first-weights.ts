@@ -77,8 +77,8 @@ function withScaledB(weights: FirstWeights, factor: number): FirstWeights {
 async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeights> {
   const { settings: values, read } = await describeGguf(path)
   const settings = readFields(createModel.settings, { path, values })
-  // // The context is not compared, since tensors that depend on it have other shapes anyway. Nor are experts, which
-  // all start from the same weights.
+  // The context is not compared, since tensors that depend on it have other shapes anyway. Nor are experts, which all
+  // start from the same weights.
   const matters = (key: string): boolean =>
     !['context', 'declaredContext'].includes(key) && (key in settings || model.kind === 'llama')
   const key = differingSettings(settings, model).find(matters)

@@ -23,7 +23,7 @@ export async function openRule(run: RunSpecification, named: string | undefined)
   const invalid = (problem: string, cause?: unknown): Error => moduleError(path, problem, cause, 'rule')
   const { averager: create } = await importModule({ path, sha256, kind: 'rule' })
   if (typeof create !== 'function') throw invalid('expected it to export a function `averager`')
-  // // A misspelt option would leave its default in force, and two variants of an experiment would tie.
+  // A misspelt option would leave its default in force, and two variants of an experiment would tie.
   const source = await readFile(path, 'utf8')
   const unknown = Object.keys(options).find(name => !source.includes(name))
   if (unknown) throw invalid(`it never names the option ${JSON.stringify(unknown)}`)
@@ -32,7 +32,7 @@ export async function openRule(run: RunSpecification, named: string | undefined)
     error instanceof Error ? error.stack?.match(`sha256=${sha256}:(\\d+)`)?.[1] : undefined
   const failed = (error: unknown): Error =>
     invalid(`${lineOf(error) ? `line ${lineOf(error)}` : 'it'} failed: ${messageOf(error)}`, error)
-  // // A bug in the rule must end the peer: counted as a broken averaging round, it would look like a rule that learns
+  // A bug in the rule must end the peer: counted as a broken averaging round, it would look like a rule that learns
   // little. Errors that partners and links cause have a code.
   const onBrokenRound = (error: unknown): void => {
     if (lineOf(error) && !Object.hasOwn(error as Error, 'code')) throw failed(error)

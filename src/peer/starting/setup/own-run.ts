@@ -79,7 +79,7 @@ export async function openOwnRun(
     place,
     signal,
   )
-  // // The weights are checked before anything is written.
+  // The weights are checked before anything is written.
   const kept = typeof init.weights === 'string' ? keptRoundAt(init.directory, init.weights) : undefined
   const path = kept ? undefined : init.weights
   const from = typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept
@@ -101,7 +101,7 @@ export async function openOwnRun(
   const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
   const last = stored.at(-1)
   const isBehind = text !== undefined && number > (last?.round ?? 1)
-  // // A run that came to nothing, often by a mistake, is not in `history`, and so binds its successor to nothing.
+  // A run that came to nothing, often by a mistake, is not in `history`, and so binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   requireMasksKept(local, earlier)
   const start = {
@@ -125,7 +125,7 @@ export async function openOwnRun(
     foreignWeights,
     announced,
   })
-  // // A first run from given weights gets another id than one with the same settings from random weights.
+  // A first run from given weights gets another id than one with the same settings from random weights.
   const branches = isUnique && weights !== undefined && last === undefined
   const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked
   const { specification, continues, continuedBy, ...placed } =
