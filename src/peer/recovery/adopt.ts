@@ -10,7 +10,10 @@ export interface AdoptComponents extends SwarmMemberComponents, Pick<EndingActio
   progress: RunProgress
 }
 
-/** Makes a model this site's own, under any algorithm: parameters, version and step. Trainer and averager must be idle. */
+/**
+ * Replaces this site's model with another, under any algorithm: sets its parameters, its version (whose steps it holds)
+ * and its step. Call it only while the trainer and the averager are idle.
+ */
 export async function adopt(
   { trainer, member, progress }: Omit<AdoptComponents, 'setAside'>,
   model: Adopted,
@@ -28,13 +31,14 @@ export async function adopt(
   member.moveTo(step)
   if (version) history.adopt(version, done, !parameters)
   else history.done = done
-  // Absent sites will go back too, so this one must not repeat all those steps without them.
+  // After a rollback, absent sites will go back too. Lowering their progress makes this site wait for them, instead of
+  // repeating all those steps without them.
   for (const site of isRollback ? roster.sites : [])
     if (site.done && !roster.isPresent(site)) site.done = Math.min(site.done, done)
   models.beginLineage()
 }
 
-/** Saves this site's model before another replaces it, and says what that costs. */
+/** Saves this site's model before another replaces it, and warns of the steps that are lost. */
 export async function giveUp(
   { setAside, telemetry }: AdoptComponents,
   own: ModelState,

@@ -13,24 +13,30 @@ import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
 import { DILUTING, type Holder, hasRunAhead } from './claim.ts'
 import { objectionTo } from './vet-model.ts'
 
-/** A peer that trains freely is behind by so many exchange periods. */
+/** Where sites train freely, a resumed peer counts as behind once it trails by this many exchange periods. */
 const FREE_LAG_PERIODS = 5
-/** Milliseconds between two questions whether an all-reduce step is over: at first, and at most. */
+/** The milliseconds between two checks of whether the others' all-reduce step is over: at first, and at most. */
 const LOOK_MS = { first: 250, most: 2000 }
 
-/** Downloads after which an all-reduce site goes on without the others' optimizer. */
+/** The number of downloads after which an all-reduce site goes on without the others' optimizer state. */
 const ATTEMPTS = 3
 
 export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'introducer' | 'resumed'> {
-  /** False if this site's own parameters are of no use. */
+  /** Whether this site's own parameters are usable. A joiner's are not, nor those that hold NaN. */
   hasModel: boolean
-  /** Whether its trainer has stopped at NaN or a reload, and recovers with the new model. */
+  /**
+   * Whether the site's trainer has stopped at NaN or after loading other weights, and must recover with the new model.
+   */
   hasDiverged?: boolean
-  /** Whether it has been averaging up to now, and only its steps lag. */
+  /** Whether the site has been averaging all along, and only its step count lags. */
   isSlow?: boolean
 }
 
-/** The one way to the prevailing model: compare versions, fetch what is missing, adopt it. Trainer and averager must be idle. */
+/**
+ * Brings a site that joins, restarts or falls behind to the prevailing model, the one that all sites should train on
+ * (see `prevailing`). It compares versions with the others, fetches what is missing, and adopts it. The trainer and the
+ * averager must be idle.
+ */
 export class CatchUp {
   readonly #c: AdoptComponents
   readonly #init: CatchUpInit
@@ -47,8 +53,9 @@ export class CatchUp {
   }
 
   /**
+   * Catches up, if this site is behind.
    * @returns false if this site goes on from where it is
-   * @throws MurmurError `STATE_UNAVAILABLE` if it is new and nobody sends the parameters; the signal's reason
+   * @throws MurmurError `STATE_UNAVAILABLE` if the site is new and nobody sends the parameters; the signal's reason
    */
   async run(): Promise<boolean> {
     const { progress, member } = this.#c
@@ -70,12 +77,16 @@ export class CatchUp {
       const isUnavailable = isErrorCode(error, 'STATE_UNAVAILABLE')
       const needsOthers = introducer && !resumed && member.hosting.form !== 'cut'
       if (needsOthers || !(isUnavailable || (hasModel && isErrorCode(error, 'TIMED_OUT')))) throw error
-      warn(telemetry, 'catch-up-failed', error) // what this peer has is the best there is
+      // The site goes on with its own model, which is the best that it can get.
+      warn(telemetry, 'catch-up-failed', error)
       return false
     }
   }
 
-  /** Under all-reduce, the others hold still for this site once their step is over. */
+  /**
+   * Returns the sites that hold the prevailing model. Under all-reduce it waits until their step is over, because they
+   * then hold still for this site.
+   */
   async #findLeaders(): Promise<Holder[]> {
     const { progress, member, clock } = this.#c
     const { hasModel, introducer, resumed } = this.#init
@@ -90,17 +101,19 @@ export class CatchUp {
     }
   }
 
+  /** Fetches the leaders' model, replays their updates, or only takes their step. Returns false if none is needed. */
   async #follow(leaders: readonly Holder[]): Promise<boolean> {
     const { transport, member, progress } = this.#c
     const { hasModel, isSlow } = this.#init
     const others = leaders.filter(({ peer }) => peer !== transport.id)
-    // After NaN, its checkpoint is then better than their model, which would replace that.
+    // If the others' model is older than this site's, then after NaN its checkpoint is better than their model.
+    // Adopting theirs would overwrite that checkpoint.
     const wasLeftOut = member.isLeftOut || this.#init.resumed?.progress?.isLeftOut
     if (!hasModel && !wasLeftOut && others.length > 0 && others.every(each => progress.models.isOlder(each)))
       return false
     if (!hasModel || this.#download.added.length > 0) return await this.#fetch(others, [])
     const own = progress.history.version
-    // Early in a run, even a level model may lack much of the work, and would dilute it.
+    // Early in a run, even a model that is level with the others may lack much of their work, and would dilute it.
     const wouldDilute = ({ version }: Holder): boolean =>
       own.done !== undefined && outranks(version, own) && workIn(own) < DILUTING * workIn(version)
     const isOutranked = others.length > 0 && (others.length === leaders.length || others.every(wouldDilute))
@@ -118,7 +131,10 @@ export class CatchUp {
     return true
   }
 
-  /** Where sites train freely: those that are far ahead with this one's shards, if most are. One may claim any number of steps. */
+  /**
+   * Where sites train freely, returns the peers that host this site's shards and are far ahead in steps. Returns none
+   * unless most are ahead, because a single peer can claim any number of steps.
+   */
   #aheadBySteps(): PeerId[] {
     const { member, progress } = this.#c
     const { resumed, specification } = this.#init
@@ -133,12 +149,18 @@ export class CatchUp {
       : []
   }
 
-  /** @param first the peers to ask before the other leaders */
+  /**
+   * Downloads and adopts the leaders' model, and starts over if the download was inconsistent.
+   * @param first the peers to ask before the other leaders
+   */
   async #fetch(leaders: readonly Holder[], first: readonly PeerId[]): Promise<boolean> {
     return (await this.#attempt(leaders, first)) ?? (await this.#follow(await this.#findLeaders()))
   }
 
-  /** Adopts nothing until all has arrived. @returns undefined if parameters, optimizer and version were not of one step */
+  /**
+   * Makes one download, and adopts nothing until all of it has arrived.
+   * @returns whether the model was adopted; undefined if parameters, optimizer and version were not all from one step
+   */
   async #attempt(leaders: readonly Holder[], first: readonly PeerId[]): Promise<boolean | undefined> {
     const { trainer, member, progress } = this.#c
     const { hasModel, resumed } = this.#init
@@ -153,7 +175,8 @@ export class CatchUp {
     const hasOwn = hasModel && resumed !== undefined && this.#download.added.length === 0
     const isRollback = (leaders[0]?.version.rollbacks ?? 0) > progress.history.rollbacks
     const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
-    // Stale experts fit only their own trunk, so their loss says nothing about a newer one. Witnesses decide, as for a joiner.
+    // Stale experts fit only their own trunk, so their loss says nothing about a newer trunk. A site with experts
+    // therefore relies on what the other sites say, as a joiner does.
     const hasExperts = ['experts', 'mixture'].includes(member.hosting.form)
     const isDoubted = hasOwn && !hasExperts && !isRollback && (leaders.length === 1 || this.#goesByLoss(leaders))
     const own = lost > 0 || isDoubted ? await saveModel(trainer) : undefined
@@ -178,12 +201,15 @@ export class CatchUp {
     }
   }
 
-  /** Whether nothing but their step counters speaks for these sites' model. */
+  /** Whether only step counters speak for these sites' model, so that its loss on this site's data has to decide. */
   #goesByLoss(holders: readonly Holder[]): boolean {
     const { pace, models, common } = this.#c.progress
     return pace.mode === 'free' && !common.isReplicated && !holders.some(({ peer }) => models.isApart(peer))
   }
 
+  /**
+   * Checks a downloaded model. If it fails, restores this site's own, refuses the holders' model, and returns false.
+   */
   async #passes(theirs: LongSource, own: ModelState, holders: readonly Holder[]): Promise<boolean> {
     const { trainer, telemetry, member, progress } = this.#c
     const hasOwnData = !this.#goesByLoss(holders)
@@ -207,7 +233,10 @@ export class CatchUp {
     return false
   }
 
-  /** Where these sites have got to by now. Averaging brings the difference, whereas another download would be outdated again. */
+  /**
+   * Asks these holders how far they are by now, and returns the one with the median progress. Averaging will bring in
+   * the steps made since the download, whereas another download would be outdated again.
+   */
   async #latest(holders: readonly Holder[]): Promise<Holder | undefined> {
     const { models } = this.#c.progress
     await abortable(

@@ -3,39 +3,47 @@ import { type ModelVersion, modelVersion, outranks, stepsOf, workIn } from '../.
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import type { PeerId } from '../../network/transport.ts'
 
+/** The largest number of refused models that a claim lists. */
 export const MOST_REFUSED = 16
 
-/** Steps of a site that may not have been counted yet. */
+/** The number of a site's latest steps that other sites may not have counted yet. */
 export const UNCOUNTED = 8
 
-/** Share of another model's work below which a model would dilute it. */
+/** A model with less than this share of another's work would dilute that one if the two were averaged. */
 export const DILUTING = 0.8
 
-/** Steps of each site that a model may lack in any case, where sites train freely. */
+/** Where sites train freely, a model may lack this many steps of each site without counting as diluting. */
 const FREE_STEPS = 64
 
 const lineage = z.string().max(64)
 
-/** What a site says about its model when it meets another. */
+/** What a site says about its model when it meets another. From two claims, both decide whether they may average. */
 export const claimSchema = z.object({
   version: modelVersion,
-  /** Changes when the site restarts or replaces its model. */
+  /** An id of the site's model, which changes when the site restarts or replaces its model. */
   lineage,
   step: z.int().min(0),
-  /** Share of the run by which another model may be ahead or behind, and still be averaged with this one. */
+  /** The share of the run by which another model may be ahead or behind, and still be averaged with this one. */
   tolerance: z.number().min(0).max(1),
-  /** Whether it has been level with the other site up to now. */
+  /** Whether the site has been level with the receiver of this claim up to now (see `areLevel`). */
   wasLevel: z.boolean(),
-  /** Of a site that trains freely on its own data: its model may be far ahead or behind, which only the work in it shows. */
+  /**
+   * Whether a site that trains freely on its own data has restarted. Its model may then be far ahead or behind, which
+   * only the steps in it show.
+   */
   hasRestarted: z.boolean().optional(),
-  /** Models that failed its check. */
+  /** The lineages of the models that failed this site's check. */
   refuses: z.array(lineage).max(MOST_REFUSED),
-  /** Under all-reduce, where models must be equal: of the resumed model and all gradients since, and whether a step is under way. */
+  /** Under all-reduce, where models must be equal: a checksum of the resumed model and all gradients since. */
   checksum: z.int().min(0).optional(),
+  /** Under all-reduce: whether a step is under way. */
   isStepping: z.boolean().optional(),
-  /** The checksum before its last step, if that was part of a round. On a slow link, other members are still in it. */
+  /**
+   * The checksum before the site's last step, if that step included an averaging round. On a slow link, other members
+   * are still in that step.
+   */
   steppedFrom: z.int().min(0).optional(),
-  /** See `CommonMean`. */
+  /** Under secure aggregation: the number of sums that led to the model. See `CommonMean`. */
   generation: z
     .int()
     .min(0)
@@ -45,13 +53,14 @@ export const claimSchema = z.object({
 
 export type Claim = z.output<typeof claimSchema>
 
+/** A site, with its claim about the model that it holds. */
 export interface Holder extends Claim {
   peer: PeerId
-  /** Under `sparse`: equal for sites that stored updates can take to one model, and 0 for this one. */
+  /** Under `sparse`: a number shared by the sites that stored updates can bring to one model. This site's is 0. */
   branch?: number | undefined
 }
 
-/** Whether averaging the two models sets neither back. */
+/** Whether two models are level: about equally far along, so that averaging them sets neither back. */
 export function areLevel(a: Claim, b: Claim): boolean {
   if (a.version.rollbacks !== b.version.rollbacks) return false
   if (a.lineage === b.lineage) return true
@@ -62,9 +71,13 @@ export function areLevel(a: Claim, b: Claim): boolean {
   return areEqual && Math.abs(a.version.done - b.version.done) <= Math.max(a.tolerance, b.tolerance)
 }
 
+/** Whether `a` is still in the all-reduce step that `b` has just completed. */
 const isFinishing = (a: Claim, b: Claim): boolean => a.isStepping === true && a.checksum === b.steppedFrom
 
-/** Whether a group of a secure run has trained `a` without `b`. A round would keep one of their means, and save nothing of the other. */
+/**
+ * Whether, in a secure run, a group of sites has trained `a` without `b`. If both have such sums of their own, an
+ * averaging round would go on from one of the two means, and lose all of the other.
+ */
 function hasOwnSums(a: Claim, b: Claim): boolean {
   const isAhead = (site: string): boolean => stepsOf(a.version, site) - stepsOf(b.version, site) > UNCOUNTED
   return a.generation !== undefined && Object.keys(a.version.sites).filter(isAhead).length >= LEAST_MEMBERS
@@ -73,11 +86,14 @@ function hasOwnSums(a: Claim, b: Claim): boolean {
 const dilutes = ({ version: a }: Claim, { version: b }: Claim): boolean =>
   outranks(b, a) && workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)
 
-/** Whether `a` holds the model with which a majority went on without `b`. Not if its sites only repeat steps that `b` has of them. */
+/**
+ * Whether group `a` holds the model with which a majority went on without group `b`. That is not so if the sites of `a`
+ * only repeat steps of theirs that the model of `b` already holds.
+ */
 export function hasLeftBehind(a: readonly Holder[], b: readonly Holder[]): boolean {
   const [ours, theirs] = [a[0]!.version, b[0]!.version]
   const known = b.filter(({ peer }) => peer in ours.sites)
-  // In a large swarm, a site may meet the majority's model only at neighbours that have given up their own steps for it.
+  // In a large swarm, a site may find the majority's model only at neighbours that gave up their own steps for it.
   const hasGivenWay = ({ peer, version }: Holder): boolean =>
     version.work !== undefined && version.sites[peer]?.gap?.reason === 'absent'
   const stale = a.filter(
@@ -91,7 +107,10 @@ export function hasLeftBehind(a: readonly Holder[], b: readonly Holder[]): boole
   )
 }
 
-/** Whether a site that the majority has left behind has trained further than that. Merged, its work would drown theirs. */
+/**
+ * Whether a site that the majority went on without has trained further than the majority. If the two models were
+ * merged, its work would drown theirs.
+ */
 export const hasRunAhead = (site: PeerId, own: ModelVersion, majority: ModelVersion): boolean =>
   majority.sites[site]?.isLeftBehind === true && (own.done ?? 0) > (majority.done ?? 1)
 
@@ -99,8 +118,10 @@ const overrules = (a: readonly Holder[], b: readonly Holder[]): boolean =>
   hasLeftBehind(a, b) && (a.length > b.length || !hasLeftBehind(b, a))
 
 /**
- * Of the groups that no majority has left behind, the one with the most work. Among about equal ones: the largest, then the furthest.
- * All sites find the same.
+ * Returns the group whose model all sites should train on. Of the groups that no majority has gone on without, that is
+ * the one with the most work. Among about equal ones, the largest wins, and then the one furthest along. All sites come
+ * to the same result.
+ * @param groups sites, grouped by the model that they hold
  */
 export function prevailing(groups: readonly (readonly Holder[])[]): Holder[] {
   const all = groups.map(group => group.toSorted((a, b) => workIn(b.version) - workIn(a.version)))
@@ -109,7 +130,7 @@ export function prevailing(groups: readonly (readonly Holder[])[]): Holder[] {
   const first = (group: Holder[]): string => group.map(({ peer }) => peer).sort()[0]!
   const done = (group: Holder[]): number => group[0]!.version.done ?? 0
   const unbeaten = sorted.filter(group => !sorted.some(other => outranks(other[0]!.version, group[0]!.version)))
-  // Two models that are being trained overtake each other all the time.
+  // Two models in training overtake each other all the time, so a lead counts only beyond the tolerance.
   const lead = (a: Holder[], b: Holder[]): number =>
     Math.abs(done(a) - done(b)) > Math.max(a[0]!.tolerance, b[0]!.tolerance) ? done(a) - done(b) : 0
   // In a large swarm the groups are samples, whose sizes differ from site to site.

@@ -1,14 +1,15 @@
 import type { Site } from '../training/progress/roster.ts'
 import type { AdoptComponents } from './adopt.ts'
 
-/** Reloads so few steps apart are one. */
+/** Reloads at different sites count as the same one if they are at most this many steps apart. */
 const TOGETHER_STEPS = 3
 
 const LOOK_MS = 250
 
 /**
- * After this site's loop has loaded other weights: waits until the others have come as far.
- * @returns whether all of theirs have reloaded too. Otherwise averaging would apply the reload by half
+ * Finds out whether all sites' training loops have loaded other weights at the same point, as when each returns to its
+ * best checkpoint. Call it after this site's loop has reloaded. It waits until the others have come as far.
+ * @returns whether all others have reloaded too. If not, averaging would only half apply the reload.
  */
 export async function isJointReload(
   { progress, member, clock, transport }: AdoptComponents,
@@ -24,7 +25,7 @@ export async function isJointReload(
     member.membership.get(site.peer) !== undefined &&
     Math.abs((site.report?.reloadedAt ?? Infinity) - at) > margin(site)
   const hasPassed = (site: Site): boolean => {
-    // In a short run, pacing lets it get less far than the margin.
+    // In a short run, pacing may stop the other site before it gets past the margin.
     const isHeld = site.report?.wait?.sites.some(({ peer }) => peer === transport.id)
     return site.hasFinished || (site.report?.progress?.[unit] ?? 0) > at + (isHeld ? 0 : margin(site))
   }

@@ -2,7 +2,7 @@ import type { Clock } from '../../core/clock.ts'
 import type { Roster, Site } from '../training/progress/roster.ts'
 import type { ModelVersionTracker } from './model-version-tracker.ts'
 
-/** Milliseconds in which the prevailing model spreads from neighbour to neighbour after a partition. */
+/** The milliseconds that the prevailing model gets to spread from neighbour to neighbour after a partition. */
 const REJOINING_MS = 600_000
 
 interface MajorityComponents {
@@ -12,8 +12,9 @@ interface MajorityComponents {
 }
 
 /**
- * Notes in the model's version which sites a majority has gone on without. Those no longer count towards the next majority, as in
- * dynamic voting, so a run that has shrunk still has one.
+ * Notes in the model's version which sites a majority has gone on without, so that what those train alone cannot
+ * replace the majority's model. As in dynamic voting, such sites do not count towards the next majority, so a run that
+ * has shrunk still has one.
  */
 export class Majority {
   readonly #c: MajorityComponents
@@ -28,12 +29,15 @@ export class Majority {
     this.#heartbeatMs = heartbeatMs
   }
 
-  /** Call it after each heartbeat, while this site holds a model. */
+  /**
+   * Marks the absent sites that a majority has gone on without. Call it after each heartbeat, while this site holds a
+   * model.
+   */
   update(): void {
     const { clock, roster, history } = this.#c
     if (roster.isLarge) this.#readmit()
     const voters = roster.participants().filter(({ peer, gone }) => !gone && !history.isLeftBehind(peer))
-    // One that is still awaited after this site's restart may be bringing a newer model.
+    // A site that is still awaited after this site's restart is not absent: it may be bringing a newer model.
     const absent = voters.filter(site => !roster.isPresent(site) && (site.status || site.isExcused))
     this.#missedAt = new Map(absent.map(site => [site, this.#missedAt.get(site) ?? clock.now()]))
     for (const site of roster.isLarge ? absent : []) this.#lastAbsentAt.set(site, clock.now())
@@ -46,7 +50,10 @@ export class Majority {
     }
   }
 
-  /** A site counts again once it is level with this one. In a large swarm only its neighbours find that out, so the others go by time. */
+  /**
+   * Lets returned sites count again after `REJOINING_MS`. Normally a site counts again once its model is found level
+   * with this one's, but in a large swarm only its neighbours compare with it.
+   */
   #readmit(): void {
     const { clock, roster, history } = this.#c
     const back = roster.sites.filter(

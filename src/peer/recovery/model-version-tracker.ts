@@ -7,16 +7,29 @@ import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import type { Roster, Site } from '../training/progress/roster.ts'
 import type { SitePlan } from '../training/progress/site-plan.ts'
 
-/** A site is missing from the model if it was out for this share of the run and these steps, and came back for little of the rest. */
+/**
+ * A site's data is missing from the model if the site was out for more than `share` of the run and at least `steps`
+ * steps, and if that absence took more than `ofRest` of what was then left of the run.
+ */
 const MISSED = { share: 0.05, steps: 3, ofRest: 0.6 }
 
-/** A loss scaler skips steps that overflow, so under all-reduce a loop may end so much earlier. */
+/**
+ * The steps, and the share of the run, by which a loop may end early under all-reduce without counting as missing. A
+ * loss scaler skips steps that overflow.
+ */
 const SKIPPED = { steps: 16, share: 0.25 }
 
-/** Steps that gossip usually has under way. Losing them is worth neither a copy of the model nor a fresh optimizer. */
+/**
+ * The number of a site's steps that gossip has usually not passed on yet. Losing so few is worth neither a copy of the
+ * model nor a fresh optimizer.
+ */
 const UNDER_WAY = 24
 
-/** @param from @param to shares of the run between which the others trained without it */
+/**
+ * Whether a site was out so long, and so late in the run, that the model lacks its data.
+ * @param from the share of the run at which the others began to train without the site
+ * @param to the share of the run at which that ended
+ */
 export const isForgotten = (from: number, to: number): boolean =>
   to - from > MISSED.share && to - from > MISSED.ofRest * (1 - from)
 
@@ -31,26 +44,40 @@ interface TrackerComponents {
   step(): number
 }
 
-/** Keeps the version of this site's model up to date. */
+/**
+ * Tracks the version of this site's model: how many of each site's steps it holds, and which stretches of the run each
+ * site missed. Sites compare versions before they average, and the result names the sites whose data is missing.
+ */
 export class ModelVersionTracker {
+  /** The number of the organizer's rollback orders that the model has followed. */
   rollbacks: number
-  /** See `ModelVersion`. It stays behind the plan's when the site sleeps or the run is cut short. */
+  /**
+   * The share of the run that the model has been trained for. It stays behind `SitePlan.done` when the machine sleeps
+   * or the run is cut short.
+   */
   done: number
-  /** This site's steps since it started or took a model. */
+  /** The number of this site's steps since it started or adopted a model. */
   newSteps = 0
-  /** `done` when it followed a rollback in this session. */
+  /** The value of `done` just after the site followed a rollback in this session; 1 if it has followed none. */
   rolledBackTo = 1
-  /** Under `pairwise`: this site's steps that no exchange has carried yet. The others count them all the same. */
+  /**
+   * Under `pairwise`: the number of this site's steps that no exchange has passed on yet. Other sites count them as
+   * part of their models all the same.
+   */
   unshared: number | undefined
-  /** Whether it has given those up in this session, so that the others' count of its steps is too high. */
+  /**
+   * Whether the site has given up unshared steps in this session, so that the others' count of its steps is too high.
+   */
   isOvercounted = false
   readonly #c: TrackerComponents
   #sites: ModelVersion['sites']
   /** See `ModelVersion.work`. */
   #work: number
-  /** By site: the steps of this session at which it was present, and how many of their sums lacked its gradient. */
+  /**
+   * For each site: the steps of this session at which it was present, and how many of their sums lacked its gradient.
+   */
   readonly #sums = new Map<PeerId, { steps: number; lacking: number }>()
-  /** The position before which nothing is known. */
+  /** The position in the run before which it is unknown who trained, as after a checkpoint without a version. */
   readonly #knownFrom: number
 
   constructor(components: TrackerComponents, saved: SavedProgress | undefined) {
@@ -67,11 +94,11 @@ export class ModelVersionTracker {
       Object.fromEntries(guessed.map(({ peer, gap }) => [peer, { steps: step(), gap: gap as Gap | undefined }]))
     this.#work = version ? workOf(version) : 0
     this.#knownFrom = version ? 0 : this.#position
-    // This site stopped while it was still waiting for these, so they may be the ones that went on.
+    // This site stopped while it was still waiting for these sites, so they may be the ones that went on without it.
     for (const { peer, isExcused } of sites) if (!isExcused) this.setLeftBehind(peer, false)
   }
 
-  /** A copy. */
+  /** A copy of the model's current version. */
   get version(): ModelVersion {
     const done = this.#c.plan.pace.mode === 'free' ? undefined : this.done
     const work = this.#c.roster.isLarge && { work: this.#work }
@@ -82,7 +109,7 @@ export class ModelVersionTracker {
     return { rollbacks: this.rollbacks, done, position: this.#position, ...work, sites }
   }
 
-  /** Its own steps that any other model lacks, whatever its version says. */
+  /** The number of this site's steps that every other model lacks, whatever its version says; 0 if they are few. */
   get onlyHere(): number {
     const { unshared = 0 } = this
     return unshared > UNDER_WAY ? unshared : 0
@@ -93,7 +120,11 @@ export class ModelVersionTracker {
     return plan.pace.mode === 'free' ? step() : this.done * (plan.steps ?? 1)
   }
 
-  /** Counts a step of this site, which took the model to `done`, and notes who missed it. @param sum of its gradients */
+  /**
+   * Counts a step of this site, and notes which sites missed it.
+   * @param done the share of the run that the model has reached with this step
+   * @param sum whose gradients the step summed, where gradients are summed
+   */
   onStep(done: number, sum?: SumOutcome): void {
     const { self, plan, roster } = this.#c
     const from = Math.max(0, this.#position - Number(plan.pace.mode === 'free'))
@@ -111,30 +142,33 @@ export class ModelVersionTracker {
       const isWatched = site.hasParticipated && watched.has(site)
       if (!isWatched && (roster.isPresent(site) || site.hasFinished)) continue
       const [entry, reason] = [this.#entry(site.peer), this.#whyOut(site)]
-      // The steps of a distant site have come through others, and only its last heartbeat has counted them.
+      // The steps of a site that is no neighbour have arrived through others, and only its last heartbeat counts them.
       if (!isWatched && !entry.gap) this.credit(site.peer, site.status?.step ?? 0)
       if (!reason && sum) this.#noteSum(site.peer, sum)
       if (!reason) continue
       const { gap } = entry
-      // A return for less time than it had been away does not make up for it.
+      // A short return does not make up for a long absence, so the earlier gap goes on.
       const goesOn = gap && from - gap.to <= (gap.to - gap.from) / 4
       entry.gap = goesOn ? { ...gap, to, steps: gap.steps + 1 } : { from, to, steps: 1, reason }
     }
   }
 
-  /** Averaging has brought so many of a site's steps into the model. */
+  /** Records that averaging has brought a site's first `steps` steps into the model. */
   credit(peer: PeerId, steps: number): void {
     const entry = this.#entry(peer)
     entry.steps = Math.min(2 ** 39, Math.max(entry.steps, steps))
   }
 
-  /** A restarted site has heard only part of a large swarm, so it takes the count of a neighbour with the same model. */
+  /**
+   * Takes over the total work from a neighbour with the same model, as far as it is plausible. A restarted site has
+   * heard only some of a large swarm, so its own count is too low.
+   */
   creditWork({ work = 0 }: ModelVersion): void {
     const most = (this.#c.roster.sites.length + 1) * (this.#c.plan.pace.mode === 'free' ? this.#position : this.done)
     this.#work = Math.max(this.#work, Math.min(most, work))
   }
 
-  /** See `Majority`. */
+  /** Whether a majority has gone on without this site. See `Majority`. */
   isLeftBehind(peer: PeerId): boolean {
     return this.#sites[peer]?.isLeftBehind === true
   }
@@ -144,7 +178,11 @@ export class ModelVersionTracker {
     else delete this.#sites[peer]?.isLeftBehind
   }
 
-  /** The site has taken this model, and stands at `done`. @param keepsOwn whether its own work has stayed in it */
+  /**
+   * Takes over the version of a model that the site has adopted.
+   * @param done the share of the run at which the site goes on
+   * @param keepsOwn whether the site's own work has stayed in the model
+   */
   adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
     const own = this.version
     this.newSteps = 0
@@ -154,7 +192,8 @@ export class ModelVersionTracker {
     this.rollbacks = version.rollbacks
     this.done = done
     this.#work = workOf(version)
-    // The holder in a large swarm has other neighbours, so this site goes on counting the steps of its own. The holder knows who was absent.
+    // In a large swarm the model's holder has other neighbours, so this site retains its counts of its own neighbours'
+    // steps. It takes the gaps from the holder, which knows who was absent.
     const counted = Object.entries(version.work !== undefined && !isRollback ? this.#sites : {})
     this.#sites = {
       ...Object.fromEntries(counted.map(([peer, { steps }]) => [peer, { steps }])),
@@ -167,7 +206,7 @@ export class ModelVersionTracker {
     for (const peer of keepsOwn ? Object.keys(own.sites) : []) this.credit(peer, stepsOf(own, peer))
     if (keepsOwn || !this.unshared) return
     const [entry, made] = [this.#entry(this.#c.self), stepsOf(own, this.#c.self)]
-    // A higher count means that the site trained on after this checkpoint, and may have shared them then.
+    // A higher count means that the site trained on after its checkpoint, and may have shared those steps then.
     if (this.onlyHere > 0 && entry.steps <= made) {
       entry.steps = Math.max(0, Math.min(entry.steps, made - this.onlyHere))
       this.isOvercounted = true
@@ -175,7 +214,7 @@ export class ModelVersionTracker {
     this.unshared = 0
   }
 
-  /** Why the model lacks a site's data, if it does. */
+  /** Returns why the model lacks a site's data, or undefined if it does not. */
   lackOf(peer: PeerId): MissingReason | undefined {
     const { steps = 0, lacking = 0 } = this.#sums.get(peer) ?? {}
     const isUnsummed = lacking >= Math.max(MISSED.steps, steps / 2, MISSED.share * this.#position)
@@ -192,10 +231,11 @@ export class ModelVersionTracker {
     )
   }
 
+  /** Returns the reason for a site's latest gap, if the model has forgotten the site's data because of it. */
   #gapOf(peer: PeerId): MissingReason | undefined {
     if (this.#c.roster.isLarge && !Object.hasOwn(this.#sites, peer)) return undefined
     const [{ gap }, end] = [this.#entry(peer), this.#position]
-    // Leads add up from neighbour to neighbour, but explain no absence.
+    // The leads that pacing allows add up from neighbour to neighbour, which explains a lag but not an absence.
     const hops = gap?.reason === 'absent' && this.#c.roster.isLarge ? 1 : this.#c.roster.hops
     if (!gap || gap.steps < hops * MISSED.steps) return undefined
     const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)
@@ -204,6 +244,7 @@ export class ModelVersionTracker {
       : undefined
   }
 
+  /** Returns why a site is not contributing to the current step, or undefined if it is. */
   #whyOut(site: Site): Gap['reason'] | undefined {
     if (site.hasFinished) return site.report?.isOrdered ? undefined : 'stopped-early'
     if (!this.#c.roster.isPresent(site)) return 'absent'
@@ -211,6 +252,9 @@ export class ModelVersionTracker {
     return site.isExcused ? 'slow' : undefined
   }
 
+  /**
+   * Returns a site's entry in the version. A new one displaces the entry with the fewest steps if the table is full.
+   */
   #entry(peer: PeerId): ModelVersion['sites'][string] {
     if (Object.hasOwn(this.#sites, peer)) return this.#sites[peer]!
     const all = Object.entries(this.#sites).sort(([, a], [, b]) => a.steps - b.steps)

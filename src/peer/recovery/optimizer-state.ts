@@ -2,7 +2,8 @@ import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { allFinite } from '../../core/vector.ts'
 
-// Under all-reduce, equal gradients make equal steps only with equal optimizers. A built-in one travels as its age and its vectors.
+// Under all-reduce, equal gradients make equal steps only with equal optimizers, so a site that catches up also fetches
+// the optimizer's state. A built-in optimizer is sent as float32 values: its age in steps, then its vectors.
 
 export async function saveOptimizer(trainer: PeerTrainer): Promise<Uint8Array | undefined> {
   if (trainer.paged) return await trainer.saveOptimizer?.()
@@ -17,6 +18,7 @@ export async function saveOptimizer(trainer: PeerTrainer): Promise<Uint8Array | 
   return rawBytes(all)
 }
 
+/** Loads the bytes that `saveOptimizer` made at another site. Throws if they do not fit the built-in optimizer. */
 export async function loadOptimizer(trainer: PeerTrainer, bytes: Uint8Array): Promise<void> {
   if (trainer.paged) return await trainer.loadOptimizer?.(bytes)
   const [state, all] = [await trainer.save(), new Float32Array(bytes.buffer)]

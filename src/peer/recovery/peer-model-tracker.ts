@@ -23,13 +23,13 @@ import {
 } from './claim.ts'
 import type { ModelVersionTracker } from './model-version-tracker.ts'
 
-/** A site that was level with this one so few milliseconds ago has not outworked several sites since. */
+/** A lone site that was level with this one so few milliseconds ago cannot have done more work than several since. */
 const JUST_NOW_MS = 30_000
 
-/** Of a site's heartbeats while it stays apart: the first ones lead to a survey, and then one in so many. */
+/** While a site stays apart, the `first` checks of it each lead to a survey of all sites, and then one in `every`. */
 const SURVEYS = { first: 4, every: 8 }
 
-/** Exchanges with others by which a site's work has arrived through them. */
+/** The number of exchanges with other partners after which a site's work counts as having arrived through them. */
 const MIXING_EXCHANGES = 16
 
 interface TrackerComponents extends SwarmMemberComponents {
@@ -39,41 +39,52 @@ interface TrackerComponents extends SwarmMemberComponents {
   roster: Roster
   pace: Pace
   common: CommonModel
+  /** Returns the share of the run by which two level models may differ. */
   tolerance(): number
   /** Called when another model prevails. */
   onBehind(): void
 }
 
+/** A site with which this one has compared versions. */
 interface Met extends Holder {
-  /** Whether its version is level with this site's, whatever its branch. */
+  /** Whether the site's version is level with this site's, whatever its branch. */
   isNear: boolean
+  /** The number of times that the site was checked and found apart. */
   checks: number
-  /** Exchanges still needed before its work counts as part of this site's model. One with itself is enough. */
+  /**
+   * The exchanges still needed before the site's work counts as being in this site's model. One exchange with that site
+   * itself is enough.
+   */
   unmixed: number
-  /** Steps since the comparison whose sums lacked its gradient. */
+  /** The number of steps since the comparison whose sums lacked the site's gradient. */
   unsummed?: number
-  /** This site's steps in that model, if they were more than it knew of when the two met. It may outgrow them before they have mixed. */
+  /**
+   * The number of this site's steps in the other's model, if that was more than this site knew of when the two met, as
+   * after a restart. It is stored because this site's own count may pass it before the two have averaged.
+   */
   forgotten?: number
 }
 
 /**
- * Which site holds which model. Two sites compare versions when they meet. If they are level, they average and count each other's steps,
- * until one of them is away. If not, they stay apart until one has taken the other's model.
+ * Tracks which site holds which model. Two sites compare versions when they meet. If they are *level* (about equally
+ * far along), they average and count each other's steps, until one of them is away. If not, they stay *apart* until one
+ * has adopted the other's model.
  */
 export class PeerModelTracker {
-  /** See `Claim`. */
+  /** The id of this site's model, which changes when the site restarts or replaces its model. */
   lineage = ''
   readonly #c: TrackerComponents
   readonly #init: SwarmMemberInit
-  /** Undefined for one that did not answer. */
+  /** The latest comparison with each site; undefined for a site that did not answer. */
   readonly #met = new Map<PeerId, Met | undefined>()
   readonly #asking = new Map<PeerId, Promise<void>>()
   readonly #checking = new Set<PeerId>()
   /** When each site was last level with this one, and `ModelVersionTracker.newSteps` then. */
   readonly #levelAt = new Map<PeerId, { time: number; steps: number }>()
   readonly #signal = new AbortController().signal
+  /** The lineages of the models that this site has refused. */
   #refuses: string[] = []
-  /** When this lineage began. */
+  /** The model's version when this lineage began. */
   #first!: ModelVersion
   #isSurveying = false
   /** Whether most sites refuse this one's updates, so that its model cannot prevail. */
@@ -87,18 +98,22 @@ export class PeerModelTracker {
     components.member.membership.watch(({ change, peer }) => change === 'joined' || this.forget(peer))
   }
 
-  /** Peers that divide one corpus may be thousands, and have no common position. They compare only after a rollback. */
+  /**
+   * Whether the sites of this run compare versions. Peers that divide one corpus and train freely may be thousands, and
+   * have no common position, so they compare only after a rollback.
+   */
   get areCompared(): boolean {
     const { member, pace, common } = this.#c
     const isCorpus = pace.sites === 'replaceable' && pace.mode === 'free' && !common.isReplicated
     return member.averages && (!isCorpus || this.#ordered > 0)
   }
 
-  /** A higher counter is believed only with the signed order. */
+  /** The number of rollbacks known to be ordered. A site's higher count is believed only with the signed order. */
   get #ordered(): number {
     return Math.max(this.#c.history.rollbacks, this.#c.transport.orders?.rollbacks?.() ?? 0)
   }
 
+  /** Returns what this site tells a peer about its model. */
   claimFor(peer: PeerId): Claim {
     const { history, member, tolerance, common } = this.#c
     const { lineage } = this
@@ -121,12 +136,16 @@ export class PeerModelTracker {
     return this.#met.has(peer)
   }
 
+  /**
+   * Whether a peer holds a model that must not be averaged with this one. After a rollback, so does one that did not
+   * answer.
+   */
   isApart(peer: PeerId): boolean {
     const met = this.#met.get(peer)
     return met ? !met.isNear || Boolean(met.branch) : this.#met.has(peer) && this.#c.history.rollbacks > 0
   }
 
-  /** This site has another model now. */
+  /** Gives this site's model a new id, and forgets all comparisons. Call it when the site has adopted another model. */
   beginLineage(): void {
     const { clock, transport, history } = this.#c
     this.lineage = sha256Of(`${this.lineage} ${transport.id} ${clock.date()}`).slice(0, 12)
@@ -141,11 +160,15 @@ export class PeerModelTracker {
     else this.#met.clear()
   }
 
+  /** Remembers that a model has failed this site's check. This site's claims tell the others. */
   refuse({ lineage }: Claim): void {
     if (!this.#refuses.includes(lineage)) this.#refuses = [...this.#refuses, lineage].slice(-MOST_REFUSED)
   }
 
-  /** Sites are credited by the steps that they report, of which this one does not count for those outside its sum. */
+  /**
+   * Notes which sites a step's sum lacked. Sites are credited with the steps that they report, less those that were not
+   * in a sum.
+   */
   onSum(contributors: readonly PeerId[]): void {
     for (const met of this.#met.values())
       if (met && !contributors.includes(met.peer)) met.unsummed = (met.unsummed ?? 0) + 1
@@ -182,7 +205,10 @@ export class PeerModelTracker {
     void this.#check(peer).finally(() => this.#checking.delete(peer))
   }
 
-  /** Swaps claims with these sites, or in a large swarm with the neighbours among them. Never rejects. @param hasModel false if this site's own is of no account */
+  /**
+   * Exchanges claims with these sites, or in a large swarm with the neighbours among them. Never rejects.
+   * @param hasModel false if this site's own model is unusable, and so no candidate
+   */
   async survey(wanted: readonly PeerId[] = this.#c.member.established(), hasModel = true): Promise<void> {
     const { common, transport } = this.#c
     if (!this.areCompared) return
@@ -193,6 +219,7 @@ export class PeerModelTracker {
     if (!common.branches) return
     const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
     const sites = met.map(({ peer }) => peer)
+    // If the branches cannot be determined, each site retains the branch that it had, and a later survey asks again.
     const branches = hasModel ? await common.branches(sites, this.#signal).catch(() => []) : []
     this.#isRefused = Boolean(branches?.length) && !branches!.flat().includes(transport.id)
     for (const each of lineage === this.lineage ? met : []) {
@@ -204,8 +231,9 @@ export class PeerModelTracker {
   }
 
   /**
-   * The sites that hold the prevailing model, by the latest survey.
-   * @param hasModel whether this site is a candidate. If not, it cannot check one site's word, and prefers that of several
+   * Returns the sites that hold the prevailing model, according to the latest survey.
+   * @param hasModel whether this site's own model is a candidate. If not, the site cannot check a single site's claim,
+   * and prefers that of several.
    */
   leaders(hasModel = true): Holder[] {
     const { id } = this.#c.transport
@@ -233,20 +261,29 @@ export class PeerModelTracker {
     }
   }
 
-  /** Whether a site holds less work, and not just because it has yet to count this one's latest steps. */
+  /**
+   * Whether a site's model holds less work than this one's, and not just because it has yet to count this site's latest
+   * steps.
+   */
   isOlder({ peer, version }: Holder): boolean {
     const lacksCheckpoint =
       this.#init.resumed && outranks(this.#first, version) && workIn(version) < DILUTING * workIn(this.#first)
     return lacksCheckpoint || (!this.#levelAt.has(peer) && outranks(this.#c.history.version, version))
   }
 
-  /** Whether this site has trained with others since it was last level with that one, and has lost nothing in a restart. */
+  /**
+   * Whether this site has trained with others since it was last level with that peer. After a restart it cannot tell,
+   * and returns false.
+   */
   hasGoneOnWithout(peer: PeerId): boolean {
     const parted = this.#levelAt.get(peer)?.steps ?? Infinity
     return this.#levelAt.values().some(({ steps }) => steps - parted > UNCOUNTED)
   }
 
-  /** Steps of all sites that are in this site's model and not in that one. */
+  /**
+   * Returns the steps, over all sites, that this site would lose by adopting a model of this version; 0 if they are too
+   * few to be worth saving the old model.
+   */
   stepsLostTo(version: ModelVersion, holders: readonly Holder[]): number {
     const { version: own, newSteps, onlyHere } = this.#c.history
     // Whatever a lone site claims, it lacks the steps that this one has made since they were level.
@@ -268,7 +305,10 @@ export class PeerModelTracker {
     return Math.max(...lost) > UNCOUNTED ? total : 0
   }
 
-  /** A site that most others refuse gives way, also in its own eyes. */
+  /**
+   * Whether to believe a single site, possibly this one, whose model would prevail. A site that most others refuse
+   * gives way, also in its own eyes.
+   */
   #believes(lone: Holder, groups: readonly Holder[][], hasModel: boolean): boolean {
     const { transport, clock, history } = this.#c
     const isRival = (holder: Holder): boolean => holder !== lone && holder.version.rollbacks === lone.version.rollbacks
@@ -302,7 +342,7 @@ export class PeerModelTracker {
       this.#c.onBehind()
   }
 
-  /** Swaps claims with a site, unless the two have met. */
+  /** Exchanges claims with a site, unless the two have already met. */
   async meet(peer: PeerId): Promise<void> {
     if (this.areCompared && !this.#met.has(peer)) await this.#ask(peer)
   }
@@ -318,7 +358,7 @@ export class PeerModelTracker {
     return this.#asking.get(peer)!
   }
 
-  /** A site of an earlier release tells only how far it is, and catches up by itself. */
+  /** Makes up a claim for a site of an earlier release, which tells only how far it is, and catches up by itself. */
   #guess(peer: PeerId, { step = 0, done }: NonNullable<SiteReport['progress']>): Claim {
     const own = this.claimFor(peer)
     const sites = { ...own.version.sites, [peer]: { steps: step } }
@@ -331,6 +371,7 @@ export class PeerModelTracker {
     return { ...own, version, step, lineage: peer.slice(-12), refuses: [], hasRestarted: false, generation: 0 }
   }
 
+  /** Stores a site's claim, and decides whether its model is level with this one's. */
   #judge(peer: PeerId, claim: Claim): void {
     const before = this.#met.get(peer)
     const goesOn = before?.lineage === claim.lineage && before.version.rollbacks === claim.version.rollbacks
@@ -356,7 +397,7 @@ export class PeerModelTracker {
     remember(this.#met, peer, met, this.#init.specification.limits.peers)
   }
 
-  /** A partner's values have entered this site's model. */
+  /** Notes that a partner's values have entered this site's model, and with them the work of other level sites. */
   onReceived(partner: PeerId, staleness: number): void {
     this.#c.history.unshared &&= Math.min(this.#c.history.unshared, Math.max(0, staleness))
     const isRound = this.#c.common.hasRounds
@@ -372,7 +413,10 @@ export class PeerModelTracker {
     return met?.isNear === true && (!this.#c.common.branches || met.branch === 0)
   }
 
-  /** Sites that are there speak for themselves. This one may have forgotten its last steps before a restart. */
+  /**
+   * Adds the step counts of a level site's version to this site's. Other level sites are skipped, since they speak for
+   * themselves. This site's own count may rise too, if it forgot its last steps in a restart.
+   */
   #merge({ peer, version, step, forgotten }: Met): void {
     const { history, transport } = this.#c
     if (!this.#credit(peer, step)) return
@@ -383,6 +427,7 @@ export class PeerModelTracker {
     if (this.#init.resumed && forgotten && !history.isOvercounted) history.credit(id, forgotten + history.newSteps)
   }
 
+  /** Counts a level site's steps up to `step` as being in this model. Returns false if they have not arrived here. */
   #credit(peer: PeerId, step: number): boolean {
     const { history, member, clock } = this.#c
     const met = this.#met.get(peer)

@@ -15,12 +15,15 @@ import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
 import { CatchUp, type CatchUpInit } from './catch-up.ts'
 import { isJointReload } from './joint-reload.ts'
 
-/** A site that meets NaN more often within so many steps fails. */
+/** A site fails if it meets NaN more than `most` times within `steps` steps. */
 const DIVERGENCES = { most: 3, steps: 100 }
 
 const LOOK_MS = 1000
 
-/** For a site that has missed a probe to answer two more. The others' final mean waits longer than this. */
+/**
+ * The milliseconds that a site which has missed a probe gets to answer two more. The others' final mean waits longer
+ * than this.
+ */
 const SILENT_MS = 25_000
 
 interface EarlierModel {
@@ -36,10 +39,11 @@ interface RecoveryComponents extends AdoptComponents {
 }
 
 /**
- * Decides when a site replaces its model: on joining, when another model prevails, after NaN, and on a rollback.
+ * Decides when a site replaces its model: on joining, when another site's model prevails, after NaN, and on a rollback.
  *
- * Training and waiting run inside `during`. When a replacement falls due, their signal fires. The site is then away, so that nobody
- * averages with it, takes the other model, and starts the task again. After `close`, only the ending changes the model.
+ * Training and waiting run inside `during`. When a replacement falls due, their signal fires. The site then counts as
+ * away, so that nobody averages with it, adopts the other model, and starts the task again. After `close`, only the
+ * run's ending changes the model.
  */
 export class Recovery {
   readonly #c: RecoveryComponents
@@ -53,17 +57,20 @@ export class Recovery {
     this.#init = init
   }
 
-  /** This site cannot follow the others by averaging, so its model is to be replaced. */
+  /** Makes a replacement of the model due, because this site cannot follow the others by averaging. */
   onLagging(cause: LagCause): void {
     this.#due.abort(cause)
   }
 
-  /** Joins the swarm, with its model. @throws see `CatchUp.run` */
+  /**
+   * Joins the swarm, catches up with its model, and starts averaging. Call it once, before any other method.
+   * @throws see `CatchUp.run`
+   */
   async join(signal: AbortSignal): Promise<void> {
     const { member, progress } = this.#c
     const { introducer, resumed, alone, specification } = this.#init
     const isNew = introducer !== undefined && !resumed
-    // What it did not host in its last session is not the swarm's, even if peers do not average.
+    // Its values of shards that it did not host in its last session are not the swarm's, even if peers do not average.
     const hostsOthers = member.hosts.some(name => resumed?.hosts?.includes(name) === false)
     const mayLag = isNew || (!alone && (member.averages || hostsOthers))
     const init = { ...this.#init, hasModel: !isNew && !resumed?.progress?.isLeftOut }
@@ -108,7 +115,10 @@ export class Recovery {
     }
   }
 
-  /** After the last step: waits for the others, and then until all that are there hold the prevailing model. */
+  /**
+   * Waits for the other sites, and then until all that are present hold the prevailing model. Call it after the last
+   * step. It ends with `close`.
+   */
   async settle(wait: (interrupted: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
     const { member, progress, clock, transport } = this.#c
     const { models, roster } = progress
@@ -135,10 +145,14 @@ export class Recovery {
     }, signal)
     signal.throwIfAborted()
     this.close()
-    await this.#c.checkpoint.idle() // it reads what the ending changes
+    // A checkpoint under way reads the state that the ending changes.
+    await this.#c.checkpoint.idle()
   }
 
-  /** A busy site can miss a probe while its heartbeats arrive. It would then be neither awaited nor part of the ending. */
+  /**
+   * Waits for finished sites that have missed a probe to answer again. A busy site can miss one while its heartbeats
+   * still arrive, and would then be neither awaited nor included in the ending.
+   */
   async #awaitSilent(signal: AbortSignal): Promise<void> {
     const { member, progress, clock } = this.#c
     const { roster, pacer } = progress
@@ -153,7 +167,7 @@ export class Recovery {
     }
   }
 
-  /** From now on, only the ending changes the model. */
+  /** Ends all replacements, and declines a pending rollback. Afterwards only the run's ending changes the model. */
   close(): void {
     this.#c.member.life.fixModel()
     this.#order?.resolve(false)
@@ -174,7 +188,10 @@ export class Recovery {
     return await promise
   }
 
-  /** Takes the final model of a run in whose ending this site had no part. @throws see `fetchParameters` */
+  /**
+   * Fetches and adopts the final model of a run whose ending this site did not take part in.
+   * @throws see `fetchParameters`
+   */
   async adoptFinal(peer: PeerId, model: string | undefined, signal: AbortSignal): Promise<void> {
     const { trainer, setAside, progress } = this.#c
     const { layout } = trainer
@@ -200,6 +217,7 @@ export class Recovery {
     ).run()
   }
 
+  /** Carries out the replacement that is due: a rollback if one is ordered, or else a catch-up. */
   async #replace(signal: AbortSignal): Promise<void> {
     await this.#c.member.averaging.drain(signal)
     const [order, { reason }] = [this.#order, this.#due.signal]
@@ -227,11 +245,15 @@ export class Recovery {
     return true
   }
 
-  /** @returns whether training can go on from the common model */
+  /**
+   * Handles a trainer that has stopped at NaN, or has asked for the common model.
+   * @returns whether training can go on
+   */
   async #recoverFromDivergence(error: MurmurError, signal: AbortSignal): Promise<boolean> {
     const { trainer, member, progress } = this.#c
     const { step } = member.progress
-    // A loop also asks for the common model when it has loaded other weights, or has mended its setup.
+    // A user's loop also asks for the common model when it has loaded other weights, or has corrected its setup. Only
+    // an error without such a `cause` is a divergence.
     const { cause } = error.details
     if (!cause) this.#divergedAt = [...this.#divergedAt.filter(at => step - at < DIVERGENCES.steps), step]
     await member.averaging.drain(signal)
@@ -250,6 +272,8 @@ export class Recovery {
         if (cause !== 'readmission') member.averaging.refused.forget()
         if (!hasFetched) await trainer.recover?.()
         return hasCommon
+        // If recovery fails, `during` throws the error that stopped the trainer, which is the one that matters to the
+        // user.
       }).then(
         () => true,
         () => false,
@@ -258,7 +282,10 @@ export class Recovery {
     return recovers
   }
 
-  /** Nobody averages with this site or fetches its parameters while `replace` runs. The trainer must be idle. */
+  /**
+   * Runs `replace` while nobody averages with this site or fetches its parameters. The trainer must be idle.
+   * @returns the result of `replace`: whether the site has adopted a model
+   */
   async #away(replace: () => Promise<boolean>): Promise<boolean> {
     const { member, progress, checkpoint } = this.#c
     const { life, averaging } = member
@@ -274,13 +301,16 @@ export class Recovery {
     progress.onRejoined()
     life.enter(life.hasFinished ? 'lingering' : 'training', hasAdopted ? { detail: 'rejoined the other sites' } : {})
     if (!hasAdopted) return false
-    // The checkpoint must wait for the site's own state of that time.
+    // `onRollback` comes first, because the checkpoint must wait until the site's local state has been rolled back too.
     if (history.rollbacks > rollbacks) this.#c.onRollback()
     checkpoint.start()
     return true
   }
 
-  /** A model that holds NaN is not worth keeping. */
+  /**
+   * Calls `use` with a copy of this site's model. It is skipped if no copy can be made: a model with NaN is not worth
+   * saving.
+   */
   async #withOwn(use: (own: Awaited<ReturnType<typeof saveModel>>) => Promise<unknown>): Promise<void> {
     const own = await saveModel(this.#c.trainer).catch(discard('saving the own model'))
     if (own) await use(own).finally(() => release(own.parameters))

@@ -3,25 +3,32 @@ import { type LongSource, pagesOf, readRange } from '../../core/long-vector.ts'
 import { addScaled, sumOfSquares } from '../../core/vector.ts'
 import { lossOf, type ModelState } from '../../run/checkpoint/model-state.ts'
 
-/** Parameters are clearly worse than others with so many times their loss. */
+/** A model is clearly worse than another if its loss is more than this many times as high. */
 const CLEARLY = 1.05
 
-/** Training on from a model keeps this cosine to it, and grows it at most so much. */
+/** A model that was trained on from another has more than this cosine to it, and less than `growth` times its norm. */
 const RELATED = { cosine: 0.2, growth: 10 }
 
 interface VetInit {
   own: ModelState
-  /** Its own model then fits that data best, so a higher loss alone is no evidence. */
+  /**
+   * Whether the site has data of its own. Its own model then fits that data best, so a higher loss alone is no
+   * evidence.
+   */
   hasOwnData: boolean
-  /** Whether an unrelated model that cannot be measured fails. */
+  /** Whether an unrelated model is refused when its loss cannot be measured. */
   needsProof: boolean
-  /** Whether a group has trained on without the holder. Its lead is then only in its own step count, so the loss decides. */
+  /**
+   * Whether a group has trained on without the model's holder. Only the holder's own step count then says that it is
+   * ahead, so the loss decides.
+   */
   isContested?: boolean
 }
 
 /**
- * Checks a model for which only its holder vouches. Leaves any parameters in the trainer.
- * @returns what is wrong with it
+ * Checks a model for which only its holder vouches, before this site adopts it. The check may leave either model in the
+ * trainer, so the caller must then set the one that it wants.
+ * @returns what is wrong with the model; undefined if it passes
  */
 export async function objectionTo(
   trainer: PeerTrainer,
@@ -39,6 +46,7 @@ export async function objectionTo(
   return `the loss on local data is ${after.toFixed(2)} with the swarm's and ${before.toFixed(2)} with its own`
 }
 
+/** Whether `theirs` could have been trained on from `own`, judged by their cosine and their norms. */
 async function areRelated(own: LongSource, theirs: LongSource): Promise<boolean> {
   let [a, b, apart] = [0, 0, 0]
   for await (const [offset, page] of pagesOf(own)) {

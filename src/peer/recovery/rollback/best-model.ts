@@ -5,26 +5,28 @@ import type { RunSpecification } from '../../../run/specification/schema.ts'
 /** Validation losses by peer id. */
 type Losses = Record<string, number>
 
-/** What one site measured for a candidate. */
+/** What one site measured for a candidate, a snapshot of the model that all sites score on their validation data. */
 export interface SiteScore {
   peer: string
   loss: number
   weight: number
-  /** Its loss when it joined. */
+  /** The site's validation loss when it joined. */
   before?: number | undefined
 }
 
+/** The sites' losses that are stored with the best model. */
 export interface Standing {
-  /** As measured for these very parameters. */
+  /** The losses that were measured for these very parameters. */
   losses: Losses
-  /** For sites that did not score them: their loss with an earlier best model. */
+  /** For each site that did not score these parameters: its loss with an earlier best model. */
   presumed: Losses
 }
 
+/** Returns a site's weight in the joint loss: its number of examples where the run weighs by those, or else 1. */
 export const weightOf = ({ sites }: RunSpecification, examples: number | null | undefined): number =>
   (sites?.weights === 'examples' && examples) || 1
 
-/** The weighted mean over the sites. */
+/** Returns the weighted mean of the sites' losses. */
 export function jointLoss(scores: readonly SiteScore[], lossOf = (score: SiteScore): number => score.loss): number {
   const weights = scores.reduce((sum, { weight }) => sum + weight, 0)
   return scores.reduce((sum, score) => sum + score.weight * lossOf(score), 0) / weights
@@ -32,13 +34,16 @@ export function jointLoss(scores: readonly SiteScore[], lossOf = (score: SiteSco
 
 interface BestModelInit {
   self: string
-  /** Whether a site's data is its own, and still belongs to the run. */
+  /** Whether a site has data of its own, and still belongs to the run. */
   isNeeded(peer: string): boolean
 }
 
-/** Decides by the sites' scores whether a candidate is the best model so far. Sites come and go. */
+/**
+ * Decides from the sites' validation losses whether a candidate is the best model so far. Sites come and go, so two
+ * candidates may have been scored by different sites.
+ */
 export class BestModel {
-  /** Set once it is on the disk. */
+  /** The best model so far. Its owner sets this once that model is on the disk. */
   current: (Standing & { step: number }) | undefined
   readonly #init: BestModelInit
 
@@ -46,7 +51,7 @@ export class BestModel {
     this.#init = init
   }
 
-  /** @returns what to keep with the candidate, if it is at least as good */
+  /** Returns the losses to save with the candidate if it is at least as good as the best model, or else undefined. */
   judge(scores: readonly SiteScore[], { isFinal = false } = {}): Standing | undefined {
     const losses = Object.fromEntries(scores.map(({ peer, loss }) => [peer, loss]))
     if (scores.length === 0) return undefined
@@ -54,9 +59,9 @@ export class BestModel {
     const absent = Object.entries({ ...this.current.presumed, ...this.current.losses }).filter(
       ([peer]) => !(peer in losses),
     )
-    // A few sites by themselves improve on their own data, at the others' cost.
+    // A majority must have scored it, because a few sites by themselves improve on their own data at the others' cost.
     const isMajority = scores.length > absent.filter(([peer]) => this.#init.isNeeded(peer)).length
-    // The others' scores are claims, so they cannot make this site keep a model that it finds useless.
+    // The others' scores cannot be verified, so they must not make this site save a model that it finds useless.
     const own = scores.find(({ peer }) => peer === this.#init.self)
     const isUseless =
       !isFinal && own !== undefined && own.loss > Math.max(own.before ?? Infinity, this.#currentLoss(own))
@@ -64,19 +69,22 @@ export class BestModel {
     return { losses, presumed: Object.fromEntries(absent.slice(-MOST_AUTHORS)) }
   }
 
-  /** The kept model's step, if it is clearly better than one with these scores. */
+  /** Returns the best model's step, if that model is clearly better than one with these scores. */
   stepIfBetter(scores: readonly SiteScore[]): number | undefined {
     const kept = jointLoss(scores, score => this.#currentLoss(score))
     const start = jointLoss(scores, score => score.before ?? this.#currentLoss(score))
     return isClearlyHigher(jointLoss(scores), kept, start) ? this.current?.step : undefined
   }
 
-  /** The model that a newcomer found lacked its data, as the kept one does. */
+  /**
+   * Returns a site's loss with the best model. For a newcomer that never scored it, the loss on joining stands in: that
+   * model lacked its data, as the best one does.
+   */
   #currentLoss({ peer, loss, before = loss }: SiteScore): number {
     return this.current?.losses[peer] ?? this.current?.presumed[peer] ?? (this.#init.isNeeded(peer) ? before : loss)
   }
 
-  /** Of the joint loss over the kept model's, as a share of that. */
+  /** Returns by how much the joint loss of these scores exceeds the best model's, as a share of the latter. */
   #excess(scores: readonly SiteScore[]): number {
     const current = scores.reduce((sum, score) => sum + score.weight * this.#currentLoss(score), 0)
     return (scores.reduce((sum, { weight, loss }) => sum + weight * loss, 0) - current) / Math.abs(current)

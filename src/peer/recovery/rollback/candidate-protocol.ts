@@ -12,13 +12,15 @@ import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import type { Channel } from '../../../network/transport.ts'
 import { measured, modelHash } from '../../../run/records/report-schema.ts'
 
-// One stream from the proposer to each site: an offer, the values that the site lacks, its score, and all sites' scores.
+// The protocol by which all sites score the same snapshot of the model, a candidate for the best one. The proposer
+// opens one stream to each site, which carries in turn: an offer, the values that the site lacks, the site's score, and
+// all sites' scores.
 
 export const offerSchema = z.object({
   run: z.string().max(128),
   model: modelHash,
   rollbacks: z.int().min(0),
-  /** What names it under `sparse`, and in a secure run. */
+  /** `logs` identifies the model under `sparse`, and `generation` in a secure run. */
   logs: logCounts.optional(),
   generation: z.int().min(0).optional(),
 })
@@ -42,7 +44,7 @@ const siteScore = z.object({
 export const answerSchema = z.object({ score: siteScore.optional(), pauseMs })
 
 export const resultSchema = z.object({
-  /** Absent if the candidate does not count. */
+  /** All sites' scores. Absent if too few sites answered for the candidate to count. */
   scores: z
     .array(siteScore.extend({ peer: z.string().max(128) }))
     .max(MOST_AUTHORS)
@@ -53,7 +55,10 @@ export const resultSchema = z.object({
 export type Answer = z.output<typeof answerSchema>
 export type Result = z.output<typeof resultSchema>
 
-/** With `some`, a digest of each block follows. The answer has a byte for each block, which says whether it is sent. */
+/**
+ * How much of the candidate a site has already. With `some`, a digest of each block follows. The proposer answers with
+ * one byte for each block, which says whether it sends that block.
+ */
 const holdsSchema = z.object({ holds: z.enum(['all', 'some', 'nothing']) })
 
 export const CANDIDATE_PROTOCOL = declareProtocol({
@@ -73,7 +78,10 @@ interface Link {
   layout: ParameterLayout
 }
 
-/** None spans two tensors, since those that differ between sites are small: statistics, and the gains of norms. */
+/**
+ * Cuts the parameters into the blocks that are compared and sent. No block spans two tensors, since the tensors that
+ * differ between sites are small: statistics, and the gains of norms.
+ */
 const blocksOf = ({ tensors, length }: ParameterLayout): { offset: number; length: number }[] =>
   tensors.flatMap(({ offset: start }, i) => {
     const end = tensors[i + 1]?.offset ?? length
@@ -83,6 +91,7 @@ const blocksOf = ({ tensors, length }: ParameterLayout): { offset: number; lengt
     })
   })
 
+/** Returns a short digest of each block of the values, one after the other. */
 export async function digestsOf({ layout, clock }: Omit<Link, 'channel'>, values: LongSource): Promise<Uint8Array> {
   let digests = ''
   for (const block of blocksOf(layout)) {
@@ -92,7 +101,11 @@ export async function digestsOf({ layout, clock }: Omit<Link, 'channel'>, values
   return new TextEncoder().encode(digests)
 }
 
-/** @param source `affords` is asked with the bytes that the site lacks @throws MurmurError `STATE_UNAVAILABLE` if they are too many */
+/**
+ * Sends a site the blocks of the candidate that it lacks.
+ * @param source the candidate. Its `affords` is asked whether the bytes that the site lacks may be sent.
+ * @throws MurmurError `STATE_UNAVAILABLE` if they are too many
+ */
 export async function sendCandidate(
   { channel, clock, layout }: Link,
   source: { values: LongSource; digests(): Promise<Uint8Array>; affords(bytes: number): boolean },
@@ -115,7 +128,10 @@ export async function sendCandidate(
     for await (const [, page] of pagesOf(source.values, block)) await sendValues(channel, float32, page, clock, signal)
 }
 
-/** Completes `values`. @throws MurmurError `MESSAGE_INVALID` unless they then have the hash `model` */
+/**
+ * Receives the blocks of the candidate that this site lacks, and writes them into `values`.
+ * @throws MurmurError `MESSAGE_INVALID` unless the values then have the hash `model`
+ */
 export async function receiveCandidate(
   link: Link,
   { values, model, holds }: { values: LongVector; model: string } & z.output<typeof holdsSchema>,

@@ -12,17 +12,21 @@ import { jointLoss, type SiteScore } from './best-model.ts'
 import { confirmsSpike, LossSpike } from './loss-spike.ts'
 import { Overfitting } from './overfitting.ts'
 
+/** The largest number of incidents of one kind, and of peers, that are remembered. */
 const MOST = { ofKind: 12, peers: MOST_SITES }
 
-/** Milliseconds between two looks at the other sites' concerns, which they could change at any rate, and between two partitions. */
+/**
+ * The least milliseconds between two checks of the other sites' concerns, which they could change at any rate, and
+ * between two recorded partitions.
+ */
 const MS = { look: 2000, partitions: 15_000 }
 
-/** In more steps without a site, the model fits the others' data alone. */
+/** After more than this many steps without a site, the model fits only the others' data. */
 const APART_STEPS = 40
 
 type Standing = ConcernsEvent['concerns'][number]
 
-/** Only a run that is under way can go back, so its result does not repeat this. */
+/** Adds advice on `murmur rollback` to a loss spike. Only a run under way can go back, so its result omits this. */
 const withAdvice = ({ reason, message }: Standing): Standing => ({
   reason,
   message: reason === 'loss-spike' ? `${message}. Then \`murmur rollback\` returns all sites to a kept model` : message,
@@ -34,16 +38,19 @@ interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'tel
   scores: SiteScores
 }
 
-/** Notices what disturbs a run, and records it for the alerts, the charts and the report. */
+/**
+ * Notices what disturbs a run (restarts, partitions, loss spikes, overfitting and rollbacks), and records it for the
+ * alerts, the charts and the report.
+ */
 export class Incidents implements SiteService {
   readonly #c: IncidentsComponents
   #spike = new LossSpike()
   /** The last step without a spike. */
   #calmAt = 0
   #isSpikeTold = false
-  /** Follows this site's own validations. */
+  /** Watches this site's own validation losses for overfitting. */
   #own = new Overfitting()
-  /** Follows the joint loss of the candidates, for as long as the same sites score them. */
+  /** Watches the joint loss of the candidates for the best model, for as long as the same sites score them. */
   #joint: { peers: string; overfitting: Overfitting } | undefined
   #hasWarnedOfOverfitting = false
   #hasStepped = false
@@ -73,6 +80,10 @@ export class Incidents implements SiteService {
     return this.#spike.holds
   }
 
+  /**
+   * Records an incident.
+   * @param agoMs how long ago it began, if it is noticed only afterwards
+   */
   note(kind: Incident['kind'], step: number = this.#c.member.progress.step, agoMs?: number): void {
     const { scores, telemetry } = this.#c
     const { incidents = [] } = scores
@@ -81,12 +92,13 @@ export class Incidents implements SiteService {
     telemetry.record({ type: 'incident', kind, step, agoMs })
   }
 
-  /** A lost peer that returns without a restart was cut off, or asleep. */
+  /** Records a partition when a lost peer returns without having restarted: it was cut off, or asleep. */
   onStatus(peer: PeerId, { startedAt, step: theirStep }: Status): void {
     const { clock, member } = this.#c
     const [before, at] = [this.#heard.get(peer), clock.now()]
     remember(this.#heard, peer, { startedAt, at, theirStep, step: member.progress.step }, MOST.peers)
-    // A site's loss on its own classes rises when others' data comes in, whichever side has trained on.
+    // After a long separation, whichever side trained on, a site's loss on its own classes rises when the others' data
+    // comes in. That is no spike, so the detector starts afresh.
     if (
       (!before || before.isLost || before.startedAt !== startedAt) &&
       Math.max(member.progress.step - (before?.step ?? 0), before ? theirStep - before.theirStep : 0) > APART_STEPS &&
@@ -119,13 +131,13 @@ export class Incidents implements SiteService {
   onValidation(evaluation: Evaluation | undefined): void {
     if (!evaluation) return
     this.#own.onValidation(evaluation.loss, this.#c.scores.before?.loss)
-    // A finished run that is started again makes no step, and keeps its earlier finding.
+    // A finished run that is started again makes no step, and retains its earlier finding.
     if (this.#hasStepped) this.#judgeOverfitting()
   }
 
-  /** The sites have scored a candidate for the best model. */
+  /** Called when the sites have scored a candidate for the best model. */
   onScored(scores: readonly SiteScore[]): void {
-    // A site that validates alone has its own validations, which are never skipped.
+    // If only this site scored it, its regular validations are the better evidence, since they are never skipped.
     if (scores.every(({ peer }) => peer === this.#c.transport.id)) {
       this.#joint = undefined
       return
@@ -142,7 +154,10 @@ export class Incidents implements SiteService {
     this.#judgeOverfitting()
   }
 
-  /** A site's own validation decides only where there is no joint loss, since the common model may gain at one site's cost. */
+  /**
+   * Updates the finding that the model overfits. The site's own validation decides only where there is no joint loss,
+   * since the common model may gain at one site's cost.
+   */
   #judgeOverfitting(): void {
     const { concerns, scores, member } = this.#c
     const holds = (this.#joint?.overfitting ?? this.#own).holds && !member.isLeftOut
@@ -153,7 +168,7 @@ export class Incidents implements SiteService {
     this.#look()
   }
 
-  /** An earlier model has its own usual loss. */
+  /** Records a rollback, and resets the detectors, because the earlier model has another usual loss. */
   onRollback(): void {
     this.#spike = new LossSpike()
     this.#own = new Overfitting()
@@ -162,6 +177,7 @@ export class Incidents implements SiteService {
     this.note('rollback')
   }
 
+  /** Records the sites' concerns if they have changed, and warns of a new loss spike and once of overfitting. */
   #look(): void {
     const { concerns, clock, telemetry } = this.#c
     const [before, now] = [this.#concerns, concerns.standing.map(withAdvice)]

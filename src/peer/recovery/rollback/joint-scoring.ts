@@ -29,27 +29,27 @@ import {
 import { ScorePoll } from './score-poll.ts'
 import { ScoringBudget } from './scoring-budget.ts'
 
-/** Milliseconds for an offer, and between two looks at whether a site is still there. */
+/** The milliseconds between two checks of whether a site is still there. */
 const MS = { look: 2000 }
 
-/** While no values travel, the others get these milliseconds to score, and so many times what the proposer took. */
+/** While no values are being sent, the others get `ms` to score, plus `times` as long as the proposer took. */
 const PATIENCE = { ms: 120_000, times: 10 }
 
-/** Validations that a site lets pass for each site with a lower id, before it proposes in their place. */
+/** The number of validations that a site lets pass for each site with a lower id, before it proposes in their place. */
 const TURNS = 2
 
 const OVER = new MurmurError({ code: 'CANCELLED', message: 'Training is over' })
 
-/** Frozen parameters, and where this site stood at that time. */
+/** A snapshot of the parameters that may become the best model, and this site's step and version at that time. */
 export interface Candidate {
   parameters: LongSource
-  /** Their hash. */
+  /** The hash of the parameters. */
   model: string
   step: number
   version: ModelVersion
-  /** What this site measured for them, if it has validation data. */
+  /** What this site measured for the parameters, if it has validation data. */
   evaluation?: Evaluation | undefined
-  /** Whether they are the model that the run has ended with. @default false */
+  /** Whether this is the model that the run has ended with. @default false */
   isFinal?: boolean
 }
 
@@ -59,11 +59,15 @@ interface ScoringComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   scores: SiteScores
-  /** The parameters are valid until it resolves. */
+  /** Called with each candidate that counts. The candidate's parameters stay valid until the promise resolves. */
   onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void>
 }
 
-/** Has all sites score the same frozen parameters, one candidate at a time. Training does not wait for another site. */
+/**
+ * Has all sites score the same snapshot of the parameters on their own validation data, to find the run's best model.
+ * One site proposes a candidate and the others answer, one candidate at a time. Training never waits for another site's
+ * score.
+ */
 export class JointScoring {
   /** Whether a candidate was too large to send. */
   wasTooCostly = false
@@ -73,11 +77,13 @@ export class JointScoring {
   readonly #trained = new AbortController()
   readonly #stopped = new AbortController()
   #current: Promise<void> | undefined
-  /** Of the built-in trainer. Memory that two threads share is collected late, so it is used again. */
+  /**
+   * The built-in trainer's buffer for candidates. It is reused, because memory that two threads share is freed late.
+   */
   #vector: Float32Array | undefined
-  /** Validations since another site's offer. */
+  /** The number of validations since another site's last offer. */
   #passed = 0
-  /** Sites that did not score this one's last candidate. */
+  /** The sites that did not score this site's last candidate. */
   #missed: readonly PeerId[] = []
 
   constructor(components: ScoringComponents, run: RunSpecification) {
@@ -90,6 +96,7 @@ export class JointScoring {
     )
   }
 
+  /** Begins to answer other sites' offers. */
   async start(): Promise<void> {
     await this.#c.transport.handle(CANDIDATE_PROTOCOL.id, async (channel, signal) => {
       const { clock, progress } = this.#c
@@ -110,7 +117,10 @@ export class JointScoring {
     })
   }
 
-  /** The ending needs the trainer. A candidate that this site has scored may still be decided. */
+  /**
+   * Stops scoring after the last step, because the ending needs the trainer. A candidate that this site has already
+   * scored may still be decided.
+   */
   onFinished(): void {
     this.#trained.abort(OVER)
   }
@@ -122,8 +132,8 @@ export class JointScoring {
   }
 
   /**
-   * Proposes a candidate, if it is this site's turn and all can afford it.
-   * @returns its evaluation, if that is also the validation which is due
+   * Proposes a candidate, if it is this site's turn and all sites can afford it. Call it when a validation is due.
+   * @returns the candidate's evaluation, if that also serves as the validation which is due
    */
   propose(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
     const { trainer, transport, progress, telemetry, clock } = this.#c
@@ -150,14 +160,17 @@ export class JointScoring {
     return validation
   }
 
-  /** @returns false if this site has replaced its model meanwhile */
+  /** Makes all sites hold a recent model. Returns false if this site has replaced its model meanwhile. */
   async #prepare(): Promise<boolean> {
     const bytes = await this.#c.candidates.prepareCandidate(this.#trained.signal)
     if (bytes) this.#budget.spendBytes(bytes)
     return bytes !== undefined
   }
 
-  /** A secure run scores only its common mean. Elsewhere a member chooses the parameters, and can probe the validation data with them. */
+  /**
+   * Whether this site tells others its scores. A secure run scores only its common mean. Elsewhere a member chooses the
+   * parameters, and could probe the validation data with them, so a stricter rule applies.
+   */
   get sharesScore(): boolean {
     return this.#c.progress.disclosure.allows(this.#c.progress.common.isMasked ? 'validation' : 'candidates')
   }
@@ -166,13 +179,16 @@ export class JointScoring {
     return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut
   }
 
-  /** The sites that train this model now. In a large swarm, only neighbours score a site's candidate. */
+  /**
+   * Returns the other sites that are training this model. In a large swarm, only neighbours score a site's candidate.
+   */
   #others(among = this.#c.progress.roster.watched()): PeerId[] {
     const { roster } = this.#c.progress
     const sites = this.#c.member.averages ? among : []
     return sites.flatMap(site => (roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? site.peer : []))
   }
 
+  /** Runs a task with a buffer for a candidate. No other candidate is accepted until the task ends. */
   #withVector(task: (values: LongVector) => Promise<void>): Promise<void> {
     const { trainer } = this.#c
     if (!trainer.scratch) this.#vector ??= sharedFloats(trainer.layout.length)
@@ -181,11 +197,15 @@ export class JointScoring {
       release(values)
       this.#current = undefined
     })
+    // The caller gets the error through `running`. `#current` only tells when the task is over.
     this.#current = running.catch(() => {})
     return running
   }
 
-  /** @param known given if the parameters are frozen and scored already */
+  /**
+   * Offers a candidate to the other sites, collects their scores, and tells them the result.
+   * @param known this site's evaluation, if the parameters have been copied and scored already
+   */
   async #lead(
     parameters: LongVector,
     others: readonly PeerId[],
@@ -206,7 +226,8 @@ export class JointScoring {
     const own = this.#ownScore(evaluation)
     const answers = await poll.answers(Math.ceil(PATIENCE.ms + PATIENCE.times * (clock.now() - began)))
     const missed = others.filter(peer => !answers.has(peer))
-    // All sites should keep the same model, but one that never answers must not prevent that for the rest.
+    // All sites should save the same best model, so a candidate that a site missed does not count. But a site that
+    // never answers must not block the rest, so a second miss in a row is tolerated.
     const counts = missed.every(peer => this.#missed.includes(peer)) && 2 * missed.length <= others.length
     this.#missed = missed
     const theirs = [...answers].flatMap(([peer, { score }]) => (score ? { ...score, peer } : []))
@@ -231,13 +252,15 @@ export class JointScoring {
     return new ScorePoll({ ...this.#c, layout: this.#c.trainer.layout, affords, whilePresent }, others, offer, values)
   }
 
+  /** Fetches and scores another site's candidate, and learns all sites' scores. */
   async #answer(channel: Channel, offer: Offer, values: LongVector, signal: AbortSignal): Promise<void> {
     const { member, progress, clock, trainer, transport } = this.#c
     const [{ step }, { version }, { model }] = [member.progress, progress.history, offer]
     this.#passed = 0
     const origin = await this.#c.candidates.copyCandidate(values, offer, signal)
     const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'
-    // The loss of parameters that one member has chosen could tell it about this site's data.
+    // A secure run scores only the common mean: the loss of parameters that one member has chosen could tell that
+    // member about this site's data.
     if (progress.common.isMasked && holds !== 'all') return
     const moving = progressClock(clock, () => channel.bytesReceived)
     await this.#budget.spendTime(() =>
@@ -263,7 +286,7 @@ export class JointScoring {
     )
   }
 
-  /** None without validation data. */
+  /** Returns this site's score as a list of one, or an empty list if it has no finite validation loss. */
   #ownScore(evaluation: Evaluation | undefined): SiteScore[] {
     const { transport, progress, scores } = this.#c
     if (!evaluation || !Number.isFinite(evaluation.loss)) return []
@@ -271,7 +294,10 @@ export class JointScoring {
     return [{ peer: transport.id, loss: evaluation.loss, weight, before: scores.before?.loss }]
   }
 
-  /** A large model may take hours to reach all sites, so a stream ends sooner only if its site is gone. */
+  /**
+   * Runs a task with a signal that fires when the peer is gone. The deadline is very long otherwise, because a large
+   * model may take hours to reach all sites.
+   */
   #whilePresent(peer: PeerId, task: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { clock, member } = this.#c
     const sleep = async (ms: number, over?: AbortSignal): Promise<void> => {

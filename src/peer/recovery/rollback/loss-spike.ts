@@ -1,16 +1,23 @@
 import { median } from '../../../core/median.ts'
 
-/** Steps: of the median that ignores single bad batches, before the usual loss is known, over which that is averaged, and over which the limit may rise. */
+/**
+ * Numbers of steps. `recent`: in the median that ignores single bad batches. `least`: before the usual loss is known.
+ * `usual`: over which the usual loss is averaged. `limit`: over which the limit may rise.
+ */
 const STEPS = { recent: 9, least: 40, usual: 50, limit: 500 }
 
-/** A spike exceeds the usual loss by all of these: standard deviations, a share of itself, and a share of its fall so far. */
+/**
+ * A spike exceeds the usual loss by all of these: so many standard deviations, a share of the usual loss, and a share
+ * of how far the loss has fallen so far.
+ */
 const RISE = { deviations: 4, ofUsual: 0.5, ofFall: 0.5 }
 
-/** A loss has fallen, and a spike is over, at this share below the first loss or the limit. */
+/** A loss has fallen once it is this share below the first loss, and a spike is over this share below the limit. */
 const MARGIN = 0.2
 
 /** Tells from a site's training losses whether the model has suddenly lost much of what it had learned. */
 export class LossSpike {
+  /** Whether the loss is in a spike. */
   holds = false
   readonly #recent: number[] = []
   #highest = -Infinity
@@ -19,7 +26,10 @@ export class LossSpike {
   #variance = 0
   #limit = Infinity
 
-  /** @param start the loss of the run's starting model, which a restarted site has not seen in this session */
+  /**
+   * Takes the training loss of one step.
+   * @param start the loss of the run's starting model, which a restarted site has not seen in this session
+   */
   add(loss: number, start = -Infinity): void {
     if (!Number.isFinite(loss) || this.#recent.push(loss) <= STEPS.recent) return
     // Only losses that have left the median count as usual, or a spike would hide itself.
@@ -30,6 +40,7 @@ export class LossSpike {
     if (held && !this.holds) this.#recent.length = 0
   }
 
+  /** Updates the usual loss, its variance, and the limit above which a loss is a spike. */
   #learn(loss: number, start: number): void {
     // The steep fall of the first steps is no noise, so it is soon forgotten.
     const share = 1 / Math.min(STEPS.usual, 1 + this.#count++ / 8)
@@ -49,7 +60,10 @@ export class LossSpike {
   }
 }
 
-/** Whether the validation loss had fallen, and has been measured well on its way back since this step. */
+/**
+ * Whether the validation loss confirms a spike: it had fallen, and a validation after step `since` shows that much of
+ * that fall is undone.
+ */
 export function confirmsSpike(curve: readonly (readonly [step: number, loss: number])[], since: number): boolean {
   if (curve.length === 0) return false
   const [[, first], [step, latest]] = [curve[0]!, curve.at(-1)!]

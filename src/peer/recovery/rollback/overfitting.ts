@@ -1,7 +1,9 @@
 import { median } from '../../../core/median.ts'
 import { isClearlyHigher } from '../../../run/records/best-scores.ts'
 
-/** Validations: in a row that must be high, before the noise can be told, and that are remembered. */
+/**
+ * Numbers of validations: `high` in a row must be high, `least` are needed to tell the noise, `most` are remembered.
+ */
 const POINTS = { high: 3, least: 6, most: 64 }
 
 /** Chance has more tries in a long run, so at least this share of the remembered validations must be high. */
@@ -20,6 +22,7 @@ const hasFallen = (from: number, to: number): boolean => from - to > FALL * Math
 
 /** Tells whether a validation loss has fallen and then risen for good, while the training loss went on falling. */
 export class Overfitting {
+  /** Whether the model overfits, as of the latest validation. */
   holds = false
   readonly #points: { loss: number; training: number }[] = []
   #start: number | undefined
@@ -31,7 +34,10 @@ export class Overfitting {
     if (Number.isFinite(loss)) this.#steps = { sum: this.#steps.sum + loss, count: this.#steps.count + 1 }
   }
 
-  /** @param start the loss of the run's starting model. @default the first one that is given */
+  /**
+   * Takes a validation loss, and compares it with the mean training loss since the last one.
+   * @param start the loss of the run's starting model. @default the first one that is given
+   */
   onValidation(loss: number, start: number = loss): void {
     const [points, { sum, count }] = [this.#points, this.#steps]
     this.#start ??= start
@@ -53,7 +59,7 @@ export class Overfitting {
       (this.holds || now - lowest.loss > DEVIATIONS * this.#noise())
   }
 
-  /** Second differences leave out a steady trend. */
+  /** Estimates the standard deviation of the validation losses from second differences, which ignore a steady trend. */
   #noise(): number {
     const losses = this.#points.map(({ loss }) => loss)
     return TO_DEVIATION * median(losses.slice(2).map((loss, i) => Math.abs(loss - 2 * losses[i + 1]! + losses[i]!)))

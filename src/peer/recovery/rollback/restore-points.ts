@@ -30,17 +30,20 @@ interface RestorePointsComponents extends SwarmMemberComponents {
   scorecard: Scorecard
 }
 
-/** Saves the best common model beside the last, and goes back to an earlier one when the organizer orders that. */
+/**
+ * Saves the best common model in best/, beside the last checkpoint, and goes back to an earlier model when the
+ * organizer orders a rollback.
+ */
 export class RestorePoints implements SiteService {
-  /** Set at the end. It is no part of the report, which is the same at all sites. */
+  /** What to tell the user about best/, set at the end. It is not in the report, which is the same at all sites. */
   advice: Pick<StateEvent, 'detail' | 'best'> = {}
-  /** Training must not go on before this has resolved. */
+  /** The restoration of the site's local state after a rollback. Training must not go on before it has resolved. */
   restoring: Promise<void> | undefined
   readonly #c: RestorePointsComponents
   readonly #run: RunSpecification
   readonly #best: BestModel
   readonly #scoring: JointScoring
-  /** The latest order for which the site's own state has been set aside. */
+  /** The latest rollback order for which the site's local state has been set aside. */
   #reserved: { rollbacks: number; done?: Promise<void> }
   #unwatch: (() => void) | undefined
   readonly #stopped = new AbortController()
@@ -90,7 +93,7 @@ export class RestorePoints implements SiteService {
     await this.#c.checkpoints.kept?.siteState?.dropCandidate().catch(this.#onFailure)
   }
 
-  /** A validation is due. @returns its result, if scoring a candidate gives that too */
+  /** Called when a validation is due. Returns its result, if scoring a candidate for the best model gives that too. */
   onValidationDue(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
     return this.#savesBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
   }
@@ -99,17 +102,21 @@ export class RestorePoints implements SiteService {
     this.#scoring.onFinished()
   }
 
-  /** Ends the scoring of candidates. Call it after the last validation. @returns what this site may tell the others of best/ */
+  /**
+   * Ends the scoring of candidates. Call it after the last validation.
+   * @returns what this site may tell the others about the model in best/
+   */
   async finalScore(): Promise<BestScore | undefined> {
     await this.stop()
     const { scorecard, progress, member, checkpoints, transport } = this.#c
     const { kept, latest } = scorecard
-    // Which candidate a site has kept depends on its scores, so one that withholds them does not name it.
+    // Which candidate a site has saved depends on its scores, so a site that withholds them does not name it.
     const mayTell = this.#scoring.sharesScore || progress.roster.sites.length === 0
     if (!kept || !mayTell || !this.#savesBest || member.isLeftOut) return undefined
     const { model, step, loss, accuracy, rollbacks } = kept
     const finalAccuracy = this.#accuracyOf(latest)
-    // The organizer may have gone back because of what the models until then had learned.
+    // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
+    // because of what it had learned.
     const isAbandoned = rollbacks < progress.history.rollbacks && !isTarget(transport.orders?.rollbackTarget?.(), model)
     return {
       model,
@@ -145,14 +152,17 @@ export class RestorePoints implements SiteService {
     this.advice = { detail, best: { step, isUsed } }
   }
 
-  /** Guessing the next token of free text says little, so only classes and short answers have an accuracy that counts. */
+  /**
+   * Returns the accuracy, if it is meaningful. Guessing the next token of free text says little, so only the accuracy
+   * of classes and short answers counts.
+   */
   #accuracyOf(evaluation: Evaluation | undefined): number | undefined {
     const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
     const counts = scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run)
     return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
   }
 
-  /** Sets aside the site's own state that belongs to the ordered model, before later writes replace it. */
+  /** Sets aside the site's local state that belongs to the rollback's model, before later writes replace it. */
   async reserveState(): Promise<void> {
     const { checkpoints, transport } = this.#c
     const [rollbacks, before] = [this.#ordered, this.#reserved]
@@ -164,6 +174,7 @@ export class RestorePoints implements SiteService {
     await this.#reserved.done
   }
 
+  /** Starts to restore the site's local state that belongs to the earlier model. See `restoring`. */
   onRollback(): void {
     const { siteState } = this.#c.checkpoints.kept ?? {}
     if (siteState)
@@ -203,7 +214,10 @@ export class RestorePoints implements SiteService {
     }
   }
 
-  /** Training does not wait for best/, but a peer that stops does. From then on, a disk that hangs gets a deadline. */
+  /**
+   * Saves a candidate as the best model. Training does not wait for that, but a peer that stops does, so from then on a
+   * disk that hangs gets a deadline.
+   */
   async #saveInTime(candidate: Candidate, standing: Standing): Promise<void> {
     const saving = this.#save(candidate, standing)
     await abortable(saving, this.#stopped.signal).catch(() =>
@@ -217,7 +231,7 @@ export class RestorePoints implements SiteService {
   ): Promise<void> {
     const { checkpoints, member, transport, scorecard } = this.#c
     const { sharesScore } = this.#scoring
-    // People pass this file on, so a loss that the site withholds is kept apart.
+    // People pass this file on, so a loss that the site withholds is left out, and stored in the scorecard instead.
     const shared = (all: Standing['losses']): Standing['losses'] =>
       Object.fromEntries(Object.entries(all).filter(([peer]) => sharesScore || peer !== transport.id))
     const best = {
@@ -241,7 +255,10 @@ export class RestorePoints implements SiteService {
     await scorecard.save()
   }
 
-  /** Only the site at which the order was given has its model. The others fetch it. */
+  /**
+   * Follows a rollback order, if this site has the ordered model. Only the site at which the order was given has it,
+   * and the others fetch it when they find that it prevails.
+   */
   async #obey(): Promise<void> {
     const { checkpoints, recovery, trainer } = this.#c
     if (!this.isOrderedBack) return

@@ -28,7 +28,10 @@ interface PollComponents {
   whilePresent(peer: PeerId, task: (signal: AbortSignal) => Promise<void>): Promise<void>
 }
 
-/** The proposer's streams: offers a candidate to some sites, collects their scores, and tells them the result. */
+/**
+ * Runs the proposer's side of scoring a candidate for the best model: offers it to some sites, collects their scores,
+ * and tells them the result. The constructor opens the streams. Call `answers`, and then always `close`.
+ */
 export class ScorePoll {
   readonly #c: PollComponents
   readonly #answers = new Map<PeerId, Answer>()
@@ -43,19 +46,26 @@ export class ScorePoll {
     this.#streams = sites.map(peer => {
       const { promise: answered, resolve } = Promise.withResolvers<void>()
       const asking = components.whilePresent(peer, signal => this.#ask(peer, { offer, values }, resolve, signal))
+      // A site whose stream fails just counts as not having answered.
       return { answered, ended: asking.catch(() => resolve()) }
     })
   }
 
-  /** @param ms longest wait while no values travel */
+  /**
+   * Waits for the sites' answers, and returns those that came.
+   * @param ms the longest wait while no values are being sent
+   */
   async answers(ms: number): Promise<Map<PeerId, Answer>> {
     const moving = progressClock(this.#c.clock, () => this.#channels.reduce((sum, { bytesSent }) => sum + bytesSent, 0))
     const all = Promise.all(this.#streams.map(({ answered }) => answered))
-    await withDeadline(moving, ms, 'scores', undefined, () => all).catch(discard('waiting for scores')) // the rest count as missing
+    // Sites that have not answered by the deadline count as missing.
+    await withDeadline(moving, ms, 'scores', undefined, () => all).catch(discard('waiting for scores'))
     return new Map(this.#answers)
   }
 
-  /** Resolves when the values are no longer read. */
+  /**
+   * Sends the result to the sites that have answered. Resolves when the candidate's values are no longer being read.
+   */
   async close(result: Result): Promise<void> {
     this.#result.resolve(result)
     this.#closed.abort(new MurmurError({ code: 'CANCELLED', message: 'The candidate has been decided' }))

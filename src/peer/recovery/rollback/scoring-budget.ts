@@ -1,16 +1,18 @@
 import type { Clock } from '../../../core/clock.ts'
 import { MOST_PAUSE_MS } from './candidate-protocol.ts'
 
-/** Candidates get this share of a site's time, and these milliseconds in advance. */
+/** Scoring candidates may take this share of a site's time, plus these milliseconds in advance. */
 const TIME = { share: 0.05, advanceMs: 10_000 }
 
-/** Sending them gets this share of what the site sends for averaging, and these bytes for each candidate. */
+/** Sending candidates may take this share of the bytes that the site sends for averaging, plus `freeBytes` for each. */
 const TRAFFIC = { share: 0.1, freeBytes: 2 ** 20 }
 
-/** A run of so few steps would otherwise end before it could afford a candidate for three other sites. */
+/**
+ * A run of so few steps gets a larger share, or it would end before it could afford a candidate for three other sites.
+ */
 const SHORT_RUN = { steps: 100, trafficShare: 0.5 }
 
-/** What a site may spend on finding the best model. */
+/** Limits the time and traffic that a site spends on scoring candidates for the best model. */
 export class ScoringBudget {
   readonly #clock: Clock
   readonly #averagedBytes: () => number
@@ -19,23 +21,24 @@ export class ScoringBudget {
   #othersReadyAt = -Infinity
   #usedBytes = 0
 
-  /** @param steps the run's length, if it has one in steps */
+  /** @param steps the run's length, if it is given in steps */
   constructor(clock: Clock, averagedBytes: () => number, steps: number = Infinity) {
     this.#trafficShare = steps <= SHORT_RUN.steps ? SHORT_RUN.trafficShare : TRAFFIC.share
     this.#clock = clock
     this.#averagedBytes = averagedBytes
   }
 
-  /** Until this site has time for another candidate. */
+  /** The milliseconds until this site has time for another candidate. */
   get pauseMs(): number {
     return Math.max(0, this.#readyAt - this.#clock.now())
   }
 
+  /** Whether all sites, this one included, have time for another candidate. */
   get haveAllTime(): boolean {
     return this.#clock.now() >= Math.max(this.#readyAt, this.#othersReadyAt)
   }
 
-  /** For the next candidate, to all sites together. */
+  /** The bytes that the next candidate may take, to all sites together. */
   get bytes(): number {
     // The counter begins again with each new averager.
     this.#usedBytes = Math.min(this.#usedBytes, this.#trafficShare * this.#averagedBytes())
@@ -46,7 +49,10 @@ export class ScoringBudget {
     this.#usedBytes = Math.min(this.#usedBytes + bytes, this.#trafficShare * this.#averagedBytes())
   }
 
-  /** @param otherMs a running total of time that is not the task's, such as that of the steps which it waits for */
+  /**
+   * Runs a task, and charges its time to the budget.
+   * @param otherMs returns a running total of time that is not the task's, such as that of the steps which it waits for
+   */
   async spendTime<T>(task: () => Promise<T>, otherMs: () => number = () => 0): Promise<T> {
     const [began, before] = [this.#clock.now(), otherMs()]
     try {
@@ -58,6 +64,7 @@ export class ScoringBudget {
     }
   }
 
+  /** Notes the longest pause that any site has asked for before the next candidate. */
   onOthersPause(ms: number): void {
     this.#othersReadyAt = this.#clock.now() + ms
   }
