@@ -6,13 +6,16 @@ import type { KeptParts } from './hosting/kept-parts.ts'
 import type { PartHosting } from './hosting/part-hosting.ts'
 import type { PartVersions } from './hosting/part-versions.ts'
 
-/** What a peer does because its model is split among peers. A site calls the methods in the order in which they stand here. */
+/**
+ * What a peer does because its model is split among peers, into pipeline stages, tensor slices or experts. A site calls
+ * the methods in the order in which they stand here.
+ */
 export interface Hosting {
   /** A `cut` model has stages or slices. With `experts` a peer holds only its own ones, and in a `mixture` also copies of the others. */
   readonly form: 'whole' | 'cut' | 'experts' | 'mixture'
   /** The versions of all stages, slices or experts, for reports and checkpoints. Only a peer that may lack some of them has this. */
   readonly versions?: Pick<PartVersions, 'claims' | 'onClaims' | 'save'>
-  /** The copies of other hosts' shards, which joiners may fetch. */
+  /** The copies of other hosts' shards that this peer keeps, and that joiners may fetch. */
   readonly kept?: KeptParts
   /** Tells a download which experts no other peer can send. */
   readonly experts?: Pick<ExpertHosting, 'unshared' | 'begin'>
@@ -26,7 +29,8 @@ export interface Hosting {
   open(): Promise<void>
   /**
    * Finds the newest values of the hosted shards. The trainer must be idle.
-   * @param follow catches up with other hosts of the same shards, and returns the shards that it took, or undefined if it was not behind
+   * @param follow catches up with other hosts of the same shards, and returns the shards that it took, or undefined if
+   * the site was not behind
    * @returns whether the site was behind
    */
   catchUp(follow: () => Promise<readonly string[] | undefined>, signal: AbortSignal): Promise<boolean>

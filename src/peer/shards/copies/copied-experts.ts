@@ -9,7 +9,10 @@ import type { HostingComponents, HostingInit } from '../hosting/split-model.ts'
 import { WholeModel } from '../hosting.ts'
 import { MixtureHosting } from './mixture-hosting.ts'
 
-/** Hosts a token-routed mixture: the peer trains some experts, and holds copies of the others. */
+/**
+ * Hosts a mixture of experts that routes each token: the peer trains some experts, and holds copies of the others. This
+ * class connects `MixtureHosting`, which does the work, to the site's life.
+ */
 export class CopiedExperts extends WholeModel {
   readonly #c: HostingComponents
   readonly #init: HostingInit
@@ -18,7 +21,7 @@ export class CopiedExperts extends WholeModel {
 
   constructor(components: HostingComponents, init: HostingInit, copyEvery: number) {
     super('mixture')
-    // After a pause, a new `MixtureHosting` answers in place of the former.
+    // After a pause, a new `MixtureHosting` must take over the protocol handlers of the former one.
     this.#c = { ...components, transport: withReplaceableHandlers(components.transport) }
     this.#init = init
     this.#copyEvery = copyEvery

@@ -23,28 +23,28 @@ export interface CopyFetcherComponents {
   transport: Transport
   parameters: ParameterHost
   run: string
-  /** Of the whole vector. */
+  /** The layout of the peer's whole parameter vector. */
   layout: ParameterLayout
 }
 
-/** See copy-protocol.ts. */
+/** A request for an expert's newest values (`ask`) or its newest published version (`follow`). See copy-protocol.ts. */
 type Question = { type: 'ask'; after: number } | { type: 'follow'; has?: Version | undefined }
 
 export interface Fetched {
-  /** What turns this peer's values into the source's. The next fetch overwrites it. */
+  /** The difference that turns this peer's values into the source's. The next fetch overwrites it. */
   delta: Float32Array<SharedArrayBuffer>
-  /** After which the source's were made. */
+  /** The training step after which the source's values were made. */
   step: number
   published?: Published | undefined
 }
 
-/** Asks other peers for their values of experts, one at a time. */
+/** Fetches other peers' values of experts, and checks them. Fetches share buffers, so run only one at a time. */
 export class CopyFetcher {
   readonly #c: CopyFetcherComponents
   readonly #experts: ExpertSubjects
   readonly #delta: Float32Array<SharedArrayBuffer>
   readonly #scratch: Float32Array<SharedArrayBuffer>
-  /** Root mean square, as last measured. */
+  /** The root mean square of the trunk (the parameters outside all experts), as last measured. */
   #trunkSize = 0
 
   constructor(components: CopyFetcherComponents) {
@@ -55,7 +55,10 @@ export class CopyFetcher {
     this.#scratch = components.parameters.allocate(longest)
   }
 
-  /** @throws ExchangeRefused, MurmurError `MESSAGE_INVALID`, `VALUES_INVALID` */
+  /**
+   * Fetches one expert from a peer, without changing this peer's parameters.
+   * @throws ExchangeRefused, MurmurError `MESSAGE_INVALID`, `VALUES_INVALID`
+   */
   async fetch(peer: PeerId, shard: Shard, question: Question, signal: AbortSignal): Promise<Fetched> {
     const { transport, parameters } = this.#c
     const [delta, own] = [this.#delta.subarray(0, shard.length), this.#scratch.subarray(0, shard.length)]
@@ -81,6 +84,7 @@ export class CopyFetcher {
     return { delta, step, published }
   }
 
+  /** Throws if an expert's values are implausibly large beside the trunk's. */
   async #requireModerate(peer: PeerId, { name }: Shard, size: number, signal: AbortSignal): Promise<void> {
     if (size > LARGEST_EXPERT * this.#trunkSize) this.#trunkSize = await this.#measureTrunk(signal)
     if (size <= LARGEST_EXPERT * this.#trunkSize) return
@@ -104,6 +108,7 @@ export class CopyFetcher {
     return Math.sqrt(squares / count)
   }
 
+  /** Receives `count` changes, and writes their total into `sum`. */
   async #addUp(channel: Channel, count: number, sum: Float32Array, signal: AbortSignal): Promise<void> {
     const change = this.#scratch.subarray(0, sum.length)
     sum.fill(0)

@@ -6,16 +6,19 @@ import { refused } from '../../../exchange/exactly-once/offer.ts'
 import { messages } from '../../../network/messages.ts'
 import { subject } from './expert-subject.ts'
 
-/** A quarter of the bytes of float32. The error of a value is at most 1/254 of the largest one in its block. */
+/**
+ * The encoding of a whole copy, in a quarter of the bytes of float32. The error of a value is at most 1/254 of the
+ * largest one in its block.
+ */
 export const copyEncoding = int8
 
 export const changeEncoding = signs
 
-/** More changes would be longer than a copy. */
+/** The largest number of changes that are sent in place of a copy. More would take more bytes than a copy. */
 export const MOST_CHANGES = 7
 
 const version = z.object({
-  /** Random, and new whenever a source begins to publish an expert. */
+  /** A random id, which is new whenever a source begins to publish an expert. */
   series: z.uuid(),
   number: z.int().min(0),
 })
@@ -25,14 +28,14 @@ export type Version = z.infer<typeof version>
 const ask = z.object({
   type: z.literal('ask'),
   ...subject,
-  /** The asker has values of this step already; -1 if it wants any. */
+  /** The step of the values that the asker has already; -1 if it wants any. */
   after: z.int().min(-1),
 })
 const follow = z.object({ type: z.literal('follow'), ...subject, has: version.optional() })
 
-/** Local steps that the peer which trains the expert had finished. */
+/** The number of steps that the expert's trainer had finished when the values were made. */
 const step = z.int().min(0)
-/** A version, and the source's steps until the next one. */
+/** A published version, and the number of the source's steps until the next one. */
 const published = z.object({ version, wait: z.int().min(0) })
 
 export type Published = z.infer<typeof published>

@@ -13,19 +13,19 @@ export interface ExpertCopiesComponents extends CopyFetcherComponents {
   clock: Clock
   random: Random
   telemetry: Telemetry
-  /** Live peers, this one not among them, that train an expert. */
+  /** Returns the other live peers that train an expert. */
   hosts(expert: string): readonly PeerId[]
-  /** Live peers, this one not among them, and the steps that they say they have finished. */
+  /** Returns the other live peers, and the steps that they say they have finished. */
   peers(): readonly { peer: PeerId; step: number; name?: string | undefined }[]
 }
 
-/** A peer's values of an expert that others train. */
+/** What this peer knows about its copy of an expert that others train. */
 interface Copy {
-  /** Steps that their trainer had finished. */
+  /** The steps that the expert's trainer had finished when the values were made. */
   made: number
-  /** Steps that this peer had finished when they arrived. */
+  /** The steps that this peer had finished when the values arrived. */
   arrived: number
-  /** This peer's step from which on the next copy is due. */
+  /** This peer's step at which the next copy is due. */
   due: number
   followed?: Followed | undefined
 }
@@ -34,28 +34,37 @@ interface Copy {
 interface Followed {
   host: PeerId
   version: Version
-  /** Attempts since this peer chose the host. */
+  /** The number of attempted renewals since this peer chose the host. */
   renewals: number
 }
 
-/** The age to ask for at a peer that trains the expert: it may have made fewer steps than the one before it. */
+/**
+ * Stands for values of any step. A peer that trains the expert is asked for those, because it may have made fewer steps
+ * than the expert's previous host.
+ */
 const ANY = -1
 
-/** Periods for which a copy counts as recent: one renewal may fail. */
+/** The number of renewal periods for which a copy counts as recent. It allows for one failed renewal. */
 const RECENT = 2.5
 
-/** Periods after which a copy counts as old: on a slow link a whole one takes several. */
+/** The number of renewal periods after which a copy counts as old. On a slow link, a whole copy takes several. */
 const OLD = 24
 
-/** Renewals by changes until a whole copy comes from any host. Else one that lies, or lags behind the others, would be followed for ever. */
+/**
+ * The number of renewals by changes after which a whole copy is fetched from a random host. Otherwise a host that lies,
+ * or lags behind the others, would be followed for ever.
+ */
 const MOST_RENEWALS = 64
 
-/** Peers that are asked for the newest copy of an expert, at most: with eight of them one is on average a ninth of a period old. */
+/**
+ * The largest number of peers that are asked for the newest copy of an expert. The newest of eight copies is on average
+ * a ninth of a period old.
+ */
 const MOST_ASKED = 8
 
 /**
- * Renews the experts that a peer holds without training them. Training never waits: the values change between two steps, and when
- * nobody answers, the old copy stays.
+ * Renews this peer's copies of the experts that other peers train, in a mixture of experts. Training never waits for
+ * that: the values change between two steps, and when nobody answers, the old copy stays.
  */
 export class ExpertCopies {
   readonly #c: ExpertCopiesComponents
@@ -68,7 +77,7 @@ export class ExpertCopies {
   #step = 0
   #working = false
 
-  /** @param every steps between two copies */
+  /** @param every the renewal period: the number of steps between two copies of an expert */
   constructor(components: ExpertCopiesComponents, every: number) {
     this.#c = components
     this.#every = every
@@ -78,21 +87,24 @@ export class ExpertCopies {
   }
 
   /**
-   * Which experts to renew from now on.
-   * @param step that this peer has finished, after which its present values were made
-   * @param isBehind the present values are not the swarm's, and are due at once
+   * Sets which experts to renew from now on.
+   * @param step the step that this peer has finished, after which its present values were made
+   * @param isBehind whether the present values are not the swarm's, so that copies are due at once
    */
   follow(experts: readonly string[], step: number, isBehind = false): void {
     this.#step = step
     for (const name of this.#copies.keys()) if (!experts.includes(name)) this.#copies.delete(name)
     for (const [i, name] of experts.entries()) {
-      // Spread evenly, which keeps the bandwidth steady.
+      // The renewals are spread evenly over the period, so that the bandwidth stays steady.
       const due = isBehind ? step : step + Math.ceil((this.#every * (i + 1)) / experts.length)
       if (!this.#copies.has(name)) this.#copies.set(name, { made: isBehind ? ANY : step, arrived: step, due })
     }
   }
 
-  /** Steps after which the copy was made; undefined for an expert that this peer does not follow, or has no copy of yet. */
+  /**
+   * Returns the step after which the copy was made; undefined if this peer does not follow the expert, or has no copy
+   * yet.
+   */
   madeAt(expert: string): number | undefined {
     const made = this.#copies.get(expert)?.made
     return made === ANY ? undefined : made
@@ -108,7 +120,7 @@ export class ExpertCopies {
     return this.madeAt(expert) !== undefined && this.#age(expert) <= RECENT * this.#every
   }
 
-  /** Starts what is due and returns at once. */
+  /** Starts the renewals that are due, and returns at once. */
   onStep(step: number): void {
     this.#step = step
     const due = [...this.#copies].filter(([, copy]) => copy.due <= step).map(([name]) => name)
@@ -137,7 +149,8 @@ export class ExpertCopies {
 
   /**
    * Renews an expert from its only host, which is about to give it up. Never rejects.
-   * @returns false if that failed, or if this or another peer trains it: else anybody could replace the copy, and put its renewal off
+   * @returns false if that failed, or if this or a third peer trains the expert. Without that condition, anybody could
+   * replace the copy and put off its renewal.
    */
   async keep(expert: string, from: PeerId, signal: AbortSignal): Promise<boolean> {
     if (!this.#copies.has(expert) || this.#c.hosts(expert).some(host => host !== from)) return false
@@ -149,6 +162,7 @@ export class ExpertCopies {
     const { shard } = this.#experts.named(expert)
     for (const host of this.#c.hosts(expert).slice(0, MOST_ASKED)) {
       const isSent = await this.#inTurn(host, shard, signal, inner =>
+        // A failure only means that this host does not send the expert, so the next one is asked.
         this.#fetcher.fetch(host, shard, { type: 'ask', after: ANY }, inner),
       ).then(
         () => true,
@@ -159,7 +173,7 @@ export class ExpertCopies {
     return false
   }
 
-  /** Cuts short what is under way. */
+  /** Cancels the transfers under way, and all later ones. */
   stop(): void {
     this.#stopped.abort('stopped')
   }
@@ -185,13 +199,13 @@ export class ExpertCopies {
     }
   }
 
-  /** Undefined if nobody trains the expert. */
+  /** Returns a random host of the expert; undefined if nobody trains it. */
   #anyHost(expert: string): PeerId | undefined {
     const hosts = this.#bestHosts(expert)
     return hosts[this.#c.random.integer(Math.max(1, hosts.length))]
   }
 
-  /** Those that are not barred, if there are any. */
+  /** Returns the expert's hosts that are not barred for failed transfers, or all of them if all are barred. */
   #bestHosts(expert: string): readonly PeerId[] {
     const hosts = this.#c.hosts(expert)
     const allowed = hosts.filter(host => !this.#turns.isBarred(host))
@@ -202,12 +216,15 @@ export class ExpertCopies {
     const fetched = await this.#fetcher.fetch(host, shard, { type: 'follow', has: held?.version }, signal)
     const { published } = fetched
     const followed = published && { host, renewals: held?.renewals ?? 0, version: published.version }
-    // Until the host has its next version, within limits: its steps may be faster or slower.
+    // The next renewal waits until the host has its next version, but within limits: its steps may be faster or slower.
     const wait = Math.min(this.#every, Math.max(Math.ceil(this.#every / 4), published?.wait ?? this.#every))
     await this.#apply(host, shard, fetched, { wait, followed })
   }
 
-  /** @param after see copy-protocol.ts */
+  /**
+   * Fetches and applies a peer's newest values of an expert, and returns whether that worked.
+   * @param after the values must have been made after this step, or `ANY`
+   */
   async #takeNewest(peer: PeerId, expert: string, after: number, signal: AbortSignal): Promise<boolean> {
     const outcome = await this.#transfer(peer, expert, signal, async (shard, inner) => {
       const fetched = await this.#fetcher.fetch(peer, shard, { type: 'ask', after }, inner)
@@ -235,7 +252,7 @@ export class ExpertCopies {
     return outcome
   }
 
-  /** Puts a peer's values in place of this one's. @param next `wait` is the steps until they are due again */
+  /** Puts a peer's values of an expert in place of this peer's. The next renewal is due `wait` steps later. */
   async #apply(
     peer: PeerId,
     { name, offset }: Shard,
@@ -249,8 +266,8 @@ export class ExpertCopies {
   }
 
   /**
-   * The most steps that anybody but this sender has finished: a copy made later than that would make all others look old, for as long as
-   * the run lasts.
+   * Returns the most steps that anybody but the sender has finished, which caps the step that the sender claims. A copy
+   * with a far later step would make all other copies look old for as long as the run lasts.
    */
   #latestStep(sender: PeerId): number {
     const others = this.#c.peers().filter(({ peer }) => peer !== sender)
@@ -261,7 +278,7 @@ export class ExpertCopies {
     return this.#turns.run(peer, shard, AbortSignal.any([signal, this.#stopped.signal]), task)
   }
 
-  /** Steps for which the present values have been used. */
+  /** Returns the number of steps for which the present copy has been used. */
   #age(expert: string): number {
     return this.#step - (this.#copies.get(expert)?.arrived ?? this.#step)
   }

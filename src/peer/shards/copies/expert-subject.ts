@@ -7,7 +7,7 @@ import { shardDigest } from '../../starting/joining/state-protocol.ts'
 export const subject = {
   run: z.string().max(128),
   shard: z.string().max(64),
-  /** The `shardDigest`. */
+  /** The expert's `shardDigest`, which shows that both peers lay it out alike. */
   layout: z.string().regex(/^[0-9a-f]{64}$/),
 }
 
@@ -15,11 +15,11 @@ type Subject = Record<keyof typeof subject, string>
 
 /** Translates between the experts of a model and their names in messages. */
 export class ExpertSubjects {
-  /** Values of the longest expert. */
+  /** The number of values in the longest expert. */
   readonly longest: number
   readonly #experts: ReadonlyMap<string, { shard: Shard; subject: Subject }>
 
-  /** @param layout of the whole vector */
+  /** Takes the run's id, and the layout of the whole parameter vector. */
   constructor({ run, layout }: { run: string; layout: ParameterLayout }) {
     const experts = layout.shards.filter(({ name }) => isExpert(name))
     const subjectOf = (shard: Shard) => ({ run, shard: shard.name, layout: shardDigest(layout, shard) })
@@ -27,12 +27,12 @@ export class ExpertSubjects {
     this.longest = Math.max(...experts.map(({ length }) => length))
   }
 
-  /** @param expert one of this model */
+  /** Returns an expert's shard, and the fields that name it in a message. The expert must be one of this model. */
   named(expert: string): { shard: Shard; subject: Subject } {
     return this.#experts.get(expert)!
   }
 
-  /** Undefined for an expert of another run or model. */
+  /** Returns the shard that a message names; undefined for an expert of another run or model. */
   find({ run, shard, layout }: Subject): Shard | undefined {
     const known = this.#experts.get(shard)
     return known?.subject.run === run && known.subject.layout === layout ? known.shard : undefined

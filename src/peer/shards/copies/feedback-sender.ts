@@ -19,18 +19,24 @@ export interface FeedbackSenderComponents {
   random: Random
   telemetry: Telemetry
   run: string
-  /** Of the whole vector. */
+  /** The layout of the peer's whole parameter vector. */
   layout: ParameterLayout
-  /** Peers, this one not among them, that train an expert and have steps to make. */
+  /** Returns the other peers that train an expert and still have steps to make. */
   training(expert: string): readonly PeerId[]
-  /** See `ExpertCopies.isRecent`. */
+  /** Whether this peer's copy of an expert is new enough for its gradients to be of use. */
   isRecent(expert: string): boolean
 }
 
-/** Periods for which a peer keeps to one host of an expert. That one may drop what it gets. */
+/**
+ * The number of periods for which a peer sends to the same host of an expert. It then changes, because a host may drop
+ * what it gets.
+ */
 const STAY = 16
 
-/** Sends the gradients of this peer's copies to the peers that train them. Training never waits, and what cannot be sent is lost. */
+/**
+ * Sends *feedback*, the gradients of this peer's copies of experts, to the peers that train those experts. Training
+ * never waits for that, and what cannot be sent is lost.
+ */
 export class FeedbackSender {
   readonly #c: FeedbackSenderComponents
   readonly #every: number
@@ -38,7 +44,10 @@ export class FeedbackSender {
   readonly #experts: ExpertSubjects
   readonly #turns: TransferTurns
   readonly #values: Float32Array<SharedArrayBuffer>
-  /** Picks one of an expert's hosts. It seldom changes, as a host weighs feedback by the number of its senders. */
+  /**
+   * A random number that picks one of an expert's hosts. The pick seldom changes, because a host weighs feedback by the
+   * number of its senders.
+   */
   readonly #choice: number
   /** For each expert, how many hosts have failed to take its feedback. */
   readonly #failed = new Map<string, number>()
@@ -47,7 +56,7 @@ export class FeedbackSender {
   #step = 0
   #working = false
 
-  /** @param every steps between two messages for an expert */
+  /** @param every the period: the number of steps between two messages for an expert */
   constructor(components: FeedbackSenderComponents, every: number, over: AbortSignal) {
     this.#c = components
     this.#every = every
@@ -58,14 +67,17 @@ export class FeedbackSender {
     this.#choice = components.random.integer(2 ** 31)
   }
 
-  /** The experts of which this peer has copies from now on. @param step that it has finished */
+  /**
+   * Sets the experts of which this peer has copies from now on.
+   * @param step the step that this peer has finished
+   */
   follow(experts: readonly string[], step: number): void {
-    // Spread evenly, which keeps the bandwidth steady.
+    // The messages are spread evenly over the period, so that the bandwidth stays steady.
     const first = (i: number) => step + Math.ceil(this.#every * (1 + i / experts.length))
     this.#due = new Map(experts.map((name, i) => [name, this.#due.get(name) ?? first(i)]))
   }
 
-  /** Starts what is due and returns at once. */
+  /** Starts to send the feedback that is due, and returns at once. */
   onStep(step: number): void {
     this.#step = step
     if (this.#working) return
@@ -83,7 +95,7 @@ export class FeedbackSender {
     }
   }
 
-  /** Never rejects. */
+  /** Sends the gradients that have added up for one expert, and records the outcome. Never rejects. */
   async #send(expert: string): Promise<void> {
     const { parameters, clock, telemetry } = this.#c
     const { shard } = this.#experts.named(expert)
@@ -91,7 +103,7 @@ export class FeedbackSender {
     const partner = this.#c.isRecent(expert) ? this.#hostOf(expert) : undefined
     const begun = clock.now()
     const send = async () => {
-      // Also where they are not sent: they would spoil the next message.
+      // The gradients are taken even if they are not sent, because they would spoil the next message.
       await parameters.takeFeedback(expert, values)
       if (partner === undefined) return
       await this.#turns.run(partner, shard, this.#over, signal => this.#transfer(partner, expert, values, signal))

@@ -1,38 +1,39 @@
 import { remember } from '../../../core/remember.ts'
 import type { PeerId } from '../../../network/transport.ts'
 
-/** Most steps for which one message counts. It is a single direction, which holds only so far. */
+/** The most steps for which one message counts. It gives a single direction, which holds only so far. */
 const MOST_STEPS = 25
 
-/** Share of a period before which a sender's next message is refused. */
+/** The share of a period before which a sender's next message is refused. */
 const EARLIEST = 0.5
 
-/** Periods for which a sender counts after its last message. */
+/** The number of periods for which a sender is counted after its last message. */
 const RECENT = 2
 
-/** The best of those tried, with four peers (docs/internals/decisions/measured-defaults.md). */
+/** A factor on all weights: the best of those tried with four peers (docs/internals/decisions/measured-defaults.md). */
 const GAIN = 0.9
 
 const MOST_SENDERS = 4096
 
 /**
- * How far messages of feedback move one expert. As in an average, each sender and the host have equal shares. The host counts its own
- * steps, so a sender gains nothing by sending more often.
+ * Decides how far a message of feedback, the gradients of another peer's copy, moves one expert at its host. As in an
+ * average, each sender and the host have equal shares. The host counts its own steps, so a sender gains nothing by
+ * sending more often.
  */
 export class FeedbackWeights {
   readonly #every: number
   /** The host's step at each sender's last message. */
   readonly #heard = new Map<PeerId, number>()
 
-  /** @param every steps between two messages of a sender */
+  /** @param every the period: the number of steps between two messages of a sender */
   constructor(every: number) {
     this.#every = every
   }
 
   /**
    * Counts a message that a sender offers.
-   * @param step that the host has finished
-   * @returns its weight, in steps of the optimizer; undefined if it comes too early
+   * @param step the step that the host has finished
+   * @returns the message's weight, in steps of the optimizer; undefined if it comes too early
    */
   admit(sender: PeerId, step: number): number | undefined {
     const share = Math.min(1, (step - (this.#heard.get(sender) ?? -Infinity)) / this.#every)

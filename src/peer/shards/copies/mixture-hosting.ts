@@ -13,7 +13,7 @@ import { shareExperts } from './share-experts.ts'
 interface MixtureHostingComponents extends Omit<ExpertCopiesComponents, 'hosts' | 'peers'> {
   parameters: ParameterHost & Pick<Trainer, 'takeFeedback' | 'applyFeedback'>
   membership: Membership
-  /** Steps that this peer has finished. */
+  /** Returns the number of steps that this peer has finished. */
   step(): number
   /** The experts that this peer trains. */
   trained(): readonly string[]
@@ -22,18 +22,22 @@ interface MixtureHostingComponents extends Omit<ExpertCopiesComponents, 'hosts' 
 }
 
 export interface MixtureHostingInit {
-  /** Steps between two copies of an expert. */
+  /** The number of steps between two copies of an expert. */
   copyEvery: number
   /** Whether the gradients of copies go to the peers that train them, just as often. */
   feedback: boolean
-  /** Milliseconds after which a silent peer counts as lost, and between two looks at who trains what. */
+  /** The milliseconds after which a silent peer counts as lost. */
   timeout: number
+  /** The milliseconds between two checks of who trains what. */
   interval: number
-  /** Experts that this peer trains whatever others do. */
+  /** The experts that this peer trains whatever others do. */
   pinned: readonly string[]
 }
 
-/** For a model whose peers hold all experts and train some: keeps the copies new, and sees to it that somebody trains each expert. */
+/**
+ * Runs a peer's side of a mixture of experts in which each peer holds all experts and trains some. It renews the copies
+ * of the other experts, serves its own, and sees to it that somebody trains each expert.
+ */
 export class MixtureHosting {
   readonly #c: MixtureHostingComponents
   readonly #init: MixtureHostingInit
@@ -42,7 +46,7 @@ export class MixtureHosting {
   readonly #copies: ExpertCopies
   readonly #feedback: FeedbackSender | undefined
   readonly #over = new AbortController()
-  /** Since when nobody trains an expert, in milliseconds. */
+  /** For each expert that nobody trains: the clock's time at which this peer noticed that. */
   readonly #silent = new Map<string, number>()
   #sharing: Promise<void> = Promise.resolve()
 
@@ -63,8 +67,9 @@ export class MixtureHosting {
   }
 
   /**
-   * Before this peer trains.
-   * @param isBehind it has just taken what it trains from the swarm, and lacks the other experts
+   * Begins to serve and share out experts. Call it once, before this peer trains.
+   * @param isBehind whether the peer has just fetched the shards that it trains from the swarm, and lacks the other
+   * experts
    */
   async start(isBehind: boolean, signal: AbortSignal): Promise<void> {
     const { step, trained, membership } = this.#c
@@ -83,13 +88,16 @@ export class MixtureHosting {
     this.#feedback?.onStep(step)
   }
 
-  /** After the last step: the experts that this peer has trained remain its own until it leaves. Never rejects. */
+  /**
+   * Stops taking on and giving up experts, so that this peer's remain its own until it leaves. Call it after the last
+   * step. Never rejects.
+   */
   async settle(): Promise<void> {
     this.#over.abort('over')
     await this.#sharing
   }
 
-  /** See `ExpertCopies.madeAt`. */
+  /** Returns the step after which this peer's copy of an expert was made; undefined if it has none. */
   madeAt(expert: string): number | undefined {
     return this.#copies.madeAt(expert)
   }
@@ -99,7 +107,7 @@ export class MixtureHosting {
     await this.#copies.renew(signal)
   }
 
-  /** Never rejects. */
+  /** Stops renewing copies, and does what `settle` does. Never rejects. */
   async stop(): Promise<void> {
     this.#copies.stop()
     await this.settle()
@@ -115,7 +123,10 @@ export class MixtureHosting {
     )
   }
 
-  /** From the peers that train them, or from any other: a joiner may not have heard yet of those that do. */
+  /**
+   * Fetches all experts that this peer does not train, from their hosts or else from any peer: a joiner may not have
+   * heard of the hosts yet.
+   */
   async #fetchAll(signal: AbortSignal): Promise<void> {
     await this.#copies.renew(signal)
     const own = this.#c.trained()
@@ -133,11 +144,12 @@ export class MixtureHosting {
     this.#feedback?.follow(others, step())
   }
 
-  /** Looks now and then at who trains what, and changes this peer's part. Never rejects. */
+  /** Checks now and then who trains what, and takes on or gives up one expert at a time. Never rejects. */
   async #share(): Promise<void> {
     const { clock, telemetry, layout, trained, train } = this.#c
     const { signal } = this.#over
     while (!signal.aborted) {
+      // The sleep fails only when the signal fires, which the next line handles.
       await clock.sleep(this.#init.interval, signal).catch(() => {})
       if (signal.aborted) return
       const now = trained()
@@ -147,7 +159,8 @@ export class MixtureHosting {
       const isOrphan = this.#silent.has(changed)
       if (isOrphan) await this.#takeNewest(changed, signal)
       else if (!(await this.#isSent(changed, signal))) {
-        // Else one peer that claims an expert, and does not send it, would hold up all other changes.
+        // The expert moves to the end of the list. Otherwise one peer that claims it, and does not send it, would hold
+        // up all other changes.
         this.#all = [...this.#all.filter(expert => expert !== changed), changed]
         continue
       }
@@ -162,12 +175,13 @@ export class MixtureHosting {
     }
   }
 
+  /** Returns the experts that this peer should train next, given those that it trains. */
   #next(experts: readonly string[]): readonly string[] {
     const { clock, membership, transport } = this.#c
     const now = clock.now()
     const peers = membership.peers()
     for (const expert of this.#all) {
-      // Those that are still joining count too: they begin soon.
+      // Peers that are still joining count too, since they begin soon.
       const isClaimed = peers.some(({ shards }) => shards.includes(expert))
       if (experts.includes(expert) || (isClaimed && !this.#copies.isOld(expert))) this.#silent.delete(expert)
       else if (!this.#silent.has(expert)) this.#silent.set(expert, now)
@@ -181,8 +195,8 @@ export class MixtureHosting {
   }
 
   /**
-   * Whether the other trainer of an expert really sends it. Else to give it up would be the end of that expert, and to take it on would
-   * begin from an old copy.
+   * Whether the other trainer of an expert really sends it. If not, giving the expert up would be the end of it, and
+   * taking it on would begin from an old copy.
    */
   async #isSent(expert: string, signal: AbortSignal): Promise<boolean> {
     if (this.#c.trained().includes(expert)) return await this.#copies.isSent(expert, signal)

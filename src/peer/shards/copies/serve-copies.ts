@@ -17,17 +17,21 @@ export interface ServeCopiesComponents {
   parameters: ParameterHost
   clock: Clock
   run: string
-  /** Of the whole vector. */
+  /** The layout of the peer's whole parameter vector. */
   layout: ParameterLayout
   /** The experts that this peer trains. */
   trained(): readonly string[]
-  /** Steps after which this peer's values of an expert were made, here or where they are from; undefined if it has none yet. */
+  /**
+   * Returns the step after which this peer's values of an expert were made, here or at their source; undefined if it
+   * has none yet.
+   */
   madeAt(shard: string): number | undefined
 }
 
 /**
- * Sends experts to peers that do not train them: one at a time, as each takes bandwidth from the averaging.
- * @param every steps between two versions of an expert that this peer trains
+ * Begins to send experts to the peers that ask for copies. It sends one at a time, as each takes bandwidth from the
+ * averaging.
+ * @param every the number of steps between two versions of an expert that this peer trains
  */
 export async function serveCopies(components: ServeCopiesComponents, every: number): Promise<void> {
   const server = new CopyServer(components, every)
@@ -95,7 +99,10 @@ class CopyServer {
     }
   }
 
-  /** Makes a new version if one is due. Undefined if the values are not finite. */
+  /**
+   * Returns an expert's published versions, after making a new one if it is due; undefined if its values are not
+   * finite.
+   */
   async #publish(
     shard: Shard,
     step: number,

@@ -15,9 +15,9 @@ export interface ServeFeedbackComponents {
   parameters: Pick<Trainer, 'allocate' | 'applyFeedback'>
   clock: Clock
   run: string
-  /** Of the whole vector. */
+  /** The layout of the peer's whole parameter vector. */
   layout: ParameterLayout
-  /** Steps that this peer has finished. */
+  /** Returns the number of steps that this peer has finished. */
   step(): number
   /** The experts that this peer trains. */
   trained(): readonly string[]
@@ -25,13 +25,18 @@ export interface ServeFeedbackComponents {
   isTraining(peer: PeerId): boolean
 }
 
-/** Messages that are on their way in or wait for the end of a step: in all, and of one sender. Each takes a bit for a value. */
+/**
+ * The largest number of messages that may be arriving or waiting for the end of a step: in all, and from one sender.
+ * Each takes one bit of memory per value.
+ */
 const MOST_OPEN = { all: 16, each: 2 }
 
 /**
- * Applies the feedback of other peers to the experts that this peer trains. A slow sender holds up no other.
- * @param every steps between two messages of a sender
- * @param over fires after this peer's last step: others then fetch its experts for the last time
+ * Begins to apply *feedback*, the gradients of other peers' copies, to the experts that this peer trains. A slow sender
+ * holds up no other.
+ * @param every the number of steps between two messages of a sender
+ * @param over fires after this peer's last step. Its experts must not change then, because others fetch them for the
+ * last time.
  */
 export async function serveFeedback(
   components: ServeFeedbackComponents,
@@ -50,7 +55,7 @@ class FeedbackServer {
   readonly #weights = new Map<string, FeedbackWeights>()
   readonly #open = new Set<Channel>()
   readonly #values: Float32Array<SharedArrayBuffer>
-  /** For `#values`. */
+  /** Lets one message at a time use `#values`. */
   readonly #turns = new Semaphore(1)
 
   constructor(components: ServeFeedbackComponents, every: number, over: AbortSignal) {

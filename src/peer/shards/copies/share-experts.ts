@@ -8,19 +8,20 @@ export interface ExpertTrainer {
 
 interface Orphan {
   expert: string
-  /** Milliseconds for which nobody has trained it. */
+  /** The milliseconds for which nobody has trained the expert. */
   silence: number
 }
 
 /**
- * The experts that a peer should train next: at most one more or one less than now.
- * - It takes on one that nobody trains: the peer with the fewest experts after one timeout, the next one after two, and so on. There is
- *   no vote. Two peers that take on the same expert average it.
- * - It gives up one that a peer before it trains too: one with fewer experts, or of two alike the first by id. The first of those that
- *   train an expert keeps it.
- * - Else it takes on one of a peer that alone trains at least two more, which then gives it up.
- * @param timeout milliseconds
- * @param kept experts that its user has chosen: it never gives them up, and adds only those that nobody trains
+ * Returns the experts that a peer should train next: at most one more or one fewer than it does. Each peer decides for
+ * itself, without a vote. Peers rank by their number of experts, the fewest first, and then by id.
+ * - The peer takes on an expert that nobody trains: the first peer after one timeout, the next after two, and so on.
+ * Two peers that take on the same expert average it.
+ * - It gives up an expert that a peer ranked before it trains too, so the first of an expert's trainers retains it.
+ * - Otherwise it takes on an expert from a peer that alone trains at least two more, which then gives that up.
+ *
+ * `timeout` is in milliseconds. `pinned` are the experts that the peer's user has chosen: the peer never gives those
+ * up, and adds only experts that nobody trains.
  */
 export function shareExperts(
   own: ExpertTrainer,
@@ -37,11 +38,11 @@ export function shareExperts(
   if (spare !== undefined && own.experts.length > 1) return own.experts.filter(expert => expert !== spare)
   const most = mostTrainedAlone([own, ...others])
   if (pinned.length > 0 || most.length < own.experts.length + 2) return own.experts
-  // By rank, so that peers which decide at the same time take different ones.
+  // The rank picks the expert, so that peers which decide at the same time take different ones.
   return [...own.experts, most[(rank - 1) % most.length]!]
 }
 
-/** The experts that one peer trains and no other, of the peer that has most such experts. */
+/** Finds the peer with the most experts that no other peer trains, and returns those experts. */
 function mostTrainedAlone(all: readonly ExpertTrainer[]): readonly string[] {
   const trainers = Map.groupBy(
     all.flatMap(({ experts }) => experts),

@@ -7,23 +7,24 @@ import { ExchangeRefused } from '../../../exchange/failure.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-protocol.ts'
 
-/** Share of the time that failed transfers with one peer may take, in the long run. */
+/** The share of the time that failed transfers with one peer may take, in the long run. */
 const LOST_SHARE = 0.05
 
 /**
- * Milliseconds that they may take beyond that and one deadline. An honest peer may stall, and the fault may be this peer's own. It may do so
- * twice with a small expert, but only once with a large one, whose deadline holds up all others for minutes.
+ * The milliseconds that failed transfers may take beyond that share and one deadline. An honest peer may stall, and the
+ * fault may be this peer's own. It may stall twice with a small expert, but only once with a large one, whose deadline
+ * holds up all others for minutes.
  */
 const GRACE_MS = 1.5 * ANSWER_TIMEOUT
 
-/** Transfers that run or wait for their turn; further peers are told to come back. */
+/** The largest number of transfers that run or wait for their turn. Further peers are told to come back. */
 const MOST_WAITING = 8
 
 const MOST_REMEMBERED = 4096
 
 /**
- * One transfer of an expert at a time, as they share memory. A peer that falls silent holds up all others until the deadline, so one that
- * has cost too much time is barred: it gets no turn for a while.
+ * Runs one transfer of an expert at a time, because transfers share memory. A peer that falls silent holds up all
+ * others until the deadline, so a peer that has cost too much time is *barred*: it gets no turn for a while.
  */
 export class TransferTurns {
   readonly #clock: Clock
@@ -33,7 +34,7 @@ export class TransferTurns {
   readonly #graceMs: number
   #waiting = 0
 
-  /** @param longest values of the longest expert */
+  /** @param longest the number of values in the longest expert */
   constructor(clock: Clock, longest: number) {
     this.#clock = clock
     this.#graceMs = GRACE_MS + transferTimeout(longest)

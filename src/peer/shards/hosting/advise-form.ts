@@ -11,16 +11,20 @@ interface AdviceComponents {
 
 type StepTimes = Record<'stepMs' | 'wallMs', number>
 
-/** The first steps fill the pipeline. After them, a peer finds out how long it waits every so many steps. */
+/** The `first` steps are ignored, since they fill the pipeline. Then the waiting is measured every `counted` steps. */
 const STEPS = { first: 10, counted: 30 }
 
-/** Share of the time above which a peer waits too much, and below which that is over: one near the limit is not warned again and again. */
+/**
+ * The shares of the time above which a peer waits too much, and below which that is over. They differ, so that a peer
+ * near the limit is not warned again and again.
+ */
 const WAITING = { begins: 0.5, ends: 0.4 }
 
 /**
- * Warns a peer whose model would train at least twice as fast in another form, from what it knows anyway.
- * @param memory bytes that parameters, gradients and optimizer state may take on this machine
- * @returns telemetry for the peer's own events, which tell how long it waits for others
+ * Warns if the model is too large to train whole on this machine, or if it is split into stages or slices and would
+ * train at least twice as fast whole. It uses only what the peer knows anyway.
+ * @param memory the bytes that parameters, gradients and optimizer state may take on this machine
+ * @returns the telemetry to record the peer's own events with, since they tell how long it waits for others
  */
 export function adviseForm(
   { telemetry, trainer }: AdviceComponents,
@@ -64,7 +68,10 @@ function waitingWatch(onWaiting: (share: number) => void): (event: TelemetryEven
   }
 }
 
-/** Without the longest step: one pause, as for a lost host, says nothing about the links. */
+/**
+ * Returns the share of the time spent waiting. It leaves out the longest step, because one pause, as for a lost host,
+ * says nothing about the links.
+ */
 function waitingShare(steps: readonly StepTimes[]): number {
   const usual = steps.toSorted((a, b) => b.wallMs - a.wallMs).slice(1)
   const total = (key: keyof StepTimes) => usual.reduce((sum, step) => sum + step[key], 0)

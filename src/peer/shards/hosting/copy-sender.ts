@@ -5,18 +5,18 @@ import { heirsOf, offerPart } from '../../starting/joining/hand-over.ts'
 import { transferTimeout } from '../../starting/joining/state-protocol.ts'
 import type { SplitComponents } from './split-components.ts'
 
-/** Share of the time in which a host sends copies, and so of its link, at most. */
+/** The largest share of the time, and so of its link, that a host spends on sending copies. */
 const COPY_SHARE = 0.05
 
-/** Milliseconds of sending that it may have saved up. Early in a run, copies age fast. */
+/** The milliseconds of sending that a host may save up and spend at once. Early in a run, copies age fast. */
 const BURST_MS = 5000
 
-/** A copy is due when the part has this many times its steps, or any more after this long. */
+/** A new copy is due when the shard has `growth` times the steps of the last copy, or any new steps after `ms`. */
 const DUE = { growth: 1.25, ms: 60_000 }
 
 const LOOK_MS = 250
 
-/** Rounds of refusals until a warning: the others may not have noticed yet that a second host is gone. */
+/** The number of failed attempts before a warning. The others may not have noticed yet that a second host is gone. */
 const ATTEMPTS = 2
 
 interface Sent {
@@ -25,7 +25,10 @@ interface Sent {
   at: number
 }
 
-/** Keeps a recent copy of each part that this peer alone hosts at another member. */
+/**
+ * Has another member keep a recent copy of each stage, slice or expert that this peer alone hosts, so that the run
+ * survives the loss of this peer.
+ */
 export class CopySender {
   readonly #c: SplitComponents
   readonly #sent = new Map<string, Sent>()
@@ -36,7 +39,7 @@ export class CopySender {
     this.#c = components
   }
 
-  /** Rejects with the signal's reason. */
+  /** Sends copies as they fall due, until the signal fires. Then rejects with its reason. */
   async run(signal: AbortSignal): Promise<never> {
     const { clock, parts } = this.#c
     for (let paidAt = -Infinity; ; ) {
@@ -58,13 +61,14 @@ export class CopySender {
     return steps >= DUE.growth * sent.steps || (steps !== sent.steps && clock.now() - sent.at >= DUE.ms)
   }
 
-  /** @returns false if there are other members, and none took it */
+  /** Offers a copy to one member after another. Returns false if there are other members, and none took it. */
   async #send(name: string, signal: AbortSignal): Promise<boolean> {
     const { clock, parts, member, progress, telemetry } = this.#c
     const [{ shards, length }, { steps, version }] = [parts.layouts.get(name)!, parts.own(name)!]
     const heirs = heirsOf(member.membership, name, parts.names)
     for (const holder of heirs) {
       if (version > 0) await progress.reports.exchangeReports(holder, signal)
+      // If an offer fails, the next member is asked. A warning follows if none takes the copy.
       const isKept = await withDeadline(clock, transferTimeout(length), `copying ${name}`, signal, inner =>
         offerPart({ ...this.#c, reputation: member.reputation }, holder, shards, inner),
       ).catch(() => signal.throwIfAborted())

@@ -6,7 +6,10 @@ import type { PeerId, Transport } from '../../../network/transport.ts'
 import { fetchState } from '../../starting/joining/fetch-state.ts'
 import { transferTimeout } from '../../starting/joining/state-protocol.ts'
 
-/** Fetches some shards as a vector of their own. @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason */
+/**
+ * Fetches some shards, such as one stage, slice or expert, from any of these peers into a new vector.
+ * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason
+ */
 export async function fetchPart(
   { transport, clock, run }: { transport: Transport; clock: Clock; run: string },
   layout: ParameterLayout,

@@ -25,15 +25,15 @@ export interface AveragingSite
     AveragerComponents,
     'contribution' | 'onWait' | 'stragglers' | 'isHeld' | 'isAlike' | 'checksum' | 'onOtherModel'
   > {
-  /** For warnings. */
+  /** Returns a peer's name, for warnings. */
   nameOf(peer: PeerId): string
   /** Whether a peer is known to hold an older or newer model. */
   isApart(peer: PeerId): boolean
-  /** The opposite of `isApart`, after asking the peer if need be. */
+  /** Whether a peer may average with this site: the opposite of `isApart`, after asking the peer if need be. */
   admits(peer: PeerId): Promise<boolean>
   /** Called when a partner's values have entered the model. */
   onReceived(partner: PeerId, staleness: number): void
-  /** Called after each exchange that came to pass, in either role. */
+  /** Called after each successful exchange, in either role. */
   onExchanged(exchange: { shard: string; staleness: number; ms: number }): void
 }
 
@@ -55,15 +55,19 @@ interface HostedAveragingInit {
   run: string
   /** Creates each averager. */
   factory: AveragerFactory
-  /** Where this peer is. */
+  /** The region that this peer is in. */
   region: string | undefined
-  /** Milliseconds that an exchange under way may still take at the end. */
+  /** The milliseconds that an exchange under way may still take when averaging stops. */
   lastExchangeMs: number
 }
 
+/** The number of exchanges whose distances are remembered. */
 const RECENT = 32
 
-/** Averages the shards that this peer hosts. When those change, another averager follows. */
+/**
+ * Owns the averager of the shards that this peer hosts, and replaces it when those change. It also stops the averager
+ * from reaching peers that hold another version of the model.
+ */
 export class HostedAveraging {
   averager: Averager
   readonly refused: RefusedPartners
@@ -71,9 +75,12 @@ export class HostedAveraging {
   readonly #init: HostedAveragingInit
   readonly #transport: Transport
   readonly #vectors: ReusedVectors
-  /** How far the partners of the latest exchanges were, as far as they were followed. */
+  /** The distances to the partners of the latest exchanges, each times the weight that the partner was given. */
   readonly distances: number[] = []
-  /** The weight of its recent exchanges, as a decaying mean. Low where the defence holds it apart from everybody. */
+  /**
+   * A decaying mean of the weights of recent exchanges. It is low when the defence against Byzantine peers holds this
+   * peer apart from everybody.
+   */
   acceptance = 1
   #count = 0
 
@@ -86,7 +93,7 @@ export class HostedAveraging {
     this.averager = this.#create(shards)
   }
 
-  /** From now on averages these shards. */
+  /** Stops the averager, and starts to average these shards instead. */
   async replace(shards: readonly Shard[]): Promise<void> {
     await this.stop()
     this.acceptance = 1
@@ -94,7 +101,10 @@ export class HostedAveraging {
     await this.averager.start()
   }
 
-  /** See `Barriers.drain`. Without a signal, the wait is as short as that of `stop`. */
+  /**
+   * Waits until slower members can complete the last averaging round (see `Barriers.drain`). Without a signal, the wait
+   * is as short as that of `stop`.
+   */
   async drain(signal?: AbortSignal): Promise<void> {
     const { barriers } = this.averager
     if (!barriers?.drain) return
@@ -115,6 +125,7 @@ export class HostedAveraging {
     if (!this.averager.shared) this.#vectors.release()
   }
 
+  /** Wraps a transport, so that it neither opens nor answers streams with a peer that holds another model version. */
   #gated(transport: Transport): Transport {
     const admit = async (peer: PeerId, signal: AbortSignal): Promise<void> => {
       if (!(await abortable(this.#c.site.admits(peer), signal)))
@@ -130,7 +141,10 @@ export class HostedAveraging {
     })
   }
 
-  /** The same list if all are, since averagers notice a change by that. */
+  /**
+   * Filters out the peers with another version of the model. If there are none, it returns the very same list, since
+   * averagers notice a change by the list's identity.
+   */
   #level(peers: readonly PeerId[]): readonly PeerId[] {
     const { isApart } = this.#c.site
     return !this.averager?.shared && peers.some(isApart) ? peers.filter(peer => !isApart(peer)) : peers
@@ -166,7 +180,9 @@ export class HostedAveraging {
     })
   }
 
-  /** Reports the exchanges that this peer initiated to observers too. */
+  /**
+   * Records an event of the averager, and tells the site of exchanges. Those that this peer began also go to observers.
+   */
   #onEvent(event: TelemetryEvent): void {
     this.#c.telemetry.record(event)
     if (event.type !== 'exchange' || event.partner === ALL_PEERS) return
@@ -175,7 +191,7 @@ export class HostedAveraging {
       this.#c.site.onReceived(event.partner, event.staleness)
     if (event.outcome === 'ok' && this.distances.push(event.weight * event.distance) > RECENT) this.distances.shift()
     if (event.outcome === 'ok' || event.outcome === 'too-far') this.acceptance += (event.weight - this.acceptance) / 4
-    // Not rounds, which name no shard: they fail for all members, whoever is to blame.
+    // Averaging rounds, which name no shard, are not counted: they fail for all members, whoever is to blame.
     if (this.averager.shared || this.averager.hosts.includes(event.shard)) this.refused.note(event)
     if (event.role !== 'initiator') return
     const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event

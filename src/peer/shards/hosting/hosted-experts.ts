@@ -15,35 +15,39 @@ import { leastHosted, refuseOwnText } from '../../starting/joining/choose-expert
 /** What a user decides about the experts of a model. */
 export interface HostingInit {
   /**
-   * Names of the experts to host, such as `expert-2`, or `all`; or the name of one stage or slice. @default those of the last
-   * session, else the one that the fewest peers host
+   * The names of the experts to host, such as `expert-2`, or `all`; or the name of one stage or slice. @default those
+   * of the last session, else the one that the fewest peers host
    */
   experts?: readonly string[]
-  /** All text of this machine belongs to the one expert that is hosted here. @default false: the router sorts it */
+  /**
+   * Whether all text of this machine belongs to the one expert that is hosted here. @default false: the router sorts it
+   */
   ownText?: boolean
 }
 
-/** The experts of a peer. */
+/** The experts that a peer is to host. */
 export interface Hosting {
-  /** Where a peer holds only those that it hosts. */
+  /** The router and the hosted experts, for a model in which a peer holds only the experts that it hosts. */
   experts?: ExpertData | undefined
-  /** Names of those that it trains at first, where a peer holds all. @default all */
+  /** The names of the experts that the peer trains at first, for a model in which it holds all. @default all */
   trains?: readonly string[]
-  /** Those of them that it never leaves to others. */
+  /** The experts that the peer's user has chosen, which it never leaves to others. */
   keeps?: readonly string[]
 }
 
 interface HostingPeer {
   specification: RunSpecification
   directory: RunDirectory
-  /** The run's; undefined for a model without experts. */
+  /** The run's router, which assigns texts to experts; undefined for a model without experts. */
   router: Uint8Array | undefined
-  /** Where other peers may be; undefined for a peer without a swarm, which hosts all experts. */
+  /** How to reach other peers; undefined for a peer without a swarm, which hosts all experts. */
   swarm?: { transport: Transport; isFirst: boolean; introducer?: PeerId | undefined } | undefined
 }
 
 /**
- * Decides which experts a peer hosts. @throws MurmurError `USAGE`
+ * Decides which experts a peer hosts: those that its user names, else those of its last session, else the one that the
+ * fewest peers host.
+ * @throws MurmurError `USAGE`
  */
 export async function openHosting(peer: HostingPeer, init: HostingInit, signal: AbortSignal): Promise<Hosting> {
   const { model } = peer.specification
@@ -52,7 +56,9 @@ export async function openHosting(peer: HostingPeer, init: HostingInit, signal: 
   return { experts: await openExperts(peer, init, signal) }
 }
 
-/** The first peer of a run trains all experts, until others take some. */
+/**
+ * Chooses the experts to train in a token-routed mixture. The first peer of a run trains all, until others take some.
+ */
 async function openMixture(
   peer: HostingPeer,
   { experts: wanted, ownText }: HostingInit,
@@ -73,7 +79,7 @@ async function openMixture(
   }
 }
 
-/** @returns undefined for a model without experts */
+/** Chooses the hosted experts of a model that routes whole sequences. Returns undefined for a model without experts. */
 async function openExperts(
   peer: HostingPeer,
   { experts: wanted, ownText = false }: HostingInit,
@@ -83,7 +89,8 @@ async function openExperts(
   const experts = expertsOf(specification.model)
   if (experts === undefined || !router) {
     refuseOwnText(ownText)
-    if (wanted) namedExperts(wanted, undefined) // says that the model has none
+    // This throws an error which says that the model has no experts.
+    if (wanted) namedExperts(wanted, undefined)
     return undefined
   }
   const named = swarm ? (wanted ?? (await lastHosted(directory.paths.checkpoints))) : [ALL_EXPERTS]
@@ -95,7 +102,7 @@ async function openExperts(
   return { router, hosted, ...(ownText && { ownText }) }
 }
 
-/** The index of the expert that the fewest peers host. */
+/** Returns the index of the expert that the fewest peers host. */
 async function freest({ specification, swarm }: HostingPeer, experts: number, signal: AbortSignal): Promise<number> {
   if (!swarm || swarm.isFirst) return 0
   const { transport, introducer } = swarm

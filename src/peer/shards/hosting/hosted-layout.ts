@@ -2,9 +2,9 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
 
 /**
- * The whole vector, with the hosted shards alone.
- * @param hosts their names; undefined for all
- * @throws MurmurError `USAGE` if there is none, or one that the layout lacks
+ * Returns the layout of the whole parameter vector, listing only the hosted shards.
+ * @param hosts the names of the hosted shards; undefined for all
+ * @throws MurmurError `USAGE` if the list is empty, or names a shard that the layout lacks
  */
 export function hostedLayout(layout: ParameterLayout, hosts: readonly string[] | undefined): ParameterLayout {
   if (!hosts) return layout

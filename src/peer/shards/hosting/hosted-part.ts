@@ -16,24 +16,24 @@ interface PartPeer {
   directory: RunDirectory
   transport: Transport
   isFirst: boolean
-  /** Whether it names text of its own, which the first part needs. */
+  /** Whether the peer names text of its own, which the first stage or slice needs. */
   hasText: boolean
-  /** Whether its user has named files with `--data`. @default false */
+  /** Whether the peer's user has named files with `--data`. @default false */
   bringsData?: boolean
 }
 
-/** Which part of a model a peer hosts. */
+/** Which pipeline stage or tensor slice a peer hosts, by index. */
 export interface PartRole {
   part: number
-  /** Parts for which it may leave its own, where they need it more. */
+  /** The stages or slices for which the peer may leave its own, if they need it more. */
   movesTo: readonly number[]
 }
 
 /**
- * Decides which stage or slice of a model a peer hosts: the one that its user names, else that of the last session. Else the first peer of a
- * run takes the first one, and each other peer that with the fewest hosts. Only the first part reads data, so a site with its own
- * hosts that one, and never moves.
- * @returns undefined for a model that is not cut
+ * Decides which stage or slice of a model a peer hosts: the one that its user names, else that of the last session.
+ * Otherwise the first peer of a run takes the first one, and each other peer the one with the fewest hosts. Only the
+ * first stage or slice reads data, so a site with its own data hosts that one, and never moves.
+ * @returns undefined for a model that is not cut into stages or slices
  * @throws MurmurError `USAGE`
  */
 export async function choosePart(
@@ -48,7 +48,7 @@ export async function choosePart(
   const last = await lastPart(directory.paths.checkpoints)
   const listener = { transport, clock: systemClock }
   const run = { run: runId(specification), heartbeat: specification.heartbeat.interval }
-  // Earlier releases let a later part have data, and such a peer must still resume.
+  // Earlier releases let the host of a later stage or slice have data, and such a peer must still resume.
   if (bringsData && !dividesCorpus(specification) && (specification.sites || !last)) {
     const part = wanted ? namedPart(wanted, names) : (last ?? 0)
     if (part > 0) throw unusedData(`${names[part]} reads no data`, names, 'to train on your data')
@@ -63,7 +63,8 @@ export async function choosePart(
     return { part, movesTo: [] }
   }
   if (wanted) return { part: namedPart(wanted, names), movesTo: [] }
-  // The first part trains on text. A peer that named none would take the files that the specification names, which may come from another peer.
+  // The first stage or slice trains on text. A peer that named none would read the files that the specification names,
+  // and the specification may come from another peer.
   const open = hasText ? names : names.slice(1)
   const movesTo = open.map(name => names.indexOf(name))
   if (last !== undefined || isFirst) return { part: last ?? 0, movesTo }

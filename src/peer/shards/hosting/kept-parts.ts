@@ -12,7 +12,7 @@ import { describeShards, type StateSnapshot } from '../../starting/joining/state
 import { fetchPart } from './fetch-part.ts'
 import type { PartVersions } from './part-versions.ts'
 
-/** Parameters that a peer keeps in memory for each of its own, at most: half of what training takes. */
+/** The most parameters of copies that a peer keeps in memory, for each of its own: half of what training takes. */
 const MOST_KEPT = 2
 
 interface KeepingComponents {
@@ -23,19 +23,22 @@ interface KeepingComponents {
   parts: PartVersions
   copies?: CopyStore | undefined
   run: string
-  /** Of this peer's own vector. */
+  /** The layout of this peer's own parameter vector. */
   layout: ParameterLayout
 }
 
 type KeptPart = StateSnapshot & { layout: ParameterLayout }
 
-/** Copies of stages, slices or experts that have one host or none. This peer does not train them: it sends them to the next host. */
+/**
+ * Keeps copies of other peers' stages, slices or experts that have one host or none, so that the run survives the loss
+ * of a host. This peer does not train them: it sends them to the next host.
+ */
 export class KeptParts {
   readonly #c: KeepingComponents
   readonly #store: CopyStore
-  /** So that one copy at a time passes through memory. */
+  /** Lets only one copy at a time pass through memory. */
   readonly #turns = new Semaphore(1)
-  /** Peers that ask at the same time share these. */
+  /** The copies that are in memory, which peers that ask at the same time share. */
   readonly #loaded = new Map<string, WeakRef<KeptPart>>()
 
   constructor(components: KeepingComponents) {
@@ -46,12 +49,13 @@ export class KeptParts {
     this.#store = copies ?? memoryCopies(room)
   }
 
+  /** Finds the copies from earlier sessions, and begins to accept new ones. */
   async start(): Promise<void> {
     for (const name of this.#c.parts.names) await this.read(name)
     await serveKeeping(this.#c, (...ask) => this.#turns.run(() => this.#keep(...ask), ask[2]))
   }
 
-  /** Undefined if there is no copy, or it is damaged. */
+  /** Reads the copy of a stage, slice or expert. Returns undefined if there is none, or it is damaged. */
   async read(name: string): Promise<PartCopy | undefined> {
     const { parts, telemetry } = this.#c
     const stored = await this.#store.read(name).catch(error => void warn(telemetry, 'checkpoint-damaged', error))
@@ -61,14 +65,14 @@ export class KeptParts {
     return copy
   }
 
-  /** Whether this peer's copy is what a next host of the part needs. */
+  /** Whether the shard has no host, and this peer's copy is recent enough for the next host to go on from. */
   isNeeded(name: string): boolean {
     const { parts, membership } = this.#c
     const copy = parts.copies.get(name)
     return copy !== undefined && membership.hosts(name).length === 0 && standsIn(copy, parts.known(name))
   }
 
-  /** The copy of a part that somebody asks for and that has no host. */
+  /** Returns this peer's copy of one of the shards that another peer asks for, if `isNeeded` holds for it. */
   async find(asked: readonly { name: string; layout: string }[]): Promise<KeptPart | undefined> {
     for (const [name, layout] of this.#c.parts.layouts) {
       const isAsked = layout.shards.some(shard =>
@@ -90,6 +94,7 @@ export class KeptParts {
     return part
   }
 
+  /** Fetches and stores a copy that a peer offers. Returns whether this peer then keeps a copy of that shard. */
   async #keep(name: string, from: PeerId, signal: AbortSignal): Promise<boolean> {
     const { parts, membership } = this.#c
     const layout = parts.layouts.get(name)
@@ -99,7 +104,7 @@ export class KeptParts {
     if (parts.own(name) || hosts.some(peer => peer !== from)) return false
     const { parameters, steps } = await fetchPart(this.#c, layout, [from], signal)
     const [state, before] = [{ version: parts.heldBy(from, name)?.version ?? 0, steps }, parts.copies.get(name)]
-    // Only a host may go back, as to its checkpoint, and not by much.
+    // Only a host may replace the copy with older values, as when it resumes from its checkpoint, and not by much.
     if (before && (hosts.length > 0 ? !standsIn(state, before) : newestFirst(state, before) >= 0)) return true
     await this.#store.write(name, { ...state, parameters }, layout)
     this.#loaded.delete(name)

@@ -20,23 +20,26 @@ interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'stal
   run: string
   /** Fires when the peer stops. @default never */
   stopping?: AbortSignal
-  /** This site's weight over that of the usual site. @default 1 */
+  /** Returns this site's weight, relative to that of the median site. @default 1 */
   weight?: (() => number) | undefined
-  /** Live peers that host a shard. */
+  /** Returns the live peers that host a shard. */
   hosts(shard: string): readonly PeerId[]
 }
 
-/** What peers with different parts of a model do for each other. */
+/** The remote calls between peers that host different stages or slices of a model. */
 export interface PartCalls {
   kind: Division['kind']
   part: Pick<StageHost, 'index' | 'count' | 'layouts'>
-  /** Calls the other parts. */
+  /** Calls the hosts of the other stages or slices. */
   caller: { awaitHosts(signal: AbortSignal): Promise<void> }
-  /** Answers them. */
+  /** Answers their calls. */
   server: { start(): Promise<void> }
 }
 
-/** Connects a trainer's part of a model with the peers that have the others. @returns undefined if it has the whole model */
+/**
+ * Connects a trainer's stage or slice with the peers that host the others.
+ * @returns undefined if the trainer has the whole model
+ */
 export function connectPart({ trainer, hosts, weight = () => 1, ...rest }: PartCallsComponents): PartCalls | undefined {
   const { slice } = trainer
   const stage = trainer.stage?.index === 0 ? weighStage(trainer.stage, weight) : trainer.stage

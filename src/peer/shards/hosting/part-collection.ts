@@ -19,7 +19,10 @@ import { fetchPart } from './fetch-part.ts'
 const offerSchema = z.object({ part: z.string().max(64) })
 const answerSchema = z.object({ wanted: z.boolean() })
 
-/** A host that has finished offers its part. A peer that wants it says so, fetches it as a joiner would, and then lets the host go. */
+/**
+ * A host that has finished offers its stage, slice or expert. A peer that wants it says so, fetches it as a joiner
+ * would, and then lets the host go.
+ */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/collect/1.0.0',
   schemas: { question: offerSchema, answer: answerSchema },
@@ -31,23 +34,27 @@ const PROTOCOL = declareProtocol({
 const POLL_MS = 250
 
 export interface CollectionComponents extends SwarmMemberComponents {
-  /** Where the other parts of the model go at the end of the run. @default it neither collects nor offers any */
+  /** Stores the other hosts' shards at the end of the run. @default the peer neither collects nor offers any */
   storePart?: PartStore | undefined
 }
 
 type CollectionInit = FinishInit &
   Pick<SwarmMemberInit, 'specification' | 'resumed'> & { layouts: ReadonlyMap<string, ParameterLayout> }
 
-/** Brings the stages, slices or experts of a model together at the end of a run, one at a time, so the whole model need not fit in memory. */
+/**
+ * Brings the stages, slices or experts of a model together at the end of a run. By default the hosts of the first one
+ * collect the others. They fetch one at a time, so the whole model need not fit in memory.
+ */
 export class PartCollection {
   readonly #c: CollectionComponents
   readonly #member: SwarmMember
   readonly #init: CollectionInit
   readonly #parts: ReadonlyMap<string, ParameterLayout>
-  /** Parts of which it lacks the final parameters. */
+  /** The shards whose final parameters this peer has yet to collect. */
   readonly #wanted: Set<string>
-  /** Part -> hosts that it accepted an offer from: each gets one turn. */
+  /** For each shard: the hosts whose offer this peer has accepted. Each gets one turn. */
   readonly #tried = new Map<string, Set<PeerId>>()
+  /** For each shard: the host that the run's result names. */
   readonly #chosen = new Map<string, PeerId>()
   readonly #turns = new Semaphore(1)
   #hasFinished = false
@@ -62,13 +69,13 @@ export class PartCollection {
     this.#wanted = new Set(collect ? names.filter(name => !member.hosts.includes(name)) : [])
   }
 
-  /** Accepts offers from now on: a host may finish long before this peer. */
+  /** Begins to accept offers. Call it early, since a host may finish long before this peer. */
   async start(): Promise<void> {
     if (this.#parts.size === 0) return
     await this.#c.transport.handle(PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
   }
 
-  /** From now on takes each part only from the host that the result names. */
+  /** Restricts each shard to the host that the run's result names. */
   expect(shards: readonly ShardResult[]): void {
     for (const { name, hash, host } of shards) {
       // A finished run that is started again alone has nothing to collect.
@@ -78,7 +85,10 @@ export class PartCollection {
     }
   }
 
-  /** Offers this peer's parts, whose parameters must be final, and waits for those that it wants. Rejects with the signal's reason. */
+  /**
+   * Offers this peer's shards, and waits for those that it collects. Call it when its parameters are final. Rejects
+   * with the signal's reason.
+   */
   async finish(signal: AbortSignal): Promise<void> {
     if (this.#parts.size === 0) return
     const { clock, telemetry } = this.#c
@@ -87,7 +97,8 @@ export class PartCollection {
     this.#hasFinished = true
     for (const part of hosts.filter(name => this.#parts.has(name))) {
       const others = membership.peers().filter(({ shards }) => !shards.includes(part))
-      await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, part, signal))) // a collector reports what it lacks
+      // A failed offer is ignored here, because the collector warns of what it lacks.
+      await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, part, signal)))
     }
     const isDue = (part: string) =>
       membership.hosts(part).some(peer => this.#isChosen(part, peer) && !this.#tried.get(part)?.has(peer))
@@ -104,7 +115,7 @@ export class PartCollection {
       const { wanted } = await inTime(clock, PROTOCOL, peer, signal, inner => askOn(channel, PROTOCOL, { part }, inner))
       if (!wanted) return
       this.#say(`sending ${part} to ${this.#member.nameOf(peer)}`)
-      // Every other part may be ahead of this one in the collector's queue.
+      // Every other shard may be ahead of this one in the collector's queue.
       const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
       await withDeadline(clock, transferTimeout(length), `offering ${part}`, signal, inner => channel.receive(inner))
     })

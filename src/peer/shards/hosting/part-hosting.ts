@@ -17,7 +17,7 @@ import { starvedPart } from './starved-part.ts'
 
 /** What a stage or slice asks of the rest of its peer. */
 export interface PartSite {
-  /** This site's weight over that of the usual site. */
+  /** Returns this site's weight, relative to that of the median site. */
   weight(): number
   /** Whether a site is away that may still come back in time. */
   awaitsSite(): boolean
@@ -37,11 +37,15 @@ interface PartHostingComponents {
   nameOf?(peer: PeerId): string
 }
 
-/** A peer's part of a model that is cut into stages or slices. */
+/**
+ * Runs a peer's pipeline stage or tensor slice: connects it with the hosts of the others, and notices when the peer
+ * should move to another. Only the first stage or slice reads data, so its hosts are called *peers with text*. The
+ * later ones serve those, and take the run's progress and its end from them.
+ */
 export class PartHosting {
   readonly #c: PartHostingComponents
   readonly #calls: PartCalls
-  /** By index. */
+  /** The names of all stages or slices, by index. */
   readonly #names: readonly string[]
   /** Whether a peer with text has finished the run. */
   #sawEnd = false
@@ -50,7 +54,7 @@ export class PartHosting {
   readonly #moving = new AbortController()
   #movesTo: number | undefined
 
-  /** @returns undefined for a model that is not cut */
+  /** Connects the trainer's stage or slice. Returns undefined for a model that has neither. */
   static of(components: PartHostingComponents): PartHosting | undefined {
     const { membership } = components
     const hosts = (shard: string) => membership.hosts(shard)
@@ -76,22 +80,24 @@ export class PartHosting {
     this.#names = partNames({ kind, count: part.count })
   }
 
-  /** The first part trains on its own text, all others on what they get. */
+  /**
+   * Whether this peer hosts the first stage or slice, which trains on its own text. The others train on what they get.
+   */
   get hasText(): boolean {
     return this.#calls.part.index === 0
   }
 
-  /** From now on other peers may call this one. */
+  /** Begins to answer other peers' calls. */
   async start(): Promise<void> {
     await this.#calls.server.start()
   }
 
-  /** Records the last calls. */
+  /** Records the last calls, which have not been reported yet. Call it when the peer stops. */
   stop(): void {
     this.#stopping.abort('stopped')
   }
 
-  /** Resolves when all parts after the first have a host, or this peer is to host one of them itself. */
+  /** Resolves when all stages or slices after the first have a host, or this peer is to host one of them itself. */
   async awaitHosts(signal: AbortSignal): Promise<void> {
     if (!this.hasText) return
     await this.#calls.caller.awaitHosts(AbortSignal.any([signal, this.moving])).catch((error: unknown) => {
@@ -99,7 +105,7 @@ export class PartHosting {
     })
   }
 
-  /** Fires when this peer is to host another part, `movesTo`. */
+  /** Fires when this peer is to host another stage or slice, whose index is `movesTo`. */
   get moving(): AbortSignal {
     return this.#moving.signal
   }
@@ -109,9 +115,10 @@ export class PartHosting {
   }
 
   /**
-   * Looks now and then whether another part needs this peer more. Each host of a crowded part moves with the same chance, and on average
-   * one of them at a time.
-   * @param accepts whether this peer has room for a part
+   * Checks now and then whether another stage or slice needs this peer more, and if so fires `moving`. Each host of a
+   * crowded one moves with the same chance, so that on average one of them moves at a time.
+   * @param accepts whether this peer has room for a stage or slice
+   * @param heartbeat the seconds between two heartbeats
    */
   async watchOthers(
     accepts: (part: number) => boolean,
@@ -140,8 +147,8 @@ export class PartHosting {
   }
 
   /**
-   * Says when no peer with text is left, as this one then has nothing to do.
-   * @param timeout seconds in which it should have heard of one
+   * Tells the user when no peer with text is left, as this peer then has nothing to do.
+   * @param timeout the seconds in which this peer should have heard of one
    */
   async watchText(timeout: number, signal: AbortSignal): Promise<void> {
     if (this.hasText) return
@@ -158,13 +165,19 @@ export class PartHosting {
     }
   }
 
-  /** Steps of the peers with text, which a learning rate follows. The median: one of them may claim anything. */
+  /**
+   * The step of the peers with text, which the learning rate follows. It is their median, since one may claim anything.
+   */
   get step(): number {
     const trained = this.#textPeers().filter(({ state }) => state !== 'joining')
     return median(trained.map(({ step }) => step))
   }
 
-  /** Until every member has had time to be heard, one that has finished would pass for all. @param heartbeat in seconds */
+  /**
+   * Resolves when every member has had time to be heard. Until then `isOver` is false, or one member that has finished
+   * would pass for all.
+   * @param heartbeat the seconds between two heartbeats
+   */
   async hearMembers(heartbeat: number, signal: AbortSignal): Promise<void> {
     await this.#c.clock.sleep(HEARD_HEARTBEATS * heartbeat * 1000, signal)
     this.#hasHeardAll = true
@@ -182,7 +195,7 @@ export class PartHosting {
     )
   }
 
-  /** Goes on serving until no peer with text is left, whose last evaluation needs all parts. */
+  /** Goes on serving for at most `ms`, until no peer with text is left. Their last evaluation needs the whole model. */
   async serveOut(ms: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
     const end = clock.now() + ms
@@ -194,15 +207,15 @@ export class PartHosting {
   }
 }
 
-/** Heartbeats between two looks at whether another part needs this peer: enough for a peer that moves to arrive. */
+/** The number of heartbeats between two checks of whether to move: enough for another peer that moves to arrive. */
 const MOVE_HEARTBEATS = 30
 
 const HEARD_HEARTBEATS = 2
 
-/** A site remembers this many hosts that it has named. It names a forgotten one again. */
+/** The number of hosts that a site remembers having named in its audit log. It names a forgotten one again. */
 const MOST_NAMED = 1024
 
-/** Milliseconds between two looks at who is left. */
+/** The milliseconds between two checks of who is left. */
 const LOOK_MS = 250
 
 const hadHost =
@@ -210,7 +223,10 @@ const hadHost =
   (name: string): boolean =>
     Boolean(parts?.known(name).steps)
 
-/** Reports the calls that this peer makes to observers too. A site also names the hosts that it never calls itself, for its audit log. */
+/**
+ * Returns telemetry that also reports this peer's calls to observers. At the first stage it adds the later hosts, which
+ * the site may never call itself, for its audit log.
+ */
 function reportingCalls({ membership, telemetry, trainer }: PartHostingComponents): Telemetry {
   const named = new Map<PeerId, true>()
   const newHosts = (): PeerId[] =>

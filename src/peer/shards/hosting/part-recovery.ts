@@ -20,8 +20,9 @@ export interface Arrival {
 }
 
 /**
- * Finds the values of each part that a peer hosts: at another host, else in the newer of its own checkpoint and a member's copy. Without any,
- * it waits. Initial values replace a trained part only by the organizer's order.
+ * Finds the values from which a peer goes on with each stage, slice or expert that it hosts: those of another host, or
+ * else the newer of its own checkpoint and a member's copy. Without any, it waits. Initial values replace trained ones
+ * only by the organizer's order.
  */
 export class PartRecovery {
   readonly #c: RecoveryComponents
@@ -35,7 +36,7 @@ export class PartRecovery {
   }
 
   /**
-   * The trainer must be idle.
+   * Loads the values of all hosted shards into the trainer, which must be idle.
    * @param follow catches up with the shards that others host too, and returns the names of those that it took
    * @returns whether parameters were replaced
    * @throws MurmurError `STATE_UNAVAILABLE` if the run is ended during a wait; the signal's reason
@@ -61,7 +62,7 @@ export class PartRecovery {
     return taken.length > 0 || names.some(name => states.get(name) !== before.get(name))
   }
 
-  /** Whether averaging these values with the part's other hosts would set most of them back. */
+  /** Whether averaging these values with the shard's other hosts would set most of them back. */
   lagsHosts(name: string, own: PartState | undefined): boolean {
     const {
       parts,
@@ -73,7 +74,7 @@ export class PartRecovery {
     return steps - own.steps > MISSED_STEPS || !standsIn(own, { ...own, steps })
   }
 
-  /** Members may know of a host that has trained on in this peer's absence, and whose heartbeat is yet to come. */
+  /** Waits briefly for the heartbeat of a host that, as members say, has trained on in this peer's absence. */
   async #awaitSuccessors(names: readonly string[], signal: AbortSignal): Promise<void> {
     const { parts, member, clock, transport, specification } = this.#c
     const isUnheard = (name: string): boolean => {
@@ -89,7 +90,10 @@ export class PartRecovery {
       await clock.sleep(500 * interval, signal)
   }
 
-  /** The peer's step becomes that of its least trained part, which so makes up what it has missed. A paced site stays with the others. */
+  /**
+   * Records the recovered states, and sets the peer's step to that of its least trained shard, which so makes up what
+   * it has missed. A paced site stays at its step, with the others.
+   */
   async #goOnFrom(states: ReadonlyMap<string, PartState | undefined>, trunkSteps: number): Promise<void> {
     const { parts, member, trainer, progress } = this.#c
     const least = Math.min(...states.values().map(state => state?.steps ?? member.progress.step))
@@ -100,6 +104,7 @@ export class PartRecovery {
     if (member.hosting.experts) parts.trunkLead = Math.max(0, trunkSteps - step)
   }
 
+  /** Returns the version and steps of a shard that has just been downloaded from its other hosts. */
   #ofHosts(name: string): PartState {
     const {
       parts,
@@ -112,6 +117,9 @@ export class PartRecovery {
     return { version: Math.min(parts.known(name).version, ...versions), steps: Math.min(progress.step, steps) }
   }
 
+  /**
+   * Returns the state from which a shard goes on. It fetches newer values if there are any, and waits if it has none.
+   */
   async #recover(name: string, own: PartState | undefined, signal: AbortSignal): Promise<PartState> {
     const { parts, member, clock, transport, telemetry, specification } = this.#c
     for (;;) {
@@ -139,14 +147,20 @@ export class PartRecovery {
     }
   }
 
-  /** Training begins only when every part has a host. */
+  /**
+   * Whether a shard has been trained. Any peer's step shows that, since training begins only when every shard has a
+   * host.
+   */
   #isTrained(name: string): boolean {
     const { parts, member, specification } = this.#c
     const steps = [member.progress, ...member.membership.peers()].map(({ step }) => step)
     return Boolean(specification.round) || [parts.known(name).steps, ...steps].some(step => step > 0)
   }
 
-  /** Any member can claim steps. That holds up neither the founder of a new run, nor a peer whose inviter waits to begin. */
+  /**
+   * Whether the run has not begun, whatever others claim. Any member can claim steps, and that must hold up neither the
+   * founder of a new run, nor a peer whose inviter waits to begin.
+   */
   get #hasNotBegun(): boolean {
     const { member, specification, parts } = this.#c
     const { introducer, joins, isFounding = !joins } = this.#arrival
@@ -175,9 +189,10 @@ export class PartRecovery {
     return undefined
   }
 
-  /** Puts a peer's values of the part into the trainer. @returns their steps, unless that failed */
+  /** Puts a peer's values of a shard into the trainer. Returns their steps, or undefined if that failed. */
   async #take(name: string, peer: PeerId, signal: AbortSignal): Promise<number | undefined> {
     const { parts, member, trainer, transport } = this.#c
+    // If a fetch fails, the caller tries the next holder, and later asks again.
     const copy = await (peer === transport.id
       ? member.hosting.kept?.read(name)
       : fetchPart(this.#c, parts.layouts.get(name)!, [peer], signal).catch(() => signal.throwIfAborted()))
@@ -189,6 +204,7 @@ export class PartRecovery {
     return copy.steps
   }
 
+  /** Saves this peer's model and warns, before shards that the organizer has reset are replaced. */
   async #setAside(reset: readonly string[]): Promise<void> {
     if (reset.length === 0) return
     const { setAside, trainer, telemetry } = this.#c

@@ -21,7 +21,7 @@ interface PartVersionsComponents {
 
 interface PartVersionsInit {
   layouts: readonly ParameterLayout[]
-  /** Hosted shards whose values this peer has from an earlier session. */
+  /** The hosted shards whose values this peer has from an earlier session. */
   held: readonly string[]
   saved?: SavedParts | undefined
 }
@@ -30,22 +30,28 @@ export interface PartHolder extends PartState {
   peer: PeerId
 }
 
-/** What a peer knows of each stage, slice or expert: its version, its steps, its last host, and who holds it. */
+/**
+ * What a peer knows of each stage, slice or expert: its version, its steps, its last host, and who holds it. The
+ * version rises when the organizer resets the shard. The knowledge comes from heartbeats and from the claims in site
+ * reports.
+ */
 export class PartVersions {
-  /** Of each part as a vector of its own, in the model's order. */
+  /** The layout of each stage, slice or expert as a vector of its own, by name and in the model's order. */
   readonly layouts: ReadonlyMap<string, ParameterLayout>
-  /** Those that this peer keeps for other hosts. */
+  /** The version and steps of each copy that this peer keeps for other hosts. */
   readonly copies = new Map<string, PartState>()
-  /** Experts that have had a host which was more than a heartbeat. */
+  /** The experts that have had a host which proved itself by more than heartbeats (see `Reputation.isProven`). */
   readonly proven: Set<string>
-  /** Steps by which the trunk of a model with experts is ahead of this peer. */
+  /** The steps by which the trunk of a model with experts is ahead of this peer's step. */
   trunkLead: number
   readonly #c: PartVersionsComponents
   readonly #known = new Map<string, KnownPart>()
   readonly #own: SavedParts['own'] = {}
-  /** Parts whose host it has heard itself in this session, so that it needs nobody's word for their steps. */
+  /**
+   * The shards whose host this peer has heard itself in this session, so that it needs nobody's word for their steps.
+   */
   readonly #heard = new Set<string>()
-  /** Of live peers. */
+  /** The latest claims of each live peer. */
   readonly #claims = new Map<PeerId, PartClaims>()
 
   constructor(components: PartVersionsComponents, { layouts, held, saved }: PartVersionsInit) {
@@ -64,38 +70,40 @@ export class PartVersions {
     return [...this.layouts.keys()]
   }
 
+  /** Returns the newest state of a shard that this peer has heard of, whether or not anybody still has it. */
   known(name: string): Readonly<KnownPart> {
     return this.#known.get(name)!
   }
 
-  /** What the trainer has; undefined for a part that this peer does not host, or has yet to get. */
+  /** Returns the state of a shard in the trainer; undefined if this peer does not host it, or has yet to get it. */
   own(name: string): PartState | undefined {
     const own = this.#own[name]
     return own && { version: own.version, steps: this.#c.step() + own.lead }
   }
 
-  /** The trainer has these values now. */
+  /** Records that the trainer has a shard's values of this version and step. */
   hold(name: string, { version, steps }: PartState): void {
     this.#own[name] = { version, lead: Math.max(0, steps - this.#c.step()) }
     Object.assign(this.known(name), { version, steps, orders: this.orders(name) })
   }
 
-  /** How often the organizer has ordered a reset. */
+  /** Returns how often the organizer has ordered a reset of the shard. */
   orders(name: string): number {
     return this.#c.transport.orders?.resets?.(name) ?? 0
   }
 
+  /** Whether an unused order of the organizer lets a new host begin the shard from initial values. */
   mayReset(name: string): boolean {
     return this.orders(name) > this.known(name).orders
   }
 
-  /** The part's values at another live peer, be they hosted or a copy. */
+  /** Returns the state of a shard at another live peer, whether that hosts it or keeps a copy. */
   heldBy(peer: PeerId, name: string): PartState | undefined {
     const held = this.#claims.get(peer)?.find(part => part.name === name)?.held
     return held && held.version <= this.orders(name) ? held : undefined
   }
 
-  /** The peers from which a new host may go on, this one included, the newest first. */
+  /** Returns the peers from whose values a new host may go on, this one included, the newest first. */
   holders(name: string): PartHolder[] {
     const { id } = this.#c.transport
     return [id, ...this.#claims.keys()]
@@ -106,7 +114,7 @@ export class PartVersions {
       .sort(newestFirst)
   }
 
-  /** Whether a new host could begin at once, with the last one gone. */
+  /** Whether a new host could begin at once if the last one were gone. */
   isAvailable(name: string): boolean {
     return this.known(name).steps === 0 || this.holders(name).length > 0 || this.mayReset(name)
   }

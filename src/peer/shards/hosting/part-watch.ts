@@ -3,13 +3,16 @@ import { warn } from '../../../core/telemetry.ts'
 import { heirsOf } from '../../starting/joining/hand-over.ts'
 import type { SplitComponents } from './split-components.ts'
 
-/** Heartbeats after which the same members are asked again. */
+/** The number of heartbeats after which the same members are asked again. */
 const SURVEY_HEARTBEATS = 15
 
-/** Members that are asked at most, unless more parts are in doubt. */
+/** The number of members that are asked, in addition to the likely holders of each shard. */
 const MOST_ASKED = 32
 
-/** Notices a part that has lost its last host, finds out who has a copy, and says whom the run waits for. */
+/**
+ * Notices a stage, slice or expert that has lost its last host, finds out who has a copy, and tells the user whom the
+ * run waits for.
+ */
 export class PartWatch {
   /** Whether training has to wait for an absent host. */
   isHeld = false
@@ -22,11 +25,11 @@ export class PartWatch {
     this.#c = components
   }
 
-  /** Rejects with the signal's reason. */
+  /** Watches until the signal fires, and then rejects with its reason. */
   async run(signal: AbortSignal): Promise<never> {
     const { clock, parts, member, progress, specification } = this.#c
     const { interval, timeout } = specification.heartbeat
-    // After a restart, a host that it remembers may just not have been heard yet.
+    // After a restart, a host that this peer remembers may just not have been heard yet.
     const heardAt = clock.now() + 1000 * timeout
     const isGone = (name: string): boolean =>
       clock.now() >= heardAt || progress.roster.get(parts.known(name).host!.peer)?.status !== undefined
@@ -40,7 +43,8 @@ export class PartWatch {
           signal,
         )
         const unhosted = this.#unhosted().filter(name => lost.includes(name))
-        // The other experts can train on, as long as nothing is at stake.
+        // The other experts can train on without a lost one, unless it has trained values of which no recent copy
+        // exists.
         this.tell(
           unhosted,
           unhosted.filter(name => !isExpert(name) || (parts.proven.has(name) && !parts.isAvailable(name))),
@@ -53,7 +57,7 @@ export class PartWatch {
     }
   }
 
-  /** Swaps claims with those that may hold these parts. Never rejects. */
+  /** Exchanges claims with the members that may hold these shards. Never rejects. */
   async survey(names: readonly string[], signal: AbortSignal): Promise<void> {
     const {
       member: { membership },
@@ -71,7 +75,10 @@ export class PartWatch {
     await Promise.all(Array.from(new Set([...likely, ...any]), peer => progress.reports.exchangeReports(peer, signal)))
   }
 
-  /** Warns once of each change. @param awaited those of the parts without which this peer does not train */
+  /**
+   * Warns of shards without a host, once for each change, and updates `isHeld`.
+   * @param awaited the unhosted shards without which this peer does not train
+   */
   tell(unhosted: readonly string[], awaited: readonly string[]): void {
     const { telemetry, parts, progress, clock } = this.#c
     for (const name of this.#said.keys()) if (!unhosted.includes(name)) this.#said.delete(name)
@@ -92,7 +99,7 @@ export class PartWatch {
     )
   }
 
-  /** Parts that have had a host, and have steps left to make. */
+  /** Returns the shards that have lost their last host, and have steps left to make. */
   #unhosted(): string[] {
     const { parts, member, progress } = this.#c
     return parts.names.filter(name => {

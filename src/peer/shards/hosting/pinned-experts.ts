@@ -8,10 +8,13 @@ import type { Hosting } from '../hosting.ts'
 import { type HostingComponents, type HostingInit, SplitModel } from './split-model.ts'
 import { Trunk } from './trunk.ts'
 
-/** Milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
+/** The milliseconds to wait for a host of every expert, which somebody may have to start by hand. */
 const HOSTS_MS = 3_600_000
 
-/** Hosts the trunk and some sequence-routed experts. The other experts exist only at other peers. */
+/**
+ * Hosts some experts of a model that routes whole sequences, and the trunk (the parameters outside all experts). The
+ * other experts exist only at other peers.
+ */
 export class PinnedExperts extends SplitModel {
   readonly experts: ExpertHosting
   /** The trunk has its own schedule only where peers train freely. Elsewhere all experts follow one, and end together. */
@@ -34,7 +37,10 @@ export class PinnedExperts extends SplitModel {
     return (await this.#trunk?.catchUp(signal)) || hasTakenExperts
   }
 
-  /** An expert whose host came late would have seen less text than the others. */
+  /**
+   * Holds back a new run until each expert has a host. An expert whose host came late would see less text than the
+   * others.
+   */
   override async awaitExperts(signal: AbortSignal): Promise<void> {
     const { clock, telemetry, membership, member, progress } = this.c
     const { resumed, specification } = this.init
@@ -56,7 +62,7 @@ export class PinnedExperts extends SplitModel {
     progress.waiting.set(undefined)
   }
 
-  /** Training stands still while an expert has neither host nor copy. */
+  /** Runs the steps, and interrupts them while an expert has neither host nor copy. */
   override async train(...[steps, signal]: Parameters<Hosting['train']>): Promise<void> {
     const { clock, progress } = this.c
     const reason = async (): Promise<string | undefined> =>

@@ -3,7 +3,7 @@ import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
 import type { PartVersions } from './part-versions.ts'
 
-/** Of a peer whose model is split into stages, slices or sequence-routed experts. */
+/** The components of a peer whose model is split into stages, slices or sequence-routed experts. */
 export interface SplitComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress

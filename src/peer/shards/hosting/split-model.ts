@@ -23,11 +23,15 @@ export interface HostingComponents
 }
 
 export interface HostingInit extends SwarmMemberInit, FinishInit, Pick<Arrival, 'joins'> {
-  /** See `PeerInit`. */
+  /** Whether this peer may move to the stage or slice with this index. See `PeerInit`. */
   moves?: ((part: number) => boolean) | undefined
 }
 
-/** What stages, slices and pinned experts have in common: no peer need hold all of them, and none may be lost or set back. */
+/**
+ * The hosting that stages, slices and pinned experts have in common: no peer need hold all of them, and none may be
+ * lost or set back. It tracks their versions, has copies kept at other members, recovers from those, and collects the
+ * model at the end.
+ */
 export abstract class SplitModel extends WholeModel {
   readonly versions: PartVersions
   readonly kept: KeptParts
@@ -38,7 +42,10 @@ export abstract class SplitModel extends WholeModel {
   protected readonly partWatch: PartWatch
   readonly #recovery: PartRecovery
   readonly #collection: PartCollection
-  /** Until when this peer counts as back from an absence. Only then does another host's step count make it give up its part. */
+  /**
+   * The time until which this peer counts as just back from an absence. Only then does another host's step count make
+   * it give up its own values.
+   */
   #backUntil = -Infinity
 
   constructor(form: Hosting['form'], components: HostingComponents, init: HostingInit) {
@@ -74,7 +81,7 @@ export abstract class SplitModel extends WholeModel {
 
   override async catchUp(...[follow, signal]: Parameters<Hosting['catchUp']>): Promise<boolean> {
     const { membership, parts, clock, specification } = this.c
-    // Only a member can tell a newcomer whether its part has been trained.
+    // Only a member can tell a newcomer whether its shard has been trained.
     const isNew =
       this.init.joins && !parts.names.some(name => parts.own(name)) && this.#hosted.length < parts.names.length
     while (isNew && membership.peers().length === 0) await clock.sleep(500 * specification.heartbeat.interval, signal)
@@ -88,7 +95,7 @@ export abstract class SplitModel extends WholeModel {
 
   override watch(signal: AbortSignal): Promise<void>[] {
     const { parts } = this.c
-    // A founder that does not average has asked nobody.
+    // A founder that does not average has skipped `catchUp`, so its shards have no recorded state yet.
     for (const name of this.#hosted) if (!parts.own(name)) parts.hold(name, { version: 0, steps: 0 })
     return [this.partWatch.run(signal), new CopySender(this.c).run(signal)]
   }
@@ -99,7 +106,10 @@ export abstract class SplitModel extends WholeModel {
     if (member.life.isReady && this.#isStale) progress.onLagging('behind')
   }
 
-  /** After a reset, two hosts of a part average only once they know that they have the same version. */
+  /**
+   * Whether this peer must not average with another. After a reset, two hosts of a shard average only once they know
+   * that they have the same version.
+   */
   override isApart(peer: PeerId): boolean {
     const { parts, membership } = this.c
     const differs = (name: string): boolean =>
@@ -140,6 +150,7 @@ export abstract class SplitModel extends WholeModel {
     return this.c.member.hosts.filter(name => this.versions.layouts.has(name))
   }
 
+  /** Whether this peer is just back, and its values would set back the other hosts of one of its shards. */
   get #isStale(): boolean {
     const { clock, parts, member } = this.c
     return (

@@ -1,7 +1,8 @@
 /**
- * The part that needs a peer more than the peer's own: one with at least two hosts fewer, so that no peer moves back afterwards.
- * @param hosts live hosts of each part, the peer included
- * @returns undefined if there is none. Never the first part, whose hosts need text
+ * Returns the index of the stage or slice that needs a peer more than its own does. That one has at least two hosts
+ * fewer, so that no peer moves back afterwards. It is never the first one, whose hosts need text.
+ * @param hosts the number of live hosts of each stage or slice, the peer included
+ * @returns undefined if there is none
  */
 export function starvedPart(hosts: readonly number[], own: number): number | undefined {
   const later = hosts.slice(1)

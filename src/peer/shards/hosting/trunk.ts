@@ -8,25 +8,29 @@ import { objectionTo } from '../../recovery/vet-model.ts'
 import { fetchPart } from './fetch-part.ts'
 import type { SplitComponents } from './split-components.ts'
 
-/** Hosts are level within this share of the run, or these steps. */
+/** Two hosts count as equally far along within this share of the run, or within these steps. */
 const LEVEL = { share: 0.05, steps: 10 }
 
-/** A trunk that did not come or was refused is tried again after this long, or so many times the attempt. */
+/**
+ * A trunk that did not arrive or was refused is tried again after `ms`, or `factor` times as long as the attempt took.
+ */
 const RETRY = { ms: 60_000, factor: 20 }
 
 /**
- * The trunk of sequence-routed experts has steps of its own: those of the furthest expert, which fits no other trunk. A host that is behind
- * trains it at the learning rate of that step, and not at all once that expert has finished.
+ * Schedules the trunk, the parameters that sequence-routed experts share, where peers train freely. The trunk has steps
+ * of its own: those of the furthest expert, which fits no other trunk. A host that is behind trains it at the learning
+ * rate of that step, and not at all once that expert has finished. A host that has missed many steps fetches the newer
+ * trunk.
  */
 export class Trunk {
   readonly #c: SplitComponents
-  /** Of the run. */
+  /** The run's number of steps. */
   readonly #steps: number
-  /** By expert: the steps by which all its hosts were last ahead of this peer. */
+  /** For each expert: the steps by which all its hosts were last ahead of this peer. */
   readonly #leads = new Map<string, number>()
-  /** Experts whose hosts have a trunk that averaging with this peer would set back, and from when to fetch it. */
+  /** The experts whose hosts have a trunk that averaging with this peer would set back, and from when to fetch each. */
   readonly #newer = new Map<string, number>()
-  /** Steps of the last trunk that it fetched. */
+  /** The steps of the last trunk that this peer fetched. */
   #taken = 0
 
   constructor(components: SplitComponents, steps: number) {
@@ -34,10 +38,12 @@ export class Trunk {
     this.#steps = steps
   }
 
+  /** Whether a peer has a newer trunk, so that this one must not average with it. */
   isApart(peer: PeerId): boolean {
     return this.#newer.keys().some(name => this.#c.member.membership.hosts(name).includes(peer))
   }
 
+  /** Whether a newer trunk should be fetched. */
   get isDue(): boolean {
     return this.#due() !== undefined
   }
@@ -56,7 +62,7 @@ export class Trunk {
     trainer.leadSchedule?.(0, undefined, 1, parts.trunkLead > this.#tolerance ? lead : 0)
   }
 
-  /** Takes the newest trunk, unless it has that. The trainer must be idle. @returns whether it took one */
+  /** Fetches the newest trunk, unless this peer has it, and returns whether it took one. The trainer must be idle. */
   async catchUp(signal: AbortSignal): Promise<boolean> {
     const { parts, member, clock, telemetry } = this.#c
     this.#leads.clear()
@@ -80,13 +86,14 @@ export class Trunk {
     return this.#c.member.progress.step + this.#c.parts.trunkLead >= this.#steps
   }
 
-  /** Of its slowest host; 0 without one. */
+  /** Returns the steps of an expert's slowest host; 0 if it has no host. */
   #stepsOf(expert: string): number {
     const { membership } = this.#c.member
     const steps = membership.hosts(expert).map(peer => membership.get(peer)!.step)
     return steps.length > 0 ? Math.min(this.#steps, ...steps) : 0
   }
 
+  /** Updates the trunk's lead from an expert's hosts, or notes that their trunk has to be fetched. */
   #compare(expert: string): void {
     const { parts, member } = this.#c
     if (member.hosts.includes(expert) || this.#taken >= this.#steps) return
@@ -103,12 +110,15 @@ export class Trunk {
     if (!this.#isFinished) parts.trunkLead = Math.max(...this.#leads.values())
   }
 
+  /** Returns the furthest expert whose trunk is due to be fetched. */
   #due(): string | undefined {
     const due = [...this.#newer].filter(([name, at]) => at <= this.#c.clock.now() && this.#stepsOf(name) > 0)
     return due.map(([name]) => name).sort((a, b) => this.#stepsOf(b) - this.#stepsOf(a))[0]
   }
 
-  /** @returns what is wrong with that expert's trunk */
+  /**
+   * Fetches the trunk from an expert's hosts, and adopts it if it passes the check. Otherwise returns what is wrong.
+   */
   async #take(expert: string, signal: AbortSignal): Promise<string | undefined> {
     const { trainer, member, parts, telemetry } = this.#c
     const { layout } = layoutShards(trainer.layout, trainedShards(trainer.layout, []))

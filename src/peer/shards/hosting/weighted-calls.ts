@@ -3,8 +3,8 @@ import type { SliceLink } from '../../../core/slice-host.ts'
 import type { StageHost, StageLink } from '../../../core/stage-host.ts'
 import { blend } from '../../../core/vector.ts'
 
-// Later stages and slices add up the gradients of all sites. So a site multiplies each gradient that it sends by its weight, and divides
-// the one that comes back: its own part is weighed when it is averaged.
+// Later stages and slices add up the gradients of all sites. So a site multiplies each gradient that it sends by its
+// weight, and divides the one that comes back by it: its own stage or slice is weighed when that is averaged.
 
 type Vector = Float32Array<SharedArrayBuffer>
 
@@ -12,7 +12,10 @@ function scale(values: Vector, factor: number): void {
   if (factor !== 1) blend(values, factor, values, 0)
 }
 
-/** Wraps the first stage, which answers the last one with the gradient of the loss. */
+/**
+ * Wraps the first stage, so that it weighs its gradients. That stage answers the last one with the gradient of the
+ * loss.
+ */
 export function weighStage(stage: StageHost, weight: () => number): StageHost {
   const scaling = (link: StageLink, power: number): StageLink => ({
     async pass(call, values, answer, signal) {
@@ -34,14 +37,14 @@ export function weighStage(stage: StageHost, weight: () => number): StageHost {
   }
 }
 
-/** Wraps the first slice's link to the others. */
+/** Wraps the first slice's link to the others, so that it weighs the gradients of backward passes. */
 export function weighSlices(link: SliceLink, weight: () => number): SliceLink {
   const spare: Vector[] = []
   return {
     async pass(call, values, answer, signal) {
       const factor = call.pass === 'backward' ? weight() : 1
       if (factor === 1) return await link.pass(call, values, answer, signal)
-      // The first slice reads the same values meanwhile.
+      // The values are scaled in a copy, because the first slice reads them meanwhile.
       const weighted = spare.pop() ?? sharedFloats(values.length)
       weighted.set(values)
       scale(weighted, factor)
