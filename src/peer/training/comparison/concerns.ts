@@ -23,7 +23,7 @@ const WORDS: Record<Concern, { reason: WarningReason; text: string }> = {
   },
 }
 
-/** The same words at every site. */
+/** Describes a site's concern, in the same words at every site. */
 const concernText = (name: string, concern: Concern): string => `At ${name}, ${WORDS[concern].text}`
 
 interface ConcernsComponents {
@@ -34,11 +34,14 @@ interface ConcernsComponents {
   broadcast(): void
 }
 
-/** What sites have found wrong with the common model on their own data. Only a concern's name travels, and nobody is left out for one. */
+/**
+ * Collects what sites have found wrong with the common model on their own data, and warns of it. Only a concern's name
+ * is sent, and no site is left out because of one.
+ */
 export class Concerns {
   readonly #c: ConcernsComponents
   readonly #own = new Set<Concern>()
-  /** One that comes and goes is told once. */
+  /** The concerns of each site that have been warned of, so that one which comes and goes is told only once. */
   readonly #told = new WeakMap<Site | this, Set<Concern>>()
 
   constructor(components: ConcernsComponents) {
@@ -49,7 +52,10 @@ export class Concerns {
     return this.#own.size > 0 ? [...this.#own] : undefined
   }
 
-  /** Those that hold at any site, the most specific first. A refused reload has left no trace in the model. */
+  /**
+   * The concerns that hold at any site, the most specific first. A refused reload is omitted, because it has left no
+   * trace in the model.
+   */
   get standing(): ConcernsEvent['concerns'] {
     const { roster, self } = this.#c
     return CONCERNS.filter(each => each !== 'reload').flatMap(concern => {
@@ -61,11 +67,15 @@ export class Concerns {
     })
   }
 
-  /** Overfitting is no fault of the ending, and must not hide the remedy for one. The report tells of it. */
+  /**
+   * The advice for the run's result. Overfitting is left to the report: it is no fault of the ending, and must not hide
+   * the remedy for one.
+   */
   get remedy(): string | undefined {
     return this.standing.find(({ reason }) => reason !== 'overfitting')?.message
   }
 
+  /** Sets whether a concern holds at this site, and tells the others of a change. */
   set(concern: Concern, holds: boolean): void {
     if (this.#own.has(concern) === holds) return
     if (holds) {

@@ -1,26 +1,30 @@
 import { median } from '../../../core/median.ts'
 import { type Difference, MEASURES, type Reading } from './vitals.ts'
 
-/** 0.03 / 0.003 is just below 10. */
+/** Lets a ratio of exactly the tolerance count despite rounding: 0.03 / 0.003 is just below 10. */
 const ROUNDING = 1 - 1e-6
 
-/** Gradients may differ this many times more unless the losses differ too: one class alone gave 22 times the gradient of ten. */
+/**
+ * Gradients may differ by this many times the tolerance, unless the losses differ too. Data with a single class gave 22
+ * times the gradient of data with ten.
+ */
 const CLASSES = 5
 
 type Readings = readonly Reading[]
 
 interface Comparison extends Pick<Difference, 'measure' | 'of'> {
   size: number
-  /** That have this reading, this one included. */
+  /** The number of sites that have this reading, this one included. */
   sites: number
-  /** The sizes at those that are beyond the tolerance. */
+  /** The readings of the sites that are below this one, and above it, by more than the tolerance. */
   lower: number[]
   higher: number[]
 }
 
 /**
- * The one rule: a site is left out if one of its readings is `tolerance` times above, or below, those of more than half of all sites.
- * Against exactly half nobody can tell who is right, and the higher side only says so.
+ * Finds the reading (such as the learning rate or gradient size) in which this site's training differs from the
+ * others'. A site is left out of averaging if a reading is `tolerance` times above, or below, those of more than half
+ * of all sites. Against exactly half, nobody can tell who is right, so the higher side only warns.
  */
 export function findDifference(own: Readings, others: readonly Readings[], tolerance: number): Difference | undefined {
   const found = compare(own, others, tolerance).flatMap(({ measure, of, size, sites, lower, higher }) => {
@@ -31,7 +35,7 @@ export function findDifference(own: Readings, others: readonly Readings[], toler
   return found.find(({ isLeftOut }) => isLeftOut) ?? found[0]
 }
 
-/** Whether the rule could still leave this site out, once `unheard` more sites have made a step. */
+/** Whether `findDifference` could still leave this site out, once `unheard` more sites have made a step. */
 export function mayBeLeftOut(
   own: Readings,
   others: readonly Readings[],
@@ -42,14 +46,17 @@ export function mayBeLeftOut(
   )
 }
 
-/** Whether a step's readings are well within the tolerance of most sites', in what had set this site apart. */
+/**
+ * Whether a difference is over: the latest step's reading that set this site apart is well within the tolerance of most
+ * sites'.
+ */
 export function hasEnded(
   { measure, of }: Difference,
   latest: Readings,
   others: readonly Readings[],
   tolerance: number,
 ): boolean {
-  // A rate changes its name when a warm-up ends.
+  // A learning rate changes its name (`of`) when a warm-up ends.
   const own = latest.find(reading => reading.measure === measure && (measure === 'rate' || reading.of === of))
   if (!own) return false
   const ratios = others.flatMap(site => find(site, measure, own.of) ?? []).map(other => sizeOf(own) / sizeOf(other))
@@ -76,6 +83,7 @@ function compare(own: Readings, others: readonly Readings[], tolerance: number):
   )
 }
 
+/** Whether a reading of site `a` is more than `tolerance` times the most that site `b`'s setup could have shown. */
 function exceeds(a: Readings, b: Readings, { measure, of }: Reading, tolerance: number): boolean {
   const ratio = (...key: [Reading['measure'], string?]): number =>
     (find(a, ...key)?.value ?? 0) / (find(b, ...key)?.ceiling ?? Infinity)
@@ -101,7 +109,7 @@ const WORDS: Record<Difference['measure'], { what(of: string): string; check: st
   update: { what: () => 'update per step', check: 'the optimizers and the learning rates of all parameter groups' },
 }
 
-/** The same words at every site. */
+/** Describes a site's difference and what to check, in the same words at every site. */
 export function differenceText(name: string, { measure, of, ratio, isLeftOut }: Difference): string {
   const { what, check } = WORDS[measure]
   const rounded = (value: number): string => Number(value.toPrecision(2)).toLocaleString('en')

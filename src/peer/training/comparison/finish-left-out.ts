@@ -9,7 +9,10 @@ import { isLeftOut } from './vitals.ts'
 
 const LOOK_MS = 500
 
-/** The ending of a site that has withdrawn: it adds nothing, and takes the model on which most others agree. */
+/**
+ * Ends the run at a site that has withdrawn from averaging because its setup differs from the others'. The site adds
+ * nothing to the final model, and fetches the one on which most others agree.
+ */
 export async function finishLeftOut(
   components: SwarmMemberComponents,
   member: SwarmMember,

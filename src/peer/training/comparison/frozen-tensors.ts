@@ -3,7 +3,7 @@ import { namesText } from '../../../run/records/result-text.ts'
 import type { Roster, Site } from '../progress/roster.ts'
 import type { Fingerprint } from './vitals.ts'
 
-/** Between fingerprints of tensors in the same types. Devices sum in different orders. */
+/** The tolerance between fingerprints of tensors with the same number formats. Devices sum in different orders. */
 const EXACT = 1e-4
 
 interface FrozenComponents {
@@ -12,7 +12,10 @@ interface FrozenComponents {
   own(): Fingerprint | undefined
 }
 
-/** A model's hash covers what is averaged. This compares the rest of a loop's model: frozen weights and constants. */
+/**
+ * Warns when sites' own training loops differ in the tensors that are not averaged: frozen weights and constants. A
+ * model's hash covers only what is averaged, so sites compare fingerprints of the rest.
+ */
 export class FrozenTensors {
   readonly #c: FrozenComponents
   #hasWarned = false
@@ -29,7 +32,10 @@ export class FrozenTensors {
     return `Tensors that are not averaged differ from those at ${names}, so the sites hold different models. Load the same frozen weights everywhere, and name those that change in roles= or local=`
   }
 
-  /** True where nothing can be compared, as with a base that only one of the two has quantized. */
+  /**
+   * Whether a site's frozen tensors match this site's. It is also true where nothing can be compared, as with a base
+   * that only one of the two has quantized.
+   */
   agreesWith({ report }: Site): boolean {
     const [own, other] = [this.#c.own(), report?.vitals?.fingerprint]
     if (own?.values.length === 0 || other?.values.length === 0) return false

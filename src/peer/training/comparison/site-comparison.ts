@@ -22,15 +22,18 @@ import {
   type Vitals,
 } from './vitals.ts'
 
-/** Milliseconds for which a site keeps its work to itself while the others' first steps are missing. */
+/** The longest time, in milliseconds, for which a site withholds its work while the others' first steps are missing. */
 const DOUBT_MS = 120_000
 
-/** Steps before a site may try again whose difference is not in its rate, doubled at each try: gradients also shrink as it fits its data. */
+/**
+ * The steps before a left-out site may try again, doubled at each try, unless it differed in its learning rate. The
+ * wait is needed because gradients also shrink as the site fits its data.
+ */
 const RETRY_STEPS = 60
 
-/** What only a user's own loop has. A built-in trainer has the run's settings. */
+/** The members that a trainer has only if it is a user's own loop. A built-in trainer follows the run's settings. */
 interface Loop {
-  /** Of its latest step. */
+  /** The readings of the loop's latest step. */
   readonly readings: readonly Reading[]
   readonly notes: LoopNotes
   recover(): Promise<void>
@@ -52,7 +55,10 @@ interface ComparisonComponents {
   onStopAgreed(): void
 }
 
-/** Finds honest mistakes: each site compares its own training with the others', and withdraws if it is the odd one. */
+/**
+ * Finds honest mistakes in a site's setup, such as a wrong learning rate or unscaled inputs. Each site compares the
+ * readings of its own training with the others', and withdraws from averaging if it is the odd one out.
+ */
 export class SiteComparison {
   /** Whether this site has found its setup to be like the others'. */
   isAlike = false
@@ -62,9 +68,9 @@ export class SiteComparison {
   readonly #c: ComparisonComponents
   readonly #init: SwarmMemberInit
   #own = new OwnReadings()
-  /** The sites of which the user has been told, and whether as left out. */
+  /** The sites whose difference the user has been warned of, and whether that warning said they are left out. */
   readonly #told = new WeakMap<Site, boolean>()
-  /** Those that have been sent this site's latest finding. */
+  /** The sites that have been sent this site's latest finding. */
   #informed: WeakSet<Site> | undefined
   #retry = { steps: 0, count: 0 }
   #difference: Difference | undefined
@@ -81,7 +87,7 @@ export class SiteComparison {
     this.stopVote = new StopVote(roster, components.onStopAgreed)
     if (trainer.notes) trainer.onNotes = () => this.#onNotes()
     const { optimizer, model } = init.specification
-    // PEFT loops may join its run.
+    // The built-in trainer reports its learning rate too, because PEFT loops may join its run and compare with it.
     if (!components.trainer.readings && model.kind === 'adapter' && optimizer.kind === 'adamw')
       this.#own.add(
         [{ measure: 'rate', of: 'Adam', value: optimizer.learningRate, ceiling: optimizer.learningRate }],
@@ -89,7 +95,7 @@ export class SiteComparison {
       )
   }
 
-  /** What may leave this site. */
+  /** This site's readings and findings, as far as it may send them to others. */
   get vitals(): Vitals | undefined {
     const { trainer, disclosure } = this.#c
     const { fingerprint, wantsToStop } = trainer.notes ?? {}
@@ -98,7 +104,7 @@ export class SiteComparison {
     return disclosure.vitals({ steps, readings, difference: this.#difference, fingerprint, wantsToStop, concerns })
   }
 
-  /** What to do about the first site that differs, this one included. */
+  /** Advice on the first site that differs, this one included; or else on frozen tensors or another concern. */
   get remedy(): string | undefined {
     const { roster } = this.#c
     const found = [
@@ -120,10 +126,10 @@ export class SiteComparison {
     const isOpening = this.#steps < OPENING_STEPS
     const isDoubted = this.#doubtedAt !== undefined
     if (!isOpening && !isDoubted && trainer.readings.length === 0) return
-    // A finding travels with its ratio, which would give the reading away.
+    // A finding is sent with its ratio, which would give a withheld reading away.
     const comparesAll = !isSecure && disclosure.allows('statistics')
     const readings = trainer.readings.filter(({ measure }) => comparesAll || measure === 'rate')
-    // A fast site keeps its first readings until slow ones have theirs.
+    // A fast site retains its first readings until slow sites have theirs.
     if (isOpening || !this.isHeld()) this.#own.add(readings, loss)
     if (isOpening) this.#steps++
     this.#judge()
@@ -146,7 +152,7 @@ export class SiteComparison {
     this.#judge()
   }
 
-  /** Decides by what is known, since the final model cannot wait. */
+  /** Decides from what is known, since the final model cannot wait. Call it after the last step. */
   onFinished(): void {
     this.#doubtedAt = -Infinity
     this.#judge()
@@ -158,7 +164,7 @@ export class SiteComparison {
     return this.#c.roster.named(this.#c.transport.id).name
   }
 
-  /** Rounds need all their members. */
+  /** Whether a site may withdraw from averaging. Averaging rounds need all their members. */
   get #canWithdraw(): boolean {
     return rulesOf(this.#init.specification).allowsWithdrawal && this.#init.averager === undefined
   }
@@ -171,6 +177,7 @@ export class SiteComparison {
     this.stopVote.count()
   }
 
+  /** Asks for the common model, so that a left-out site counts again, once its difference is over. */
   #considerReturn(): void {
     const { trainer } = this.#c
     const [difference, retry] = [this.#difference, this.#retry]
@@ -183,7 +190,7 @@ export class SiteComparison {
     trainer.discard?.('readmission')
   }
 
-  /** It has the common model again, and is judged as a newcomer is. */
+  /** Forgets the site's readings when it has the common model again, so that it is judged like a newcomer. */
   #beginAgain(): void {
     this.#own = new OwnReadings()
     this.#steps = 0
@@ -200,7 +207,7 @@ export class SiteComparison {
     return this.#init.specification.sites?.tolerance ?? DEFAULT_TOLERANCE
   }
 
-  /** Whether this site must not share its work for now. */
+  /** Whether this site must withhold its work for now, because it may yet be left out. */
   isHeld(): boolean {
     const { trainer, clock } = this.#c
     if (!trainer.readings || this.#isOver || !this.#canWithdraw) return false
@@ -209,7 +216,7 @@ export class SiteComparison {
     return clock.now() < (this.#doubtedAt ?? -Infinity) + DOUBT_MS
   }
 
-  /** A site of an earlier release reports no vitals, and has no say. */
+  /** Returns the vitals of the other sites that count. A site of an earlier release reports none, and has no say. */
   #others(): Vitals[] {
     return this.#c.roster
       .followed()
@@ -254,7 +261,10 @@ export class SiteComparison {
     this.#inform()
   }
 
-  /** Among more than nine sites, only some follow this one's reports. */
+  /**
+   * Sends this site's latest finding to each site that has not had it. Among more than nine sites, only some follow
+   * this one's reports.
+   */
   #inform(): void {
     const { roster, reports } = this.#c
     const informed = this.#informed

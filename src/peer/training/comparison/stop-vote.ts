@@ -1,7 +1,10 @@
 import type { Roster } from '../progress/roster.ts'
 import { isLeftOut } from './vitals.ts'
 
-/** Early stopping by each loop's own rule. A site that stopped alone would be forgotten, so all train on until all have asked. */
+/**
+ * Lets users' loops stop early by their own rules. A site that stopped alone would be forgotten by the model, so all
+ * train on until all have asked to stop.
+ */
 export class StopVote {
   readonly #onAgreed: () => void
   readonly #roster: Roster
@@ -11,7 +14,7 @@ export class StopVote {
     this.#roster = roster
   }
 
-  /** Call it only once this site has asked. */
+  /** Calls `onAgreed` if all other sites have asked to stop. Call it only once this site has asked too. */
   count(): void {
     const roster = this.#roster
     const voters = roster.sites.filter(

@@ -1,11 +1,17 @@
 import * as z from 'zod'
 
-/** Causes come before their effects, and a message names the first that differs. */
+/**
+ * The quantities by which sites compare their training: the learning rate, the gradient, statistics such as those of
+ * batch norms, and the update per step. Causes come before their effects, since a message names the first that differs.
+ */
 export const MEASURES = ['rate', 'gradient', 'statistic', 'update'] as const
 
 const MOST_READINGS = 16
 
-/** A site is judged by its first steps: later it has converged, or diverged, or spoilt the others' measurements. */
+/**
+ * The number of first steps by which a site is judged. Later it has converged, or diverged, or spoilt the others'
+ * measurements.
+ */
 export const OPENING_STEPS = 4
 
 const size = z
@@ -15,39 +21,42 @@ const size = z
 
 const subject = z.object({
   measure: z.enum(MEASURES),
-  /** The optimizer or tensor. Only readings of the same are compared. */
+  /** The optimizer or tensor that was measured. Only readings of the same one are compared. */
   of: z.string().regex(/^\P{C}{0,128}$/u),
 })
 
-/** `ceiling` is the most that the same setup could have shown on other data. */
+/** A site's readings. A `ceiling` is the highest `value` that the same setup could have shown on other data. */
 export const readingsSchema = z
   .array(subject.extend({ measure: z.enum([...MEASURES, 'loss']), value: size, ceiling: size }))
   .max(MOST_READINGS)
 
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
-/** The most specific comes first. */
+/** What a site can find wrong with the common model, the most specific first. */
 export const CONCERNS = ['spike', 'answers', 'overfitting', 'reload'] as const
 
-/** Of the tensors that are neither averaged nor local. */
+/** A fingerprint of the tensors that are neither averaged nor local, by which sites check that those are equal. */
 export const fingerprintSchema = z.object({
-  /** Hashes of their names, which must be equal for a comparison, and of their number formats. */
+  /**
+   * `of` is a hash of the tensors' names, which must be equal for a comparison, and `types` one of their number
+   * formats.
+   */
   of: z.string().max(16),
   types: z.string().max(16),
-  /** Projections of them all. None if the model is known to be no other site's. */
+  /** Projections of all those tensors. Empty if the model is known to differ from every other site's. */
   values: z.array(z.number()).max(8),
-  /** The most that their formats add to a projection. */
+  /** The most that rounding to their number formats adds to a projection. */
   rounding: size,
 })
 
 /** What a site tells the others about its training. */
 export const vitalsSchema = z.object({
-  /** Steps of this session, up to `OPENING_STEPS`. */
+  /** The number of steps in this session, up to `OPENING_STEPS`. */
   steps: z.int().min(0),
   readings: readingsSchema,
-  /** Its own finding: no site can accuse another. */
+  /** How the site has found itself to differ. No site can accuse another. */
   difference: difference.optional(),
-  /** Other releases name more, which are ignored. */
+  /** The site's concerns. Other releases may name more, which are ignored. */
   concerns: z
     .array(z.string())
     .max(8)
@@ -64,16 +73,16 @@ export type Fingerprint = z.output<typeof fingerprintSchema>
 export type Difference = z.output<typeof difference>
 export type Vitals = z.output<typeof vitalsSchema>
 
-/** What a loop says about itself beside its steps. */
+/** What a user's training loop says about itself, beside its steps. */
 export interface LoopNotes {
   fingerprint?: Fingerprint | undefined
-  /** Whether its own rule for early stopping has fired. */
+  /** Whether the loop's own rule for early stopping has fired. */
   wantsToStop?: boolean | undefined
-  /** Whether it has loaded other weights, which were refused. */
+  /** Whether the loop has loaded other weights, which were refused. */
   hasReloaded?: boolean | undefined
-  /** Whether from now on it goes on from any step that the peer names. */
+  /** Whether the loop will go on from any step that the peer names. */
   followsSteps?: boolean | undefined
-  /** Whether it trains with differential privacy, so that the peer sends only what a private site may. */
+  /** Whether the loop trains with differential privacy, so that the peer sends only what a private site may. */
   isPrivate?: boolean | undefined
 }
 
@@ -98,7 +107,8 @@ export class OwnReadings {
   }
 
   #add(reading: Reading, loss: number): void {
-    // A model that fits a site's data has small gradients there, in proportion to the loss. New data would look like a mistake beside it.
+    // A model that fits a site's data has small gradients there, in proportion to the loss. The ceiling is divided by
+    // that fit, or a site with new data would look like a mistake beside it.
     const fit = followsLoss(reading) ? Math.min(1, Math.abs(loss)) : 1
     const key = `${reading.measure} ${reading.of}`
     if (!Number.isFinite(reading.ceiling / fit) || (!this.#known.has(key) && this.#known.size >= MOST_READINGS)) return

@@ -4,12 +4,12 @@ import type { CostEvent, Telemetry } from '../../../core/telemetry.ts'
 import { addCost, type CostTotals, noCost } from '../../../run/records/cost-totals.ts'
 import { type EnergyInit, EnergyMeter } from './energy-meter.ts'
 
-/** Far below the minutes in which a RAPL counter wraps around. */
+/** The milliseconds between two samples: far below the minutes in which a RAPL energy counter wraps around. */
 const SAMPLE_MS = 5000
 
-/** Measures what this process spends on its tokens, between `start` and `stop`. */
+/** Measures the processor time and energy that this process spends on its tokens, between `start` and `stop`. */
 export class CostMeter {
-  /** Up to the latest sample. */
+  /** The totals up to the latest sample. */
   totals: CostTotals = noCost
   readonly #clock: Clock
   readonly #init: EnergyInit
@@ -21,7 +21,10 @@ export class CostMeter {
     this.#init = init
   }
 
-  /** Idempotent. @param telemetry gets each sample */
+  /**
+   * Starts to measure, unless it is doing so already.
+   * @param telemetry receives each sample as a `cost` event
+   */
   start(telemetry: Telemetry): void {
     if (this.#running) return
     this.#running = { energy: new EnergyMeter(this.#init), telemetry, stopped: new AbortController() }
@@ -29,7 +32,7 @@ export class CostMeter {
     void this.#follow(this.#running.energy, this.#running.stopped.signal)
   }
 
-  /** Idempotent. */
+  /** Takes a last sample and stops. Calling it again does nothing. */
   stop(): void {
     this.#sample()
     this.#running?.stopped.abort()
@@ -44,7 +47,8 @@ export class CostMeter {
   async #follow(energy: EnergyMeter, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await energy.pollGpu()
-      await this.#clock.sleep(SAMPLE_MS, signal, { ref: false }).catch(() => {}) // stopped
+      // The sleep fails only when the meter is stopped, which ends the loop.
+      await this.#clock.sleep(SAMPLE_MS, signal, { ref: false }).catch(() => {})
       if (!signal.aborted) this.#sample()
     }
   }

@@ -5,7 +5,7 @@ import { gpuWatts } from './nvidia-smi.ts'
 import { Rapl } from './rapl.ts'
 
 export interface EnergyInit {
-  /** Name of what computes, such as `cuda`. */
+  /** The name of the backend that computes, such as `cuda`. */
   backend: string
   /** What the whole machine draws under full load, for an estimate where no sensor is readable. @default no estimate */
   watts?: number | undefined
@@ -13,11 +13,13 @@ export interface EnergyInit {
 
 interface MachineLoad {
   cores: number
-  /** Of all processes since boot. */
+  /** The processor time of all processes since boot. */
   busySeconds: number
 }
 
-/** This process's part of the machine's energy. The parts of several processes add up to at most the whole. */
+/**
+ * Measures this process's share of the machine's energy. The shares of several processes add up to at most the whole.
+ */
 export class EnergyMeter {
   readonly #system: System
   readonly #load: () => MachineLoad
@@ -36,12 +38,18 @@ export class EnergyMeter {
     this.#busySeconds = load().busySeconds
   }
 
-  /** Only on a GPU backend: nvidia-smi wakes a sleeping card. */
+  /**
+   * Reads the GPUs' power for the next `take`. It does so only on a GPU backend, because nvidia-smi wakes a sleeping
+   * card.
+   */
   async pollGpu(): Promise<void> {
     if (this.#usesGpu) this.#gpuWatts = await gpuWatts(this.#system, process.pid)
   }
 
-  /** Energy in the `seconds` since the last call, in which this process took `cpuSeconds`. */
+  /**
+   * Returns the energy of the `seconds` since the last call, in which this process took `cpuSeconds`; undefined if
+   * unknown.
+   */
   take(seconds: number, cpuSeconds: number): Energy | undefined {
     const { cores, busySeconds } = this.#load()
     const share = cpuSeconds && cpuSeconds / Math.max(cpuSeconds, busySeconds - this.#busySeconds)
@@ -51,7 +59,7 @@ export class EnergyMeter {
       const joules = this.#gpuWatts * seconds + share * (rapl ?? 0)
       return { joules, sources: rapl === undefined ? ['nvidia-smi'] : ['nvidia-smi', 'rapl'] }
     }
-    // Beside a GPU, the processor alone would be a small part passed off as the whole.
+    // On a GPU backend, the processor's energy alone would be a small share passed off as the whole.
     if (rapl !== undefined && !this.#usesGpu) return { joules: share * rapl, sources: ['rapl'] }
     if (this.#watts === undefined) return undefined
     const fullLoadSeconds = this.#usesGpu ? share * seconds : cpuSeconds / cores

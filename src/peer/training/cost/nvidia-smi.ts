@@ -1,6 +1,9 @@
 import type { System } from '../resources/read-system.ts'
 
-/** Watts of the GPUs that a process computes on, each split evenly among its processes; undefined if unknown. */
+/**
+ * Returns the watts of the GPUs that a process computes on, each split evenly among its processes; undefined if
+ * unknown.
+ */
 export async function gpuWatts(system: System, pid: number): Promise<number | undefined> {
   const processes = await query(system, '--query-compute-apps=gpu_uuid,pid')
   const own = new Set(processes.filter(([, id]) => Number(id) === pid).map(([gpu]) => gpu))

@@ -1,15 +1,17 @@
 import type { System } from '../resources/read-system.ts'
 
-/** `intel-rapl-mmio:*` repeats the packages. AMD's zones have Intel's name too. */
+/** Matches the zones to read. `intel-rapl-mmio:*` repeats the packages. AMD's zones have Intel's name too. */
 const ZONE = /^intel-rapl:/
 
-/** These do not overlap: `core` and `uncore` are parts of a package, and `psys` contains the packages. */
+/**
+ * Matches the domains that do not overlap: `core` and `uncore` lie within a package, and `psys` contains the packages.
+ */
 const DOMAIN = /^(package-\d|dram$)/
 
-/** A wrap-around that implies more is a counter that was reset, as by a suspend. */
+/** A wrap-around that implies more watts than this is really a counter that was reset, as by a suspend. */
 const MOST_WATTS = 2000
 
-/** The energy counters of Linux's powercap framework, for all processors and their memory. */
+/** Reads the RAPL energy counters of Linux's powercap framework, for all processors and their memory. */
 export class Rapl {
   readonly #system: System
   /** Each zone's latest reading. */
@@ -23,7 +25,10 @@ export class Rapl {
     }
   }
 
-  /** Joules in the `seconds` since the last call; undefined if a counter is unreadable, or all stand still as in some virtual machines. */
+  /**
+   * Returns the joules of the `seconds` since the last call; undefined if a counter is unreadable, or if all stand
+   * still, as in some virtual machines.
+   */
   take(seconds: number): number | undefined {
     let total = 0
     for (const [zone, before] of this.#joules) {

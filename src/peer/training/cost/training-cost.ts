@@ -3,7 +3,7 @@ import type { CostMeter } from './cost-meter.ts'
 
 /**
  * Adds `cost` events to those of a training peer. Start-up and pauses do not count.
- * @param resumedTokens trained on in earlier sessions
+ * @param resumedTokens the tokens that the peer trained on in earlier sessions
  */
 export function withTrainingCost(telemetry: Telemetry, meter: CostMeter, resumedTokens = 0): Telemetry {
   let counted = resumedTokens

@@ -27,7 +27,10 @@ export interface DisclosureInit {
   shareMetrics?: boolean | undefined
 }
 
-/** What this site may send. Ask at the time of sending: a user's loop can turn private after it has joined. */
+/**
+ * Decides which categories of information this site may send, given differential privacy and its user's choice about
+ * metrics. Ask at the time of sending, because a user's loop can turn private after it has joined.
+ */
 export class Disclosure {
   readonly #c: DisclosureComponents
   readonly #init: DisclosureInit
@@ -53,7 +56,7 @@ export class Disclosure {
     return maySend(category, this)
   }
 
-  /** The part that may travel. */
+  /** Returns the vitals without the readings and concerns that this site may not send. */
   vitals(own: Vitals): Vitals {
     const concerns = own.concerns?.filter(concern => this.allows(CONCERNS[concern]))
     return {
@@ -66,7 +69,10 @@ export class Disclosure {
   }
 }
 
-/** The part of a site's row that may leave it, in a message or in a file that is meant to be sent on. */
+/**
+ * Returns a site's row of the report without what may not leave the site, in a message or in a file that is meant to be
+ * passed on.
+ */
 export function shareable<T extends SiteScores>(site: T): T {
   const choices = { isPrivate: site.privacy !== undefined, sharesMetrics: !site.withheld }
   const incidents = site.incidents?.filter(({ kind }) => maySend(kind === 'spike' ? 'training' : 'validation', choices))

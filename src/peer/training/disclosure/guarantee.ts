@@ -8,13 +8,16 @@ export interface GuaranteeSources {
   privacy?: PrivacyBudget | undefined
 }
 
-/** As of now; undefined without differential privacy. */
+/**
+ * Returns the site's privacy guarantee so far, with nulls where the peer does not count the budget; undefined without
+ * differential privacy.
+ */
 export function guaranteeOf({ trainer, privacy }: GuaranteeSources): PrivacyGuarantee | undefined {
   if (privacy) return roundedGuarantee(privacy.epsilon, privacy.plan.delta)
   return trainer.notes?.isPrivate || trainer.description.privacy ? { epsilon: null, delta: null } : undefined
 }
 
-/** Rounded up, which keeps it true. The exact default delta would give away the number of examples. */
+/** Rounds a guarantee up, so that it stays true. The exact default delta would give away the number of examples. */
 export const roundedGuarantee = (epsilon: number, delta: number): PrivacyGuarantee => ({
   epsilon: roundedUp(epsilon, 3),
   delta: roundedUp(delta, 1),

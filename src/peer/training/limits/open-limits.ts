@@ -12,13 +12,16 @@ import { isOnBattery } from './power-source.ts'
 export interface LimitsInit {
   /** Daily ranges in local time, such as `22-7` or `12:30-13:30,18-24`. @default always */
   hours?: string | undefined
-  /** Pauses on battery power. @default false */
+  /** Whether to pause on battery power. @default false */
   mainsOnly?: boolean | undefined
-  /** Of all cores, on average. Must be in [0.1, 1]. @default no limit */
+  /** The average share of all cores that the peer may use. Must be in [0.1, 1]. @default no limit */
   cpuShare?: number | undefined
 }
 
-/** @throws MurmurError `USAGE` for a limit that is malformed or cannot be kept on this machine */
+/**
+ * Turns a volunteer's limits into a check for when to pause, and a throttle for the processor.
+ * @throws MurmurError `USAGE` for a limit that is malformed or cannot be met on this machine
+ */
 export async function openLimits(
   { hours, mainsOnly, cpuShare }: LimitsInit,
   clock: Clock = systemClock,

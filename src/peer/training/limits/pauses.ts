@@ -3,7 +3,7 @@ import type { Clock } from '../../../core/clock.ts'
 
 const POLL_MS = 1000
 
-/** Why the peer may not train now; undefined if it may. Never rejects. */
+/** Returns why the peer may not train at present; undefined if it may. Never rejects. */
 export type PauseReason = () => Promise<string | undefined>
 
 /** Runs `work` with a signal that also fires when a pause is due. @returns the reason of that pause */
@@ -15,13 +15,14 @@ export async function untilPause(
 ): Promise<string | undefined> {
   const ended = new AbortController()
   const due = new AbortController()
-  const changed = nextReason(clock, pauseReason, undefined, ended.signal).catch(() => undefined) // the work ended first
+  // `nextReason` rejects only when the work has ended first, so no pause was due.
+  const changed = nextReason(clock, pauseReason, undefined, ended.signal).catch(() => undefined)
   void changed.then(reason => reason && due.abort(reason))
   await work(AbortSignal.any([signal, due.signal])).finally(() => ended.abort())
   return await changed
 }
 
-/** Resolves when the reason is no longer `current`. Rejects with the signal's reason. */
+/** Resolves with the reason for a pause once it differs from `current`. Rejects with the signal's reason. */
 export async function nextReason(
   clock: Clock,
   pauseReason: PauseReason,

@@ -1,6 +1,6 @@
 import type { System } from '../resources/read-system.ts'
 
-/** Prints Online, Offline or Unknown in every display language. */
+/** A PowerShell command that prints Online, Offline or Unknown, whatever the display language. */
 const POWER_LINE =
   'Add-Type -AssemblyName System.Windows.Forms; [System.Windows.Forms.SystemInformation]::PowerStatus.PowerLineStatus'
 

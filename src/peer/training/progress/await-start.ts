@@ -7,12 +7,12 @@ import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { CurrentWait } from './current-wait.ts'
 import type { Roster } from './roster.ts'
 
-/** Milliseconds to wait for a quorum. */
+/** The milliseconds to wait for a quorum. */
 const QUORUM_MS = 60_000
-/** Joiners have to fetch the base first, or to load a model and data of their own. */
+/** The longer wait for runs whose joiners have to fetch the base first, or to load a model and data of their own. */
 const LONG_QUORUM_MS = 1_800_000
 
-/** Milliseconds between two looks at the quorum of another peer, and for which that holds this one at most. */
+/** The milliseconds between two checks of another peer's quorum, and the longest time that it may hold this peer. */
 const HELD_MS = { look: 100, most: 86_400_000 }
 
 /** See `PeerInit`. */
@@ -27,7 +27,10 @@ interface StartInit {
 
 type QuorumInit = StartInit & { isOver(): boolean; waiting: CurrentWait; roster: Roster }
 
-/** Peers that begin together have the same steps before them, and none is done before another has begun. */
+/**
+ * Waits before training until the quorum, the number of peers that `--wait-for` asks for, has joined or the time is up.
+ * Peers that begin together have the same steps before them, and none is done before another has begun.
+ */
 export async function awaitQuorum(
   components: SwarmMemberComponents,
   member: SwarmMember,
@@ -41,11 +44,15 @@ export async function awaitQuorum(
   member.membership.update({ quorum: undefined })
 }
 
-/** With this one. A paused peer has come, and may not train for hours. */
+/** Counts the peers that have joined, this one included. A paused peer counts too, since it may not train for hours. */
 const countPresent = ({ membership }: SwarmMember): number =>
   1 + membership.peers().filter(({ state }) => state !== 'joining' && state !== 'serving').length
 
-/** Each site counts for itself, so that the joiners do not begin when the founder gives up. @throws MurmurError `TIMED_OUT` */
+/**
+ * Fails unless `minSites` sites have joined, or training has begun. Each site counts for itself, so that the joiners do
+ * not begin when the founder gives up.
+ * @throws MurmurError `TIMED_OUT`
+ */
 async function requireMinimum(
   { clock }: SwarmMemberComponents,
   member: SwarmMember,
@@ -53,7 +60,7 @@ async function requireMinimum(
   signal: AbortSignal,
 ): Promise<void> {
   const hasBegun = (): boolean => member.progress.step > 0 || member.membership.peers().some(({ step }) => step > 0)
-  // A joiner may not have heard all whom the founder has.
+  // A joiner may not have heard all the peers that the founder has, so it allows two heartbeat timeouts.
   const end = clock.now() + 2000 * specification.heartbeat.timeout
   while (countPresent(member) < minSites && !hasBegun() && !isOver()) {
     const message = `Fewer than ${minSites} sites joined in time, so nothing was trained`
@@ -63,8 +70,8 @@ async function requireMinimum(
 }
 
 /**
- * A joiner waits for as long as the founder does, also while that is silent. Any member can claim to wait, so the run's first step ends
- * this, unless the inviter has just made that claim.
+ * Makes a joiner wait for as long as the founder does, even while the founder is silent. Any member can claim to be
+ * waiting, so the run's first step ends the wait, unless the inviter has just made that claim.
  */
 async function awaitOthersQuorum(
   { clock, telemetry, transport }: SwarmMemberComponents,
@@ -92,7 +99,7 @@ async function awaitOthersQuorum(
     if (isOver() || (!isInviterWaiting && peers.some(({ step }) => step > 0))) return
     const quorum = Math.max(...holders.values().map(peer => lastHeard(peer)?.quorum ?? 1))
     const more = quorum - countPresent(member)
-    // An inviter that is held itself has heard a heartbeat which this peer is yet to get.
+    // An inviter that announces a quorum of 1 is waiting for another peer's, whose heartbeat this peer is yet to get.
     const mayWait = inviter
       ? inviter.state === 'joining' || inviter.quorum === 1
       : transport.connected().includes(introducer)
@@ -109,7 +116,8 @@ async function awaitOthersQuorum(
 }
 
 /**
- * A peer that dies early completes the quorum only for those that heard it. They begin, and their rounds would exclude the rest as stalled.
+ * Watches for members that begin without this peer. A peer that dies early completes the quorum only for those that
+ * heard it. They begin, and their averaging rounds would exclude the rest as stalled.
  * @returns a function that says whether a member has begun which was waiting for at least this quorum
  */
 function beginningWatch({ membership }: SwarmMember, quorum: number): () => boolean {
@@ -132,7 +140,7 @@ async function awaitOwnQuorum(
   const missing = () => (init.isOver() || hasBegun() ? 0 : quorum() - countPresent(member))
   const usualMs = specification.base || specification.model.kind === 'external' ? LONG_QUORUM_MS : QUORUM_MS
   let end = clock.now() + (waitTimeout === undefined ? usualMs : waitTimeout * 1000)
-  // A joiner's transfer fails by itself when it stalls. This bounds a peer that only claims to be joining.
+  // A joiner's transfer fails by itself when it stalls, so this limit only bounds a peer that claims to be joining.
   const latest = end + (4 * trainer.layout.length) / SLOWEST_LINK
   if (missing() > 0) telemetry.record({ type: 'state', state: 'connecting', detail: `waiting for ${quorum()} peers` })
   for (const began = clock.now(); missing() > 0 && clock.now() < end; ) {

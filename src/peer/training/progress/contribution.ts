@@ -6,13 +6,22 @@ import { rulesOf } from '../../common-model/rules.ts'
 import type { Roster } from './roster.ts'
 import { LARGEST_SHARE, type SitePlan } from './site-plan.ts'
 
-/** Exchanges of each shard that a site begins over a run, at least, if its link allows and it has as many steps. */
+/**
+ * The least number of exchanges of each shard that a site begins over a run, if its link allows and it has as many
+ * steps.
+ */
 const LEAST_EXCHANGES = 100
 
-/** Under a deadline a fast site has to follow a slow one almost all the way: docs/internals/decisions/unequal-sites.md. */
+/**
+ * The largest share of the way to its partner that a site moves in one exchange. Under a deadline, a fast site has to
+ * follow a slow one almost all the way (docs/internals/decisions/unequal-sites.md).
+ */
 const FURTHEST = { paced: 0.5, deadline: 0.9 }
 
-/** @param progress is asked only after the averager was created */
+/**
+ * Returns what the averager needs to know to weigh this site against others; undefined if sites do not train together.
+ * @param progress is called only after the averager has been created
+ */
 export function contributionOf(
   run: RunSpecification,
   moments: SharedMoments,
@@ -40,7 +49,11 @@ export function contributionOf(
   }
 }
 
-/** A site of unknown size counts like the median, and the largest is capped. @param examples of each site, this one first */
+/**
+ * Returns this site's weight by examples, and the mean of all sites' weights. A site of unknown size counts like the
+ * median, and the largest is capped.
+ * @param examples the number of examples of each site, this one first
+ */
 function exampleWeights(examples: readonly (number | undefined)[]): { own: number; mean: number } {
   const usual = median(examples.flatMap(count => count || [])) || 1
   const sizes = examples.map(count => count || usual)
@@ -52,7 +65,7 @@ function exampleWeights(examples: readonly (number | undefined)[]): { own: numbe
 /** Whatever a site claims, its weight counts only within this factor of the median. */
 const WEIGHT_RANGE = 16
 
-/** Weights over their median. An unknown one counts as that. */
+/** Divides the weights by their median, within `WEIGHT_RANGE`. An unknown weight counts as the median. */
 export function relativeWeights(weights: readonly (number | undefined)[]): number[] {
   const usual = median(weights.flatMap(weight => weight ?? []))
   return weights.map(weight =>
@@ -60,12 +73,18 @@ export function relativeWeights(weights: readonly (number | undefined)[]): numbe
   )
 }
 
-/** A site's weight over that of the usual site, for the final mean and for the later stages of a split model. */
+/**
+ * Returns this site's weight relative to the median site's, for the final mean and for the later stages of a split
+ * model.
+ */
 export function finalWeight({ weight }: SitePlan, roster: Roster): number {
   return relativeWeights([weight, ...roster.followed().map(({ report }) => report?.plan.weight)])[0]!
 }
 
-/** Under FedAvg, the final mean holds the steps since the last round, and weighs them as a round would. Other rounds end without weights. */
+/**
+ * Returns this site's weight in the final mean under FedAvg. That mean holds the steps since the last averaging round,
+ * and weighs them as such a round would. Other synchronous algorithms end without weights, and get undefined.
+ */
 export function lastRoundWeight(
   run: RunSpecification,
   { plan, roster }: { plan: SitePlan; roster: Roster },

@@ -3,7 +3,7 @@ import type { Telemetry } from '../../../core/telemetry.ts'
 import { MOST_AWAITED, type Wait } from '../../../core/wait.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 
-/** Milliseconds from which a wait is worth telling, and between two events about it. */
+/** The milliseconds from which a wait is worth telling, and between two events about the same wait. */
 const MS = { least: 2000, every: 10_000 }
 
 interface CurrentWaitComponents {
@@ -13,7 +13,7 @@ interface CurrentWaitComponents {
   onChange(): void
 }
 
-/** Why this site stands still. Its own records get that, and so do other sites and observers. */
+/** Holds why this site is waiting, and tells its own records, other sites and observers. */
 export class CurrentWait {
   value: Wait | undefined
   readonly #c: CurrentWaitComponents
@@ -23,7 +23,7 @@ export class CurrentWait {
     this.#c = components
   }
 
-  /** Called again and again during a wait, and without one when it is over. */
+  /** Sets the current wait. Call it again and again during a wait, and with undefined when the wait is over. */
   set(given: Wait | undefined): void {
     const { clock, telemetry, membership, onChange } = this.#c
     const wait =

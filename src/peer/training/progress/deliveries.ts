@@ -7,7 +7,10 @@ import { undeliveredText, weakLinkText } from '../../../run/records/delivery-tex
 import { deliverySchema } from '../../../run/records/report-schema.ts'
 import type { Roster, Site } from './roster.ts'
 
-/** Shares that are too little. Delivery lags while a site trains, and most of all in its first steps. */
+/**
+ * The delivered shares below which delivery is low: at the end, and during training once `afterSteps` are made.
+ * Delivery lags while a site trains, and most of all in its first steps.
+ */
 const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
 
 /**
@@ -23,13 +26,13 @@ interface DeliveriesComponents {
   roster: Roster
   measure(): Delivery | undefined
   publish(): void
-  /** Swaps reports with a site, without waiting. */
+  /** Exchanges reports with a site, without waiting. */
   ask(peer: PeerId): void
 }
 
-/** Records how much of each site's change reaches the shared model, and warns if it is little. */
+/** Records how much of each site's change reaches the shared model under `sparse`, and warns if it is little. */
 export class Deliveries {
-  /** Rounded and seldom renewed, so that reports stay short and alike. */
+  /** This site's delivery. It is rounded and seldom renewed, so that reports stay short and alike. */
   own: SiteDelivery | undefined
   readonly #c: DeliveriesComponents
   readonly #recorded = new WeakMap<Site, { at: number; text: string }>()
@@ -49,14 +52,14 @@ export class Deliveries {
     if (!this.#renew(this.#steps >= LOW.afterSteps ? LOW.meanwhile : 0)) return
     this.#askLongestUnheard()
     if (this.#hasWarned) return
-    // One renewal later, the other sites that the same link limits have said so too.
+    // The warning waits one renewal, by which time the other sites that the same link limits have said so too.
     const message = this.#warning()
     this.#hasWarned = this.#wasLow && message !== undefined
     this.#wasLow = message !== undefined
     if (this.#hasWarned) warn(this.#c.telemetry, 'change-undelivered', message)
   }
 
-  /** After the final flush. */
+  /** Measures the delivery a last time. Call it after the site has sent its final updates. */
   onFlushed(): void {
     this.#renew(LOW.atEnd)
   }
@@ -70,14 +73,18 @@ export class Deliveries {
     if (now - (this.#recorded.get(site)?.at ?? -Infinity) >= DELIVERY_RENEWAL_MS / 2) this.#record(site)
   }
 
-  /** When the others have sent their last reports. */
+  /** Records all sites' deliveries, and warns if one is low. Call it when the others have sent their last reports. */
   conclude(): void {
     for (const site of this.#c.roster.sites) this.#record(site)
     const message = this.#warning()
     if (message) warn(this.#c.telemetry, 'change-undelivered', message)
   }
 
-  /** @returns false if there is nothing to tell yet */
+  /**
+   * Measures and publishes this site's delivery.
+   * @param least the delivered share below which it is marked as low
+   * @returns false if there is nothing to tell yet
+   */
   #renew(least: number): boolean {
     const { measure, clock, telemetry, self, publish } = this.#c
     const exact = measure()
@@ -100,7 +107,10 @@ export class Deliveries {
     this.#c.telemetry.record({ type: 'delivery', peer: site.peer, delivery })
   }
 
-  /** A site of a large swarm follows the reports of few others, and one that trains freely of none. */
+  /**
+   * Asks the site that has been silent longest for its report. A site of a large swarm follows the reports of few
+   * others, and one that trains freely follows none.
+   */
   #askLongestUnheard(): void {
     const { roster, clock, ask } = this.#c
     const at = (site: Site): number => this.#contactAt.get(site) ?? Number.MIN_SAFE_INTEGER
@@ -121,9 +131,13 @@ export class Deliveries {
   }
 }
 
-/** The site whose link limits most others, or makes its own updates far sparser than theirs. That costs accuracy long before delivery is low. */
+/**
+ * Returns the site whose link limits most others, or makes its own updates far sparser than theirs. Such a link costs
+ * accuracy long before delivery is low.
+ */
 function weakLink(all: readonly (Delivery & { peer: PeerId })[]): PeerId | undefined {
-  if (all.length < 3) return undefined // either end may be the slow one
+  // With two sites, either end may be the slow one.
+  if (all.length < 3) return undefined
   const usual = (key: 'density' | 'delivered'): number => median(all.map(site => site[key]))
   const lags = ({ density, delivered }: Delivery): boolean =>
     density < WEAK.density * usual('density') && delivered < usual('delivered') - WEAK.lag
@@ -141,7 +155,7 @@ function rounded({ density, period, delivered, ...limit }: Delivery): Delivery {
   return {
     density: Number(density.toPrecision(2)),
     period: Number(period.toPrecision(3)),
-    // Downwards, so that 100% means all, and a share that is too little never reads as 50%.
+    // The share is rounded down, so that 100% means all, and a share that is too low never reads as 50%.
     delivered: Math.max(0, Math.floor(100 * delivered + 1e-6) / 100),
     ...limit,
   }

@@ -21,7 +21,7 @@ export class Divergences {
   /** This site's latest divergence, for its reports. */
   own: Divergence | undefined
   readonly #c: DivergencesComponents
-  /** A site must not be able to fill this one's log. */
+  /** Limits the warnings about each site, which must not be able to fill this one's log. */
   readonly #warnings: Quota
 
   constructor(components: DivergencesComponents) {
@@ -29,7 +29,10 @@ export class Divergences {
     this.#warnings = new Quota(components.clock, { most: 5, ms: 600_000 })
   }
 
-  /** A site that does not recover is about to leave, so it waits until the others have heard. */
+  /**
+   * Tells the other sites of this one's divergence. A site that does not recover is about to leave, so it waits until
+   * they have heard.
+   */
   async tell(diverged: Divergence, signal: AbortSignal): Promise<void> {
     const { member, roster, reports, pace } = this.#c
     this.own = diverged
@@ -40,7 +43,10 @@ export class Divergences {
     if (!diverged.recovers) await telling
   }
 
-  /** Call it before the roster stores the report, because only a new divergence is worth a warning. */
+  /**
+   * Warns of another site's divergence. Call it before the roster stores the report, because only a new one is worth a
+   * warning.
+   */
   onReport(peer: PeerId, { diverged }: SiteReport): void {
     const { roster } = this.#c
     const known = roster.get(peer)

@@ -10,7 +10,9 @@ import type { Roster } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 import type { SiteReport } from './site-report.ts'
 
-/** Steps that a user's loop may make before it has noticed that the run is over. */
+/**
+ * The number of steps that a user's loop may make after the run is over, before it is warned that it has not noticed.
+ */
 const OVERRUN_STEPS = 110
 
 interface EarlyEndComponents {
@@ -24,8 +26,9 @@ interface EarlyEndComponents {
 
 /** Ends a run before its planned end: by early stopping, by the sites' vote or by the organizer's order. */
 export class EarlyEnd {
-  /** Share of the run at which it ended early, and whether the organizer ordered that. */
+  /** The share of the run at which it ended early. */
   stoppedAt: number | undefined
+  /** Whether the organizer ordered that end. */
   isOrdered: boolean | undefined
   readonly #c: EarlyEndComponents
   readonly #run: RunSpecification
@@ -44,7 +47,7 @@ export class EarlyEnd {
     return this.#stopping !== undefined
   }
 
-  /** A user's own loop finds out by its progress, which is now 1. */
+  /** Ends the site's training at once. A user's own loop finds out by its progress, which becomes 1. */
   endNow(): void {
     const { plan, member } = this.#c
     plan.endNow()
@@ -52,7 +55,7 @@ export class EarlyEnd {
     this.#c.onEnded()
   }
 
-  /** Ends the run here, unless it is over. */
+  /** Ends the run at the current point, unless it is over. */
   stop(cause: 'vote' | 'order'): void {
     const { done } = this.#c.plan
     if (done >= 1) return
@@ -61,7 +64,10 @@ export class EarlyEnd {
     this.endNow()
   }
 
-  /** The first site that decides ends the run for all. One that is far behind it catches up instead, and so ends too. */
+  /**
+   * Applies early stopping, given this site's latest validation. The first site that decides to stop ends the run for
+   * all. A site that is far behind it catches up instead, and so ends too.
+   */
   consider(validation: SiteReport['validation']): void {
     const { plan, roster } = this.#c
     if (!this.#stopping || plan.done >= 1) return
@@ -82,7 +88,7 @@ export class EarlyEnd {
       )
   }
 
-  /** The latest of this site, and of those that are present and share theirs. */
+  /** Returns the latest validation losses of this site, and of the present sites that share theirs. */
   #losses(own: SiteReport['validation']): SiteLoss[] {
     const { self, plan, roster } = this.#c
     const byExamples = this.#run.sites?.weights === 'examples'

@@ -8,18 +8,22 @@ export interface SiteLoss {
 /** A joint loss counts as better if it is lower by this share. */
 const IMPROVEMENT = 0.001
 
-/** Watches the weighted mean of the sites' validation losses. Sites validate at their own times, so it waits for news from each. */
+/**
+ * Decides on early stopping from the weighted mean of the sites' validation losses. Sites validate at their own times,
+ * so it compares means only once each site has a new loss.
+ */
 export class EarlyStopping {
   readonly #patience: number
   #steps = new Map<string, number>()
   #best = 0
   #since = 0
 
+  /** @param patience the number of comparisons in a row without improvement after which the run stops */
   constructor(patience: number) {
     this.#patience = patience
   }
 
-  /** @param sites the latest loss of each site that shares one @returns whether to stop */
+  /** Takes the latest loss of each site that shares one, and returns whether to stop. */
   update(sites: readonly SiteLoss[]): boolean {
     // Means over different sites cannot be compared.
     const areSame = sites.length === this.#steps.size && sites.every(({ peer }) => this.#steps.has(peer))

@@ -1,10 +1,16 @@
 import { stepsOfEpochs } from '../../../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
-/** Sizes are claims. One site lengthens a run to at most ten times what the next needs, and all together the founder's a hundredfold. */
+/**
+ * Limits on how far claimed sizes, which nobody can verify, lengthen a run. One site raises the steps to at most
+ * `ofNext` times what the next largest needs, and all together to `ofFounder` times the founder's.
+ */
 const STRETCH = { ofNext: 10, ofFounder: 100 }
 
-/** The steps of every site, given their numbers of examples. Another site never lowers it, so all agree once they have met. */
+/**
+ * Returns the steps that every site makes in a run of `sites.epochs`, given the sites' numbers of examples. A further
+ * site never lowers the result, so all agree once they have met.
+ */
 export function stepsOfSites({ steps = 0, batch, sites }: RunSpecification, examples: readonly number[]): number {
   const epochs = sites?.epochs
   if (epochs === undefined) return steps

@@ -7,10 +7,10 @@ import { isLeftOut } from '../comparison/vitals.ts'
 import type { Roster } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 
-/** A model is stale if it is behind by this share of the run or these steps, plus two. */
+/** A model is stale if it trails by this share of the run or by these steps, whichever is less, plus two steps. */
 export const STALE = { share: 0.05, steps: 64 }
 
-/** Mean weight of a site's exchanges below which it trains as good as alone. */
+/** The mean weight of a site's exchanges below which it trains as good as alone. */
 const OUTCAST = 0.1
 
 /** Why a site replaces its model: its steps lag, most partners refuse it, or another model prevails. */
@@ -24,7 +24,7 @@ interface LagComponents {
   history: ModelVersionTracker
 }
 
-/** How far a site's model may trail the others', and whether averaging can still close the gap. */
+/** Decides how far a site's model may trail the others', and whether averaging can still close the gap. */
 export class Lag {
   readonly #c: LagComponents
   readonly #run: RunSpecification
@@ -35,24 +35,24 @@ export class Lag {
     this.#run = run
   }
 
-  /** See `Claim.tolerance`. */
+  /** The share of the run by which another model may be ahead or behind, and still be averaged with this one. */
   get tolerance(): number {
     const { plan, roster, common } = this.#c
     const { heartbeat, time } = this.#run
     const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
-    // Rounds let a fast site get a whole period ahead, and under a deadline news takes its time.
+    // Between averaging rounds a fast site gets up to a period ahead, and under a deadline news takes its time.
     const period = common.hasRounds && !common.sharesSteps ? rulesOf(this.#run).period : 0
     const unheard = plan.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
     const share = Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (time ?? 1)
     return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
   }
 
-  /** The site's model was replaced. */
+  /** Called when the site's model has been replaced. */
   onRejoined(): void {
     this.#rejoinedAt = this.#c.plan.done
   }
 
-  /** Why this site cannot follow the others by averaging, if it cannot. */
+  /** Returns why this site cannot follow the others by averaging; undefined if it can. */
   cause(): 'slow' | 'outcast' | undefined {
     const { plan, roster, history, member } = this.#c
     if (this.#c.common.hasRounds || member.isLeftOut) return undefined
@@ -63,8 +63,9 @@ export class Lag {
   }
 
   /**
-   * A site that most others refuse only drifts further, so it starts again from their model. One partner alone may be the one at
-   * fault, and an attacker that has pulled this site away never refuses it.
+   * Whether most other sites refuse this one's updates. Such a site only drifts further, so it starts again from their
+   * model. It takes most, because one partner alone may be the one at fault, and an attacker that has pulled this site
+   * away never refuses it.
    */
   #isOutcast(): boolean {
     const others = this.#c.roster.followed().filter(site => !isLeftOut(site))

@@ -5,16 +5,25 @@ import { isForgotten } from '../../recovery/model-version-tracker.ts'
 /** A site is late once this share of the run is over. */
 const LATE = 0.1
 
-/** A site's loss is the median of so many steps, and is high beyond this multiple of the others' (docs/internals/thresholds.md). */
+/**
+ * A site's loss is the median of its `FIRST` or `LAST` steps, and is high beyond `times` the others' loss
+ * (docs/internals/thresholds.md).
+ */
 const FIRST = { steps: 3, times: 2 }
 const LAST = { steps: 10, times: 1.25 }
 
-/** Small losses can differ by a large factor where all sites are served well. So many nats make the right answer a quarter less likely. */
+/**
+ * The least excess, in nats, of a high loss. Small losses can differ by a large factor even where the model serves all
+ * sites well. This many nats make the right answer a quarter less likely.
+ */
 const LEAST_EXCESS = 0.3
 
 interface LateJoinComponents {
   telemetry: Telemetry
-  /** The other sites' training losses. A site that withholds its own gets none, since the verdict would tell of it. */
+  /**
+   * Returns the other sites' training losses. A site that withholds its own gets none, since the verdict would reveal
+   * it.
+   */
   othersLosses(): number[]
 }
 
@@ -22,7 +31,7 @@ interface LateJoinComponents {
 export class LateJoin {
   isTooLate = false
   readonly #c: LateJoinComponents
-  /** Set while the losses have yet to decide. */
+  /** The share of the run at which the site joined. It is set only while the losses have yet to decide. */
   #joinedAt: number | undefined
   readonly #losses: number[] = []
   #othersLoss = 0

@@ -8,13 +8,13 @@ import type { SwarmMember } from '../../swarm-member.ts'
 import type { SitePlan } from './site-plan.ts'
 import type { WaitTimes } from './wait-times.ts'
 
-/** Share of the run after which a paced site waits for an exchange, if it has had none. */
+/** The share of the run after which a paced site waits for an exchange, if it has had none. */
 const UNMIXED = 0.05
 
-/** Exchanging so many values takes a minute, so even a short run makes some steps between two waits. */
+/** Exchanging this many values takes a minute, so even a short run makes these steps between two waits. */
 const LARGE = { values: 2 ** 25, steps: 10 }
 
-/** Further exchanges still help a little. They are worth waiting for if each takes less than this. */
+/** Further exchanges still help a little. They are worth waiting for if each takes fewer milliseconds than this. */
 const COSTLY_MS = 100
 
 interface MixingComponents {
@@ -27,11 +27,14 @@ interface MixingComponents {
   onChange(): void
 }
 
-/** Fast sites on slow links would keep pace and yet train alone. This holds them until they have averaged. */
+/**
+ * Holds a paced site until it has averaged, when it has gone too long without. Fast sites on slow links would otherwise
+ * keep pace with each other, and yet train alone.
+ */
 export class Mixing {
   isWaiting = false
   readonly #c: MixingComponents
-  /** False where the user has set a period or a budget. */
+  /** Whether averaging follows its automatic period. It is false where the user has set a period or a budget. */
   readonly #isAutomatic: boolean
   readonly #mixesShards: boolean
   /** During a wait: the exchanges that each shard still needs. */
@@ -45,6 +48,7 @@ export class Mixing {
       'every' in averaging && averaging.every === 'auto' && !('budget' in averaging && averaging.budget)
   }
 
+  /** Waits for averaging if that is overdue. Call it between two steps. */
   async awaitIfOverdue(signal: AbortSignal): Promise<void> {
     const { member, plan, common } = this.#c
     if (!this.#isAutomatic) return
@@ -63,6 +67,7 @@ export class Mixing {
     this.#mixed = { done: plan.done, exchanges: exchanges() }
   }
 
+  /** Exchanges each hosted shard that has a partner once, unless the user has set a period or a budget. */
   async exchangeAll(): Promise<void> {
     if (!this.#isAutomatic) return
     const { membership, averaging } = this.#c.member
@@ -71,8 +76,9 @@ export class Mixing {
   }
 
   /**
-   * A site's own exchange queues behind the one under way and behind its partners', which mix just as well. So the wait also ends
-   * once each shard has had as many exchanges as it has partners, of values that hold most of the steps since the last wait.
+   * Resolves once each shard has had as many exchanges as it has partners, with values that hold most of the steps
+   * since the last wait. That ends a wait too, because a site's own exchange queues behind the one under way and behind
+   * its partners', which mix just as well.
    */
   #mixedEnough(): Promise<void> {
     const { membership, averaging } = this.#c.member
@@ -95,7 +101,8 @@ export class Mixing {
     const began = clock.now()
     this.isWaiting = true
     onChange()
-    await abortable(traffic, signal).catch(() => {}) // stopped
+    // The wait only paces the site, so it just ends when the signal fires or the traffic fails.
+    await abortable(traffic, signal).catch(() => {})
     waits.add('networkMs', clock.now() - began)
     this.isWaiting = false
     onChange()

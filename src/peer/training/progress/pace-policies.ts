@@ -7,21 +7,27 @@ import type { Roster } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 import type { SiteReport } from './site-report.ts'
 
-/** A site reports after this share of the run or these steps. Both are well within the lead, or two sites could wait for each other. */
+/**
+ * A site reports after this share of the run or these steps. Both are well within the lead that `Pacer` allows, or two
+ * sites could wait for each other.
+ */
 const REPORTED = { share: 0.002, steps: 8 }
 
-/** A site looks at the others after this share of the run, these steps or this time at the latest, since one may join. */
+/** A site checks the others at the latest after 1/`inRun` of the run, these steps or this time, since one may join. */
 const LOOKS = { inRun: 50, steps: 100, ms: 10_000 }
 
-/** What differs between the modes of `Pace`. */
+/** What differs between a site that trains freely, one that waits for slower sites, and one with a deadline. */
 export interface PacePolicy {
   /** Waits until this site may go on. @returns the last step that it may make before it asks again */
   permit(signal: AbortSignal): Promise<number>
-  /** What it tells the others beside its step. */
+  /** Returns what the site tells the others about its progress, beside its step. */
   progress(): SiteReport['progress']
-  /** @param since its progress since the last report */
+  /**
+   * Whether to send a report.
+   * @param since the site's progress since its last report
+   */
   isReportDue(since: { share: number; steps: number }): boolean
-  /** Another site has reported while this one trains. */
+  /** Called when another site has reported while this one trains. */
   onReport?(): void
 }
 

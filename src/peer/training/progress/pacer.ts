@@ -18,16 +18,19 @@ const LEAST_LEAD = { steps: 3, share: 0.05 }
 /** Over a whole run, a site waits for another at most this many times its patience, plus this many times its own computing. */
 const IN_ALL = { patiences: 3, computing: 100 }
 
-/** Progress for which a site waits anew. Less would let a member hold it for ever. */
+/** The progress after which the wait for a site starts anew. With less, a member could hold this site for ever. */
 const PROGRESS = { share: 0.005, steps: 8 }
 
-/** How far a site may lag when it counts again. */
+/** How far an excused site may still lag when it is waited for again. */
 const NEAR = { share: 0.1, steps: 128 }
 
-/** A site that is taking another model is not worth a warning for so long. */
+/** The milliseconds for which a site that is adopting another model is not worth a warning. */
 const COMING_MS = 30_000
 
-/** An all-reduce step that another site has begun ends a wait after this long, well before its round would exclude this site. */
+/**
+ * A wait ends after this long if another site has begun an all-reduce step, well before that step would exclude this
+ * site.
+ */
 export const NEEDED_MS = 12_000
 
 const TICK_MS = 500
@@ -35,10 +38,10 @@ const TICK_MS = 500
 /** A tick that takes so long means that this machine slept, and was not merely busy. */
 const SLEPT_MS = 10_000
 
-/** Milliseconds, over a whole run, for which a site may plead that it is itself waiting. Nobody can verify that. */
+/** The milliseconds, over a whole run, for which a site may plead that it is itself waiting. Nobody can verify that. */
 const MOST_PLEADED_MS = 1_800_000
 
-/** Milliseconds after the organizer's order in which a site that is away can still join the ending. */
+/** The milliseconds after the organizer's order to stop in which a site that is away can still join the ending. */
 const LAST_CALL_MS = 30_000
 
 interface PacerComponents {
@@ -55,27 +58,37 @@ interface PacerComponents {
 }
 
 interface PacerInit {
-  /** Longest wait for a site that is away, and for one that is present. */
+  /** The longest wait for a site that is away, and for one that is present. */
   patienceMs: { away: number; present: number }
-  /** Whether the averaging algorithm has barriers. They keep present sites in step, and a second rule could deadlock with them. */
+  /**
+   * Whether the averaging algorithm has barriers. They hold present sites in step, and a second rule could deadlock
+   * with them.
+   */
   isSynchronous: boolean
-  /** Whether a present site takes part in those rounds. A broken connection ends that sooner than its presence. @default it does */
+  /**
+   * Whether a present site takes part in the averaging rounds. A broken connection ends that before the site counts as
+   * absent. @default it does
+   */
   isInRounds?(site: Site): boolean
 }
 
-/** Whoever trains alone erases what the others taught. So a site waits for those behind it, for a bounded time. */
+/**
+ * Makes a site wait for the sites that are behind it or away, because a site that trains on alone erases what the
+ * others taught the model. Each wait is bounded: a site that takes too long is *excused*, and the run goes on without
+ * it until it is near again.
+ */
 export class Pacer {
-  /** Longest wait for a site that is away. */
+  /** The longest wait for a site that is away. */
   readonly awayMs: number
   readonly #c: PacerComponents
   readonly #init: PacerInit
   readonly #excusedAt = new WeakMap<Site, number>()
   readonly #announced = new WeakSet<Site>()
   readonly #pleadedMs = new WeakMap<Site, number>()
-  /** The part of the present wait that is each site's fault. */
+  /** For each site: the milliseconds of the present wait that are its fault. */
   readonly #blamed = new Map<Site, number>()
   #lastCall = Infinity
-  /** When this machine last woke from sleep in a wait. An absent site may have returned unheard until then. */
+  /** When this machine last woke from sleep during a wait. An absent site may have returned unheard until then. */
   #wokeAt = -Infinity
 
   constructor(components: PacerComponents, init: PacerInit) {
@@ -93,7 +106,7 @@ export class Pacer {
     return Math.max(step + 1, Math.min(...this.#pacing().map(site => this.#limitBy(site))))
   }
 
-  /** After the last step: waits for the others as long as they make progress. */
+  /** Waits for the other sites as long as they make progress. Call it after the last step. */
   async awaitEnd(signal: AbortSignal): Promise<void> {
     const { roster } = this.#c
     const isAwaited = (site: Site): boolean => this.#isAwaitedAtEnd(site)
@@ -109,7 +122,7 @@ export class Pacer {
     await this.#await(() => roster.watched().filter(isAwaited), signal, progress)
   }
 
-  /** The run ends now: with all sites that are there, however slow, and soon without the rest. */
+  /** Prepares for an ordered end: waits for all present sites again, however slow, and only briefly for absent ones. */
   hurry(): void {
     const { roster, clock } = this.#c
     this.#lastCall = clock.now() + LAST_CALL_MS
@@ -117,7 +130,7 @@ export class Pacer {
       if (roster.isPresent(site)) Object.assign(site, { isExcused: false, heldMs: 0 })
   }
 
-  /** The sites that are away, and may still come back in time. */
+  /** Returns the sites that are away, and may still come back in time. */
   expected(): Site[] {
     const { roster } = this.#c
     return roster.watched().filter(site => !roster.isPresent(site) && this.#isAwaitedAtEnd(site))
@@ -139,7 +152,9 @@ export class Pacer {
     return site.done !== undefined && clock.now() - site.seenAt < this.awayMs
   }
 
-  /** A slow site cannot catch up by itself, so it counts again once it has moved and is near. */
+  /**
+   * Waits for excused sites again once they have moved and are near. A slow site cannot catch up all the way by itself.
+   */
   #readmit(): void {
     const { roster, plan } = this.#c
     for (const site of roster.watched().filter(each => each.isExcused && roster.isPresent(each))) {
@@ -159,6 +174,7 @@ export class Pacer {
     return heldMs > IN_ALL.patiences * this.#init.patienceMs.present + IN_ALL.computing * this.#c.plan.computeMs
   }
 
+  /** Returns the sites that may hold this one back. Under barriers, only those outside the averaging rounds do. */
   #pacing(): Site[] {
     const { roster } = this.#c
     const away = roster.watched().filter(site => !roster.isPresent(site) || this.#init.isInRounds?.(site) === false)
@@ -167,7 +183,10 @@ export class Pacer {
     )
   }
 
-  /** Always beyond the site's own position, so the last site can always step. */
+  /**
+   * Returns the last step that this site may make, given another's progress. It is always beyond that site's own
+   * position, so the site that is furthest behind can always step.
+   */
   #limitBy({ done = 0, report }: Site): number {
     const { plan } = this.#c
     const coarsest = Math.min(plan.stepsPerRun, report?.plan.steps ?? Infinity)
@@ -177,7 +196,10 @@ export class Pacer {
     return plan.stepAt(done + Math.max(lead, least)) + 1
   }
 
-  /** @param progress of the awaited sites, once this one has finished */
+  /**
+   * Waits until no site is left to wait for.
+   * @param progress returns the progress of the awaited sites. It is given once this site has finished.
+   */
   async #await(awaited: () => Site[], signal: AbortSignal, progress?: () => number): Promise<void> {
     const { clock, roster, onWait, waiting } = this.#c
     let [reached, waitedMs] = [progress?.() ?? 0, 0]
@@ -196,7 +218,8 @@ export class Pacer {
       const began = clock.now()
       const limits = sites.map(site => this.#limitBy(site))
       await roster.changed.wait(TICK_MS, signal)
-      const ms = Math.min(2 * TICK_MS, clock.now() - began) // any more, and it was this machine that slept
+      // A tick counts as at most two, because any longer one means that this machine slept.
+      const ms = Math.min(2 * TICK_MS, clock.now() - began)
       if (clock.now() - began > SLEPT_MS) this.#wokeAt = clock.now()
       waitedMs += ms
       for (const site of sites.filter(each => !this.#pleads(each, ms))) {
@@ -226,7 +249,7 @@ export class Pacer {
     return Math.min(this.awayMs, this.#lastCall < Infinity ? LAST_CALL_MS : Infinity)
   }
 
-  /** A site that waits for a third one is not slow. */
+  /** Whether a site is waiting for a third one, and so is not to blame. The `ms` count towards `MOST_PLEADED_MS`. */
   #pleads(site: Site, ms: number): boolean {
     const { roster, self } = this.#c
     const wait = roster.isPresent(site) && site.report?.wait
@@ -235,7 +258,7 @@ export class Pacer {
     return this.#pleadedMs.get(site)! < MOST_PLEADED_MS
   }
 
-  /** To wait for a site that most others have given up would only make them wait for this one. */
+  /** Whether most other sites have given this one up. Waiting for it then would only make them wait too. */
   #isGivenUp({ peer, status }: Site, waitedMs: number): boolean {
     const { roster } = this.#c
     // After a partition, the other side has given up even the sites that are now taking its model along with this one.
@@ -245,6 +268,7 @@ export class Pacer {
     return 2 * dropping > others.length || (dropping > 0 && this.isNeeded(waitedMs))
   }
 
+  /** Whether to go on waiting for a site. It warns when the site is away, and excuses it when the time is up. */
   #keepsWaiting(site: Site, waitedMs: number): boolean {
     const { roster, telemetry } = this.#c
     const isPresent = roster.isPresent(site)
@@ -252,7 +276,8 @@ export class Pacer {
     if (site.isExcused) return false
     const patience = this.#init.patienceMs[isPresent ? 'present' : 'away']
     const isComing = site.status?.state === 'joining' && waitedMs < COMING_MS
-    // Absent sites stop this one at different steps. If each began a new wait, a side of a partition would wait again and again.
+    // Absent sites stop this one at different steps, so the time counts from when each went away. If each began a new
+    // wait, one side of a partition would wait again and again.
     const countedMs = isComing ? waitedMs : Math.max(waitedMs, this.#absentMs(site))
     const isOver =
       countedMs >= patience || this.#hasHeldTooLong(site) || (!isPresent && this.#isGivenUp(site, waitedMs))
@@ -262,7 +287,7 @@ export class Pacer {
     if (isOver) {
       site.isExcused = true
       this.#excusedAt.set(site, site.done ?? 0)
-      // Synchronous rounds wait under --time too, and a private run would lose its default, all-reduce.
+      // Averaging rounds wait under --time too, and a private run would lose its default, all-reduce.
       const advice = this.#init.isSynchronous ? '' : '; a run with --time waits for nobody'
       const why = isPresent
         ? `is too slow to wait for${advice}`

@@ -2,12 +2,15 @@ import { divergencesOf, epsilonOf, type PrivateSteps, totalDivergences } from '.
 import type { PrivacyPlan } from '../../../compute/privacy/privacy-plan.ts'
 import type { PrivacyLedger } from '../../../run/checkpoint/privacy-file.ts'
 
-/** Steps that are written down before they are made. After a crash those that were not made count as spent. */
+/**
+ * The number of steps that are written to the ledger before they are made. After a crash, those that were not made
+ * count as spent.
+ */
 const RESERVED_STEPS = 50
-/** With large batches, 50 steps would be much of the budget. */
+/** The most epochs that are reserved at once. With large batches, 50 steps would be much of the budget. */
 const RESERVED_EPOCHS = 0.5
 
-/** What a peer has revealed about its data, and how many steps it may still make on it. */
+/** Counts the differential privacy budget that a peer has spent on its data, and how many steps it may still make. */
 export class PrivacyBudget {
   readonly plan: PrivacyPlan
   readonly #ledger: PrivacyLedger
@@ -23,17 +26,20 @@ export class PrivacyBudget {
     this.#each = divergencesOf(plan)
   }
 
-  /** What is spent now. */
+  /** The epsilon that has been spent so far, earlier sessions included. */
   get epsilon(): number {
     return this.#epsilonAfter(this.#made)
   }
 
-  /** True once a step more would cost too much. */
+  /** Whether one more step would exceed the budget. */
   get isSpent(): boolean {
     return this.#epsilonAfter(this.#made + 1) > this.plan.epsilon
   }
 
-  /** Steps that the peer may make now; 0 if nothing is left. */
+  /**
+   * Writes the next steps to the ledger, and returns how many the peer may make; 0 if nothing is left. Call it before
+   * those steps.
+   */
   async reserve(): Promise<number> {
     if (this.#made < this.#reserved) return this.#reserved - this.#made
     let steps = Math.min(RESERVED_STEPS, Math.ceil(RESERVED_EPOCHS / this.plan.rate))

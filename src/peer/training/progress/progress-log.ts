@@ -5,10 +5,13 @@ import type { Roster, Site } from './roster.ts'
 import type { SitePlan } from './site-plan.ts'
 import { MOST_LISTED } from './site-report.ts'
 
-/** Milliseconds between two events, and over which waiting is averaged. */
+/** The milliseconds between two events, and over which waiting is averaged. */
 const MS = { every: 2000, memory: 30_000 }
 
-/** Shares of the time spent waiting at which another site sets the pace, and at which a deadline would be better. Each ends lower than it begins. */
+/**
+ * The shares of the time spent waiting at which another site is said to set the pace (`paced`), and at which a deadline
+ * would be better (`mostly`). Each state begins above the first share, and ends below the second.
+ */
 const WAITING = { paced: [0.3, 0.15], mostly: [0.6, 0.4] } as const
 
 interface ProgressLogComponents {
@@ -16,7 +19,7 @@ interface ProgressLogComponents {
   telemetry: Telemetry
   plan: SitePlan
   roster: Roster
-  /** The time that follows the last step. */
+  /** Returns the expected milliseconds that follow the last step. */
   endingMs(): number
 }
 
@@ -24,7 +27,7 @@ interface ProgressLogComponents {
 export class ProgressLog {
   readonly #left = new TimeLeft()
   readonly #c: ProgressLogComponents
-  /** Decaying sums. */
+  /** For each site: a decaying sum of the milliseconds spent waiting for it. */
   readonly #waits = new Map<Site, number>()
   #recentMs = 0
   #last: { at: number; done: number; isPaced: boolean; mostlyWaits: boolean } | undefined
@@ -39,7 +42,10 @@ export class ProgressLog {
     this.note({ away: isPresent ? undefined : site })
   }
 
-  /** @param now whether to record even if the last event is recent */
+  /**
+   * Records a `progress` event, unless the last one is recent and `now` is not set. `away` is an absent site that is
+   * awaited.
+   */
   note({ away, now = false }: { away?: Site | undefined; now?: boolean } = {}): void {
     const { clock, telemetry, plan, roster } = this.#c
     const [at, last, { done, steps }] = [clock.now(), this.#last, plan]

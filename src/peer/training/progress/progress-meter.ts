@@ -1,6 +1,6 @@
 import { lossWindow } from '../../../core/loss-window.ts'
 
-/** Steps over which the mean of the time decays. */
+/** The number of steps over which the mean of the step time decays. */
 const WINDOW = 20
 
 /** Exponentially smoothed progress of a peer, as it reports it to the others. */
@@ -19,12 +19,12 @@ export class ProgressMeter {
     this.#wallMs += share * (step.wallMs - this.#wallMs)
   }
 
-  /** Training loss, nats per token; null before the first step. */
+  /** The training loss, in nats per token; null before the first step. */
   get loss(): number | null {
     return this.#losses === 0 ? null : this.#loss
   }
 
-  /** Milliseconds from one step's end to the next one's; 0 before the first step. */
+  /** The milliseconds from one step's end to the next one's; 0 before the first step. */
   get wallMs(): number {
     return this.#wallMs
   }

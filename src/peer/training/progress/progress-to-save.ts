@@ -17,7 +17,7 @@ interface SiteProgress {
   result: RunResult | undefined
 }
 
-/** What a checkpoint keeps of a site's place in its run; undefined where its step says it all. */
+/** Returns what a checkpoint stores about a site's place in its run; undefined where its step says it all. */
 export function progressToSave(
   progress: SiteProgress,
   member: SwarmMember,

@@ -10,25 +10,29 @@ import type { PeerId } from '../../../network/transport.ts'
 import type { KnownSite } from '../../../run/checkpoint/saved-progress.ts'
 import { MOST_LISTED, type SiteReport } from './site-report.ts'
 
-/** In a larger swarm a site follows log2(n) others, and the pace reaches it through them. */
+/**
+ * The number of other sites up to which a site follows all. In a larger swarm it follows log2(n), and the pace reaches
+ * it through them.
+ */
 const ALL_FOLLOWED = 8
 
+/** What this site knows about another. */
 export interface Site extends KnownSite {
   report?: SiteReport
-  /** Its latest heartbeat in this session. */
+  /** The site's latest heartbeat in this session. */
   status?: Status
-  /** When it was last there to train, on the local clock. */
+  /** When the site was last there to train, on the local clock. */
   seenAt: number
   /**
-   * While it is away: when this site last saw it among the members. Its last heartbeat would not do, because heartbeats may be minutes
-   * apart, and a machine that wakes from sleep has heard none.
+   * While the site is away: when this one last saw it among the members. Its last heartbeat would not do, because
+   * heartbeats may be minutes apart, and a machine that wakes from sleep has heard none.
    */
   awaySince?: number | undefined
-  /** Whether it is more than a heartbeat: it has averaged with this site, or reported its progress. */
+  /** Whether the site has done more than send heartbeats: it has averaged with this one, or reported its progress. */
   hasParticipated: boolean
-  /** Whether it hosts a later stage or slice. It then has no data, so it sets no pace and is never missing. */
+  /** Whether the peer hosts a later stage or slice. It then has no data, so it sets no pace and is never missing. */
   hostsLaterPart?: boolean
-  /** Milliseconds that this site has waited for it. */
+  /** The milliseconds that this site has waited for the other in all. */
   heldMs: number
 }
 
@@ -46,18 +50,21 @@ interface RosterInit {
 
 interface RosterComponents {
   self: PeerId
-  /** This site's. */
+  /** This site's name. */
   name?: string | undefined
   clock: Clock
   isLive(peer: PeerId): boolean
   isProven(peer: PeerId): boolean
-  /** Whether it holds another version of the model. @default none does */
+  /** Whether a peer holds another version of the model. @default none does */
   isApart?(peer: PeerId): boolean
-  /** Whether that is known yet. @default it is */
+  /** Whether a peer's version has been compared with this site's yet. @default it has */
   isCompared?(peer: PeerId): boolean
 }
 
-/** The other sites of a run. Unlike membership, it remembers those that are gone, since the model still needs their data. */
+/**
+ * The other sites of a run, with their progress. Unlike membership, the roster remembers sites that are gone, since the
+ * model still needs their data.
+ */
 export class Roster {
   readonly changed: Condition
   readonly #c: RosterComponents
@@ -89,7 +96,7 @@ export class Roster {
     return this.#sites.get(peer)
   }
 
-  /** Also for this site itself. */
+  /** Returns the name to show for a site, which may be this one. Equal names are made distinct. */
   named(peer: PeerId): NamedSite {
     const name = peer === this.#c.self ? this.#c.name : this.get(peer)?.name
     if (!name) return { peer, name: PEER_ID.test(peer) ? peer.slice(-6) : peer }
@@ -100,14 +107,14 @@ export class Roster {
     }
   }
 
-  /** Nobody waits for this site any more. */
+  /** Marks a site as gone for good, so that it is not waited for any more. */
   release(peer: PeerId, gone: NonNullable<Site['gone']>): void {
     const site = this.#sites.get(peer)
     if (site) Object.assign(site, { gone, isExcused: true })
     this.changed.notifyAll()
   }
 
-  /** What this site tells the others about those that it goes on without. */
+  /** Returns what this site tells the others about the sites that it goes on without. */
   absences(): Pick<SiteReport, 'dropped' | 'departures'> {
     const out = (this.isLarge ? this.watched() : this.sites)
       .filter(site => site.isExcused && !this.isPresent(site))
@@ -121,7 +128,7 @@ export class Roster {
     }
   }
 
-  /** @returns whether the site is new, or in another state */
+  /** Stores a heartbeat, and returns whether the site is new or in another state. */
   onStatus(peer: PeerId, status: Status): boolean {
     const site = this.#sites.get(peer) ?? (status.state === 'serving' ? undefined : this.#add(peer))
     if (!site) return false
@@ -156,7 +163,7 @@ export class Roster {
     this.changed.notifyAll()
   }
 
-  /** Whether it is live and holds the swarm's parameters. */
+  /** Whether a site is live and holds the swarm's parameters. */
   isPresent({ peer, status, gone }: Site): boolean {
     return !gone && status !== undefined && isEstablished(status) && this.#c.isLive(peer)
   }
@@ -165,34 +172,37 @@ export class Roster {
     return this.#c.isApart?.(peer) ?? false
   }
 
-  /** Where the pace is passed on from site to site, leads add up so many times. */
+  /** The number of hops over which the pace is passed on from site to site. Leads add up that many times. */
   get hops(): number {
     return this.#sites.size > ALL_FOLLOWED ? Math.log2(this.#sites.size) : 1
   }
 
-  /** The present sites whose progress this one follows. */
+  /** Returns the present sites whose progress this one follows. */
   followed(): Site[] {
     if (this.isLarge) return this.#neighbourhood().followed.filter(site => this.isPresent(site))
     return this.#neighbours(site => this.isPresent(site))
   }
 
-  /** The sites that this one waits for, present or not. */
+  /** Returns the sites that this one waits for, present or not. */
   watched(): readonly Site[] {
     return this.isLarge ? this.#neighbourhood().watched : this.withData
   }
 
-  /** The sites whose absence this one records. In a large swarm it knows most only by their heartbeats, but its neighbours alone would not show which side of a partition is the larger. */
+  /**
+   * Returns the sites whose absence this one records. In a large swarm that includes those known only by heartbeats,
+   * because its neighbours alone would not show which side of a partition is the larger.
+   */
   participants(): Site[] {
     const { isLarge } = this
     return this.withData.filter(site => site.hasParticipated || (isLarge && site.status !== undefined))
   }
 
-  /** Whether this site deals only with its neighbours. */
+  /** Whether the swarm is so large that this site deals only with its neighbours. */
   get isLarge(): boolean {
     return this.#gossips && this.#sites.size > SMALL_SWARM
   }
 
-  /** Finds the neighbours anew at the next question. */
+  /** Drops the cached neighbours, so that they are found anew when next needed. */
   forgetNeighbours(): void {
     this.#near = undefined
   }
@@ -212,7 +222,10 @@ export class Roster {
     return neighboursOf(this.#c.self, peers, ALL_FOLLOWED).map(peer => this.#sites.get(peer)!)
   }
 
-  /** How far the others are. Half of them cannot raise it by lying. */
+  /**
+   * Returns the share of the run that the other sites have reached. It is the lower median, so half of them cannot
+   * raise it by lying.
+   */
   front(): number {
     return lowerMedian(
       this.followed()

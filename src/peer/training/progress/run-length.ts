@@ -5,7 +5,7 @@ import type { SwarmMember } from '../../swarm-member.ts'
 import type { PrivacyBudget } from './privacy-budget.ts'
 import type { SitePlan } from './site-plan.ts'
 
-/** An explicit reason: the exception that `abort` makes by default says less. */
+/** The abort reason. It is explicit, because the exception that `abort` makes by default says less. */
 const SPENT = 'the budget is spent'
 
 export interface RunLengthComponents {
@@ -16,8 +16,8 @@ export interface RunLengthComponents {
 }
 
 /**
- * How long a peer trains: for a number of its own steps, for a time, or until the swarm has trained on a number of tokens; and not for longer than its
- * data stays private.
+ * Decides how long a peer trains: for a number of its own steps, for a time, or until the swarm has trained on a number
+ * of tokens; and never beyond its privacy budget.
  */
 export class RunLength {
   readonly #trainer: PeerTrainer
@@ -45,7 +45,9 @@ export class RunLength {
     return this.#trainer.finished ?? this.#spent.signal
   }
 
-  /** The step after which this peer is done; with a budget of tokens, if the others trained no more. */
+  /**
+   * Returns the step after which this peer is done. With a budget of tokens, it assumes that the others train no more.
+   */
   lastStep(): number {
     const last = this.#lastOfRun()
     return this.#privacy?.isSpent ? Math.min(last, this.#member.progress.step) : last
@@ -72,7 +74,10 @@ export class RunLength {
     return steps ?? step + Math.ceil(left / this.#trainer.description.tokensPerStep)
   }
 
-  /** With a budget of tokens, the schedule follows what all peers have trained on, and training ends with the budget. */
+  /**
+   * Moves the learning rate schedule to the swarm's progress, and fires `spent` when the run is over. With a budget of
+   * tokens, the schedule follows what all peers have trained on, and that number is returned.
+   */
   followSwarm(): { swarmTokens?: number } {
     const { time, tokens } = this.#length
     const plan = this.#plan

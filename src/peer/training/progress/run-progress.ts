@@ -40,7 +40,7 @@ import { SumTally } from './sum-tally.ts'
 import { WaitTimes } from './wait-times.ts'
 import { WeightWarnings } from './weight-warnings.ts'
 
-/** A parameter and its two moments. */
+/** The bytes of a parameter and its two moments. */
 const SNAPSHOT_BYTES = 12
 
 interface ProgressComponents extends SwarmMemberComponents, Omit<DisclosureComponents, 'trainer'> {
@@ -49,13 +49,13 @@ interface ProgressComponents extends SwarmMemberComponents, Omit<DisclosureCompo
   onLagging(cause: LagCause): void
   /** Called with what another site says about sites that have left, unchecked. */
   onDepartures(sender: PeerId, departures: readonly Departure[]): void
-  /** The time that will follow the last step. */
+  /** Returns the expected milliseconds that will follow the last step. */
   endingMs(): number
 }
 
 /**
- * A site's place in its run. It holds the site's own `plan`, the `roster` of the others, and the `history` of whose steps are in the
- * model. It sends this site's reports, and hands those of the others to the parts that act on them.
+ * A site's place in its run. It holds the site's own `plan`, the `roster` of the others, and the `history` of whose
+ * steps are in the model. It sends this site's reports, and hands those of the others to the objects that act on them.
  */
 export class RunProgress {
   readonly plan: SitePlan
@@ -79,13 +79,13 @@ export class RunProgress {
   readonly onLagging: ProgressComponents['onLagging']
   /** How the run ended, in this session or before the checkpoint. */
   result: RunResult | undefined
-  /** Set for the others to read, when this site has its final model. */
+  /** The result that this site's reports tell the others, once it has its final model. */
   outcome: SiteReport['result']
   finalShards: SiteReport['finalShards']
   reloadedAt: SiteReport['reloadedAt']
-  /** See `SiteReport.doneWithin`. */
+  /** In a large swarm: all sites fewer than this many hops away have finished. See `SiteReport.doneWithin`. */
   doneWithin = 0
-  /** Hash of the run's starting model, if this site has had it. */
+  /** The hash of the run's starting model, if this site has had it. */
   start: string | undefined
   #validation: SiteReport['validation']
   readonly #c: ProgressComponents
@@ -94,7 +94,7 @@ export class RunProgress {
   readonly #policy: PacePolicy
   readonly #scaler: StepScaler
   readonly #lag: Lag
-  /** Where sites divide one corpus, it does not matter whose steps a model holds. */
+  /** Undefined where sites divide one corpus, since it does not matter there whose steps a model holds. */
   readonly #majority: Majority | undefined
   readonly log: ProgressLog
   readonly #weights: WeightWarnings
@@ -247,7 +247,10 @@ export class RunProgress {
     if (this.pace.mode !== 'free') await this.#following.awaitFirstReports(signal)
   }
 
-  /** @returns the step at which a model of this share of the run is trained on; `step` where sites train freely */
+  /**
+   * Moves the plan to the share of the run that an adopted model has reached.
+   * @returns the step from which the site goes on; `step` where sites train freely
+   */
   moveTo({ done, step }: { done: number; step: number }): number {
     if (this.#member.life.hasFinished) return this.#member.progress.step
     return this.pace.mode === 'free' ? step : this.plan.moveTo(done)
@@ -277,8 +280,8 @@ export class RunProgress {
   }
 
   /**
-   * Longest wait for a site in this state to have the others' model. A transfer that stalls fails by itself, so the time of the slowest
-   * link only bounds a peer that claims to be joining.
+   * Returns the longest wait for a site in this state to have the others' model. A transfer that stalls fails by
+   * itself, so the time of the slowest link only bounds a peer that claims to be joining.
    */
   patienceMs(state: string): number {
     const transferMs = Math.ceil((SNAPSHOT_BYTES * this.#member.layout.length) / SLOWEST_LINK)
@@ -293,7 +296,7 @@ export class RunProgress {
     if (cause) this.onLagging(cause)
   }
 
-  /** @returns whether this site's gradient went into the model */
+  /** Counts a finished step, and returns whether this site's gradient went into the model. */
   onStep(report: StepReport): boolean {
     const sum = this.sums.take()
     if (sum) this.models.onSum(sum.contributors)
@@ -333,12 +336,13 @@ export class RunProgress {
     this.#publish()
   }
 
+  /** Ends training, because the organizer has ordered the run to stop. */
   endByOrder(): void {
     this.pacer.hurry()
     if (!this.#member.life.hasFinished) this.earlyEnd.stop('order')
   }
 
-  /** After its last step, and again when the wait for the others is over. */
+  /** Called after the site's last step, and again when the wait for the others is over. */
   onFinished(): void {
     this.#training.abort('finished')
     this.comparison.onFinished()
@@ -348,7 +352,7 @@ export class RunProgress {
     if (this.pace.mode !== 'free') this.log.note({ now: true })
   }
 
-  /** This site's weight in the final mean; undefined in a run without weights. */
+  /** Returns this site's weight in the final mean; undefined in a run without weights. */
   finalWeight(): number | undefined {
     const { specification } = this.#init
     if (!trainsTogether(specification)) return undefined
@@ -417,6 +421,7 @@ export class RunProgress {
     if (this.#member.life.isUnderWay && this.#member.life.hasModel) this.#policy.onReport?.()
   }
 
+  /** Lengthens a run of `epochs` for the sizes that the other sites have reported. */
   #fitPlan(): void {
     const { plan, roster } = this
     // Once a site has finished, a longer run would leave it behind.
@@ -443,7 +448,8 @@ export class RunProgress {
     const isNetwork = this.roster.isPresent(site) && site.report?.progress?.waitsForNetwork
     this.waits.add(isNetwork ? 'networkMs' : 'sitesMs', ms)
     this.log.onWait(site, isNetwork ? 0 : ms)
-    // Steps begin exchanges, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less and less to mix.
+    // Exchanges usually begin at steps, so a waiting site begins its own: after 8, 16, 32 ... seconds, as there is less
+    // and less to mix.
     const doublings = (waited: number): number => Math.floor(Math.log2(Math.max(1, waited / 4000)))
     if (!this.#member.life.hasFinished && !isNetwork && doublings(waitedMs) !== doublings(waitedMs - ms))
       void this.mixing.exchangeAll()

@@ -21,22 +21,26 @@ import { dataFiles } from '../../../run/specification/data-files.ts'
 import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { isSettled, type RunSpecification } from '../../../run/specification/schema.ts'
 
-/** An example costs only its own length, but every window of a document costs the whole context. */
+/**
+ * The default context of an adapter, in tokens. An example costs only its own length, but every window of a document
+ * costs the whole context.
+ */
 export const TUNING_CONTEXT = { examples: 1024, documents: 128 }
 
 /** Where the data of the peer that starts a run is. */
 export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
   TokeniseInit & {
     tokenizerFolder?: string | undefined
-    /** The run exists already, and keeps its rules. */
+    /** Whether the run exists already, and so retains its rules. */
     isStored?: boolean | undefined
-    /** The runs in its directory, whose defaults it keeps. */
+    /** The earlier runs in the run's directory, whose defaults it takes over. */
     stored?: readonly RunSpecification[] | undefined
   }
 
 /**
- * Fills in what depends on the founder's base and data: the classes and size of images, an adapter's context, and `steps` for `epochs`.
- * @param written with the hashes of its files
+ * Completes a new run's specification with what depends on the founder's base and data: the classes and size of images,
+ * an adapter's context, and `steps` for `epochs`.
+ * @param written the specification as its user wrote it, with the hashes of its files
  * @throws MurmurError see `openPartition`
  */
 export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
@@ -53,14 +57,20 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   return resolveDefaults(sized, { count: { epochs, epochSteps: epochSteps(data, sized.batch), stored } })
 }
 
-/** The weights of bases differ tenfold in size. With an A of their size, one learning rate changes all by the same share. */
+/**
+ * Sets the scale of a frozen LoRA matrix A to the size of the base's weights. Bases differ tenfold in that size, and
+ * with a matching A one learning rate changes all of them by the same share.
+ */
 async function withScaleOfA(run: RunSpecification): Promise<RunSpecification> {
   const { model, base } = run
   if (model.kind !== 'adapter' || model.frozenA !== true || !base) return run
   return { ...run, model: { ...model, frozenA: await weightScale(await describeGguf(await keptModel(base))) } }
 }
 
-/** Sites bring their own data, unless the run's file names one corpus and cuts it into partitions. */
+/**
+ * Decides whether sites bring their own data. They do, unless the run's file names one corpus and cuts it into
+ * partitions.
+ */
 function withSites(run: RunSpecification, own: OwnData): RunSpecification {
   const namesFiles = (own.data ?? dataFiles(run)).some(path => path !== shippedText)
   const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
@@ -78,8 +88,8 @@ async function withImageFormat(given: RunSpecification, own: OwnData): Promise<R
 }
 
 /**
- * Enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read.
- * @param tokenizer as a run directory keeps it, for a machine that lacks the whole base
+ * Returns enough of a trainer's configuration to open the run's data, before it has a directory. No weights are read.
+ * @param tokenizer the tokenizer as a run directory stores it, for a machine that lacks the whole base
  */
 export async function dataConfig(
   specification: RunSpecification,

@@ -8,10 +8,10 @@ import { rulesOf } from '../../common-model/rules.ts'
 import type { Disclosure } from '../disclosure/disclosure.ts'
 import { stepsOfSites } from './epochs.ts'
 
-/** Steps over which a site's speed is measured. */
+/** The number of steps over which a site's speed is measured. */
 const RECENT = 16
 
-/** Keeps a share that is a whole number of steps from being rounded down. */
+/** Prevents a share that is a whole number of steps from being rounded down. */
 const ROUNDING = 1e-6
 
 /** Weighed by examples, a site counts at most this many times as much as the next largest. */
@@ -26,17 +26,20 @@ interface SitePlanComponents {
   disclosure?: Pick<Disclosure, 'isPrivate'>
   /** The trainer's step counter. */
   step(): number
-  /** Trained on by all sites. */
+  /** Returns the tokens that all sites have trained on. */
   swarmTokens(): number
 }
 
-/** What a site has set out to do, and how much of the run that leaves. Sites compare this share, never their step counters. */
+/**
+ * Turns a site's steps, or the clock, into the share of the run that is over, and gives its weight in averaging. Sites
+ * compare this share, never their step counters.
+ */
 export class SitePlan {
-  /** The step after which it is done; undefined with a deadline, and for a loop that does not say. */
+  /** The step after which the site is done; undefined with a deadline, and for a loop that does not say. */
   steps: number | undefined
-  /** Milliseconds that its steps have taken in this session. */
+  /** The milliseconds that the site's steps have taken in this session. */
   computeMs = 0
-  /** Milliseconds of a step at the slowest other site, where means are weighted by speed. */
+  /** The milliseconds of a step at the slowest other site, where means are weighted by speed. */
   slowestMs = 0
   readonly pace: Pace
   /** Whether the run is measured in time or tokens, and not in steps. */
@@ -71,7 +74,7 @@ export class SitePlan {
     return this.#c.trainer.finished !== undefined
   }
 
-  /** Share of the run that is over, in [0, 1]; 0 for a loop without a known end. */
+  /** The share of the run that is over, in [0, 1]; 0 for a loop without a known end. */
   get done(): number {
     const { clock, step, swarmTokens } = this.#c
     const { time, tokens } = this.#run
@@ -90,7 +93,7 @@ export class SitePlan {
     return this.#hasDeadline && this.done >= 1
   }
 
-  /** Steps that a whole run would have at its present rate; Infinity if that is unknown. */
+  /** The steps that a whole run would have at the site's present rate; Infinity if that is unknown. */
   get stepsPerRun(): number {
     const { time, tokens } = this.#run
     if (time !== undefined) return (1000 * time) / this.stepMs
@@ -98,18 +101,24 @@ export class SitePlan {
     return Math.max(1, (this.steps ?? Infinity) - this.#origin.step) / Math.max(ROUNDING, 1 - this.#origin.done)
   }
 
-  /** Differential privacy does not cover their exact number. */
+  /**
+   * The site's number of examples. A private site rounds it, since differential privacy does not cover the exact
+   * number.
+   */
   get examples(): number | undefined {
     const { examples } = this.#c.trainer.description
     return examples && this.#c.disclosure?.isPrivate ? Number(examples.toPrecision(2)) : examples
   }
 
-  /** How much it should count in the model; 0 if that is unknown. */
+  /** How much the site should count in the model; 0 if that is unknown. */
   get share(): number {
     return this.#run.sites?.weights === 'examples' ? Math.min(this.examples ?? 0, this.#mostExamples) : 1
   }
 
-  /** Gossip keeps the weighted sum of all updates, so a site's influence is its weight times its steps. */
+  /**
+   * The site's weight in exchanges: its `share` per step. Gossip preserves the weighted sum of all updates, so a site's
+   * influence is its weight times its steps.
+   */
   get weight(): number | undefined {
     if (this.pace.servesSites) return undefined
     const { share } = this
@@ -131,7 +140,7 @@ export class SitePlan {
     this.#cut.abort('the run is over')
   }
 
-  /** Starts the clock. */
+  /** Starts the run's clock, unless it is running. */
   begin(): void {
     this.#origin.time ??= this.#c.clock.now()
   }
@@ -141,12 +150,15 @@ export class SitePlan {
     if (this.#recentMs.push(wallMs) > RECENT) this.#recentMs.shift()
   }
 
-  /** The last step that does not take it beyond this share of the run. */
+  /** Returns the last step that does not take the site beyond this share of the run. */
   stepAt(done: number): number {
     return this.#origin.step + Math.floor((done - this.#origin.done) * this.stepsPerRun + ROUNDING)
   }
 
-  /** Lengthens a run of `epochs` for the other sites' numbers of examples. A privacy budget is laid out for the founder's steps. */
+  /**
+   * Lengthens a run of `epochs` for the other sites' numbers of examples. A private site is not lengthened, because its
+   * budget is laid out for the founder's steps.
+   */
   fit(examples: readonly number[]): void {
     this.#mostExamples = LARGEST_SHARE * Math.max(0, ...examples) || Infinity
     // Sites that sum their gradients need one schedule, so there the run's private defaults decide for all.
@@ -160,7 +172,8 @@ export class SitePlan {
   }
 
   /**
-   * Goes on from this share of the run. A running loop spreads its remaining steps over the rest, unless it may have resumed from an old checkpoint.
+   * Makes the site go on from this share of the run. A user's loop that is running spreads its remaining steps over the
+   * rest, unless it may have resumed from an old checkpoint.
    * @returns the step to go on from
    */
   moveTo(done: number): number {
@@ -176,7 +189,10 @@ export class SitePlan {
     return follows ? planned : step()
   }
 
-  /** Without the slowest step, in which the machine may have slept. The first takes at least the time so far. */
+  /**
+   * The mean milliseconds of the recent steps, without the slowest, in which the machine may have slept. During the
+   * first step it is the time so far.
+   */
   get stepMs(): number {
     if (this.#recentMs.length === 0) return Math.max(0, this.#c.clock.now() - (this.#origin.time ?? Infinity))
     const times = this.#recentMs.toSorted((a, b) => b - a).slice(this.#recentMs.length > 2 ? 1 : 0)

@@ -8,7 +8,7 @@ import { longRequest } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
 import { SITE_PROTOCOL, SITE_TOPIC, type SiteReport, siteReport } from './site-report.ts'
 
-/** Milliseconds: least and most between two reports on a stream, and until a broken stream is opened again. */
+/** The least and most milliseconds between two reports on a stream, and those until a broken stream is opened again. */
 const MS = { least: 10, most: 5000, retry: 500 }
 
 /** Fields that every message holds, so that it is a valid report by itself. */
@@ -24,14 +24,17 @@ interface SiteReportsComponents {
   onReport(peer: PeerId, report: SiteReport): void
 }
 
-/** Carries site reports on direct streams. Heartbeats would not do: one of them is hundreds of steps of a fast site. */
+/**
+ * Carries site reports, in which sites tell each other their progress, on direct streams. Heartbeats would be too slow:
+ * a fast site makes hundreds of steps between two.
+ */
 export class SiteReports {
   readonly #c: SiteReportsComponents
   readonly #changed: Condition
   readonly #quota: Quota
   readonly #stopped = new AbortController()
   readonly #followed = new Map<PeerId, AbortController>()
-  /** One stream for each: a new one ends the former. */
+  /** The stream to each site that follows this one. A new stream ends the former. */
   readonly #followers = new Map<PeerId, Channel>()
   #edition = 0
   #subscribed: Promise<void> | undefined
@@ -62,7 +65,8 @@ export class SiteReports {
   /** In a large swarm: sends this site's report to all, through gossipsub. That is for rare news, such as its result. Never rejects. */
   async broadcast(): Promise<void> {
     const data = new TextEncoder().encode(JSON.stringify(this.#c.own()))
-    await this.#c.transport.publish(this.#topic, data).catch(() => {}) // sites that need it ask
+    // A lost broadcast does no harm, because sites that need the report ask for it.
+    await this.#c.transport.publish(this.#topic, data).catch(() => {})
   }
 
   hearBroadcasts(): Promise<void> {
@@ -86,7 +90,7 @@ export class SiteReports {
     return (await this.#ask(peer, 'swap', signal))?.isFull === true
   }
 
-  /** From now on receives the reports of these sites. */
+  /** Starts to receive the reports of these sites, and stops receiving those of any others. */
   follow(peers: readonly PeerId[]): void {
     if (this.#stopped.signal.aborted) return
     for (const [peer, following] of this.#followed) {
@@ -97,7 +101,8 @@ export class SiteReports {
     for (const peer of peers.filter(each => !this.#followed.has(each))) {
       const following = new AbortController()
       this.#followed.set(peer, following)
-      this.#keepFollowing(peer, following.signal).catch(discard('following a site')) // no longer followed
+      // This rejects only when the site is not followed any more.
+      this.#keepFollowing(peer, following.signal).catch(discard('following a site'))
     }
   }
 
@@ -106,7 +111,9 @@ export class SiteReports {
     return (await this.#ask(peer, 'swap', signal)) !== undefined
   }
 
-  /** The same, with what both say about their models. */
+  /**
+   * Works like `exchangeReports`, but both reports include a claim about the model. Returns the other site's report.
+   */
   compare(peer: PeerId, signal: AbortSignal): Promise<SiteReport | undefined> {
     return this.#ask(peer, 'compare', signal)
   }
@@ -122,7 +129,7 @@ export class SiteReports {
     }
   }
 
-  /** @returns the last report that came */
+  /** Sends this site's report, and returns the last one that came back; undefined if none did. Never rejects. */
   async #ask(
     peer: PeerId,
     purpose: 'swap' | 'compare' | 'follow',
@@ -143,8 +150,10 @@ export class SiteReports {
         onReport(peer, report)
         answer = report
         if (!follow) return
-        await clock.sleep(MS.least / 2, signal) // a flood only fills the sender's buffers
+        // This pause makes a flood of reports fill only the sender's buffers.
+        await clock.sleep(MS.least / 2, signal)
       }
+      // A broken stream needs no handling here, because membership finds out whether the site is gone.
     }).catch(() => {}) // membership finds out whether the site is gone
     return answer
   }
@@ -182,7 +191,7 @@ export class SiteReports {
   }
 }
 
-/** For the reports of one stream, in order. */
+/** Returns an encoder that leaves out the fields that are the same as in the last report. Use one for each stream. */
 function deltaEncoder(): (report: SiteReport) => object {
   let last = new Map<string, string>()
   return report => {

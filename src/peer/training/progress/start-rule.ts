@@ -3,9 +3,9 @@ import type { SwarmMember, SwarmMemberInit } from '../../swarm-member.ts'
 import type { RunProgress } from './run-progress.ts'
 
 /**
- * `--wait-for` gathers the sites of a new run, or of a finished one that is repeated. It must not hold a site that resumes for others
- * that the run has given up.
- * @returns whether the site may begin without its quorum
+ * Decides when a site need not wait for its quorum. `--wait-for` gathers the sites of a new run, or of a finished one
+ * that is repeated. It must not hold a resuming site for others that the run has given up.
+ * @returns a function that says whether the site may begin without its quorum
  */
 export function quorumWaiver(
   { clock, member, progress }: { clock: Clock; member: SwarmMember; progress: RunProgress },

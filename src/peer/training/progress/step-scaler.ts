@@ -36,7 +36,10 @@ export class StepScaler {
   readonly #c: StepScalerComponents
   readonly #run: RunSpecification
   readonly #isNeeded: boolean
-  /** False under masks, and where sites do not follow each other's reports. */
+  /**
+   * Whether sites share their gradient norms. They do not under secure aggregation, nor where they do not follow each
+   * other's reports.
+   */
   readonly #swapsNorms: boolean
   readonly #recent: number[] = []
   #told = JSON.stringify(ALONE)
@@ -56,7 +59,10 @@ export class StepScaler {
     return Number(median(this.#recent).toPrecision(3)) || undefined
   }
 
-  /** @param gradientNorm NaN for a loop that does not clip through its swarm */
+  /**
+   * Updates the trainer's scaling after a step.
+   * @param gradientNorm the step's norm; NaN for a loop that does not clip through its swarm
+   */
   onStep(gradientNorm: number): void {
     if (!this.#isNeeded) return
     if (gradientNorm > 0 && this.#recent.push(gradientNorm) > RECENT) this.#recent.shift()
@@ -81,14 +87,18 @@ export class StepScaler {
       ...roster.followed().flatMap(site => (isLeftOut(site) ? [] : site.report?.gradientNorm)),
     ]
     if (!this.#swapsNorms || claims.every(claim => claim === null))
-      // Adam and Muon cancel a common factor, so they can do without it. SGD needs the limit; a loop knows its own optimizer.
+      // Adam and Muon cancel a common factor, so they can do without the common norm. SGD needs the limit, and a user's
+      // loop knows its own optimizer.
       return plan.isOwnLoop || this.#run.optimizer.kind !== 'sgd' ? { spike } : undefined
     const told = claims.flatMap(claim => claim ?? [])
     const middle = (median(told) + lowerMedian(told)) / 2 || own
     return { common: Math.min(CLAIM_RANGE * own, Math.max(own / CLAIM_RANGE, middle)), spike }
   }
 
-  /** The effective sample size of the sites' weights. A site counts once it has averaged with this one, not for a heartbeat. */
+  /**
+   * Returns the effective sample size of the sites' weights. A site counts once it has averaged with this one, and not
+   * for a mere heartbeat.
+   */
   #pooledSites(others: readonly Site[]): number {
     const [{ plan, roster, reputation }, { averaging }] = [this.#c, this.#run]
     if (!('secondMoment' in averaging) || averaging.secondMoment !== 'pooled' || plan.pace.sites !== 'needed') return 1

@@ -5,8 +5,9 @@ import { rulesOf } from '../../common-model/rules.ts'
 import type { RunProgress } from './run-progress.ts'
 
 /**
- * Rounds wait for a slow site whose data or masks they need. Peers that divide one corpus go on without it instead.
- * @param progress is asked only after the averager was created
+ * Returns how averaging rounds wait for a slow site whose data or masks they need. Peers that divide one corpus go on
+ * without it instead, and get undefined.
+ * @param progress is called only after the averager has been created
  */
 export function stragglerPolicy(
   run: RunSpecification,

@@ -1,10 +1,13 @@
 import type { SumOutcome } from '../../../core/parameters.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 
-/** Skipped steps in a row that loss scaling does not explain: it halves a scale of 2^16 with each. */
+/** The number of skipped steps in a row that loss scaling does not explain: it halves a scale of 2^16 with each. */
 const MOST_SKIPPED = 24
 
-/** Collects whose gradients were in a step, which may have several sums. */
+/**
+ * Collects whose gradients were in an all-reduce step, which may have several sums, and warns if steps are always
+ * skipped.
+ */
 export class SumTally {
   readonly #telemetry: Telemetry
   #step: SumOutcome | undefined
@@ -21,7 +24,7 @@ export class SumTally {
     }
   }
 
-  /** Called after each step. @returns undefined where gradients are not summed */
+  /** Returns the outcome of the step's sums; undefined where gradients are not summed. Call it once after each step. */
   take(): SumOutcome | undefined {
     const step = this.#step
     this.#step = undefined

@@ -5,7 +5,7 @@ import type { TokenCounts } from '../../../run/checkpoint/checkpoint-store.ts'
 /** A peer that says that it trained on so many times as much as is usual in the swarm is not believed: it counts like any other. */
 const MOST_TIMES_FASTER = 20
 
-/** Peers counted at most. Later ones train, but do not shorten the run. */
+/** The largest number of peers that are counted. Later ones train, but do not shorten the run. */
 const MAX_COUNTED = 4096
 
 /**
@@ -16,11 +16,11 @@ const MAX_COUNTED = 4096
 export class SwarmTokens {
   readonly #self: PeerId
   readonly #counts = new Map<PeerId, number>()
-  /** Those that a trusted source knew. */
+  /** The counts that came from a trusted source, through `adopt`. */
   readonly #adopted = new Map<PeerId, number>()
-  /** What each peer says that it has trained on since. */
+  /** The tokens that each peer says it has trained on beyond its adopted count. */
   readonly #claims = new Map<PeerId, number>()
-  /** Of all other peers. */
+  /** The tokens of all other peers together. */
   total = 0
 
   constructor(self: PeerId) {
@@ -29,7 +29,8 @@ export class SwarmTokens {
 
   /**
    * Takes the counts of this peer's checkpoint, or of the peer that sends it the parameters.
-   * @param usual tokens that a peer has trained on if it made all steps of the swarm so far @default any number is believed
+   * @param usual the tokens that a peer has trained on if it made all steps of the swarm so far @default any number is
+   * believed
    */
   adopt(counts: TokenCounts, usual = Infinity): void {
     for (const [peer, tokens] of Object.entries(counts)) {
@@ -39,8 +40,8 @@ export class SwarmTokens {
   }
 
   /**
-   * Takes a peer's own claim.
-   * @param own tokens that this peer has trained on in this session
+   * Takes a peer's claim about its own tokens, as far as it is plausible.
+   * @param own the tokens that this peer has trained on in this session
    */
   receive(peer: PeerId, claimed: number, own: number): void {
     if (peer === this.#self || (!this.#claims.has(peer) && this.#claims.size >= MAX_COUNTED)) return
@@ -52,7 +53,7 @@ export class SwarmTokens {
     this.#raise(peer, before + plausible(gained, usual))
   }
 
-  /** The largest counts, `most` at most. */
+  /** Returns the `most` largest counts. */
   counts(most = MAX_COUNTED): TokenCounts {
     return Object.fromEntries([...this.#counts].sort(([, a], [, b]) => b - a).slice(0, most))
   }

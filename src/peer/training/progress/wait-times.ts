@@ -22,7 +22,7 @@ export class WaitTimes {
     this.#waited[cause] += ms
   }
 
-  /** Called after each step. @returns what its event says about waiting */
+  /** Returns the waiting times for a step's event, and starts counting anew. Call it after each step. */
   take(): Pick<StepEvent, 'waited'> {
     const { clock, telemetry } = this.#c
     const waited = this.#waited

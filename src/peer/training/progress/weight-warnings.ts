@@ -11,7 +11,7 @@ interface WeightComponents {
   roster: Roster
 }
 
-/** Says when sites do not weigh what the run's settings suggest. */
+/** Warns when sites do not count in the model as much as the run's settings suggest. */
 export class WeightWarnings {
   readonly #c: WeightComponents
   readonly #run: RunSpecification
@@ -41,7 +41,7 @@ export class WeightWarnings {
       )
   }
 
-  /** A loop without a known end runs ahead of sites that keep pace. */
+  /** Warns a user's loop without a known end that it runs ahead of the sites that keep pace. */
   checkPlans(): void {
     const { telemetry, plan, roster } = this.#c
     if (this.#hasAskedForSteps || plan.pace.mode !== 'free' || !plan.isOwnLoop || !trainsTogether(this.#run)) return
@@ -55,7 +55,10 @@ export class WeightWarnings {
     )
   }
 
-  /** Nobody can verify a size, and a true one of this kind harms the small sites as much as a false one. */
+  /**
+   * Warns once if one site has far more examples than the next. Nobody can verify a size, and a true one of this kind
+   * harms the small sites as much as a false one.
+   */
   checkSizes(): void {
     if (this.#hasNamedLargest || this.#run.sites?.weights !== 'examples') return
     const { telemetry, plan, roster } = this.#c

@@ -36,11 +36,16 @@ interface Standing {
   saved: SavedProgress | undefined
 }
 
-/** Gathers a training peer's state of one step for its store. One write at a time. */
+/**
+ * Gathers a training peer's state of one step, and writes it as a checkpoint. Do not start a write while another runs.
+ */
 export class CheckpointWriter {
   readonly #c: WriterComponents
   #dueAt = Infinity
-  /** The first checkpoint of a loop that steps unasked is of its starting model, or else follows one of its first steps. */
+  /**
+   * The first checkpoint of a loop that steps without being asked: either its starting model, or `postponed` until
+   * after one of its first steps.
+   */
   #first: { model: ModelState | undefined } | 'postponed' | undefined
 
   constructor(components: WriterComponents) {
@@ -51,12 +56,15 @@ export class CheckpointWriter {
     return this.#c.clock.now() >= this.#dueAt
   }
 
-  /** Something has happened that a crash should not undo. */
+  /** Makes a checkpoint due at once, because something has happened that a crash should not undo. */
   markDue(): void {
     this.#dueAt = -Infinity
   }
 
-  /** Call this before the trainer hears that the site has joined: a loop may then begin a step that the first checkpoint must not see. */
+  /**
+   * Captures a loop's starting model. Call it before the trainer hears that the site has joined: a loop may then begin
+   * a step that the first checkpoint must not see.
+   */
   async beforeSteps(): Promise<void> {
     const { trainer, progress, checkpoints } = this.#c
     if (!trainer.paged?.stepsUnasked) return
@@ -66,7 +74,10 @@ export class CheckpointWriter {
     this.#first = { model: progress.common.isReplicated ? undefined : await saveModel(trainer) }
   }
 
-  /** @param taken @default the current state */
+  /**
+   * Writes a checkpoint.
+   * @param taken the state to write, if the caller has taken it. @default the current state
+   */
   async save(taken?: ModelState): Promise<void> {
     const [{ trainer, progress }, first] = [this.#c, this.#first]
     this.#first = undefined
@@ -88,7 +99,7 @@ export class CheckpointWriter {
     return await this.#withState(own, async state => await pagedStore(checkpoints).writeAside?.(state, 'own-model'))
   }
 
-  /** @returns the checkpoint's step */
+  /** Writes the checkpoint and the scorecard, and returns the checkpoint's step. */
   async #write(taken: ModelState | undefined, loop: HeldLoop | undefined): Promise<number> {
     const { clock, checkpoints, telemetry, member, scorecard } = this.#c
     const start = clock.now()
@@ -130,7 +141,7 @@ export class CheckpointWriter {
       own?.step === before.step && member.progress.step > before.step ? before : this.#standing()
     const frozen = await progress.common.freeze(own)
     const { logs, ...state } = frozen
-    // Pages are checked as they are read.
+    // Parameters that are read in pages are checked as they are read, so only arrays are checked here.
     if (!logs && state.parameters instanceof Float32Array && !allFinite(state.parameters))
       throw new MurmurError({
         code: 'VALUES_INVALID',

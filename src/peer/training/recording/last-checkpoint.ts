@@ -2,17 +2,20 @@ import { withDeadline } from '../../../core/deadline.ts'
 import type { SwarmMemberComponents } from '../../swarm-member.ts'
 
 /**
- * Milliseconds for the last checkpoint. A busy machine needs several seconds, and a second Ctrl-C ends the wait. A
- * large checkpoint gets more: to cut it short would lose the work since the one before.
+ * The milliseconds for the last checkpoint. A busy machine needs several seconds, and a second Ctrl-C ends the wait. A
+ * large checkpoint gets more, since cutting it short would lose the work since the one before.
  */
 const LAST_CHECKPOINT_MS = 10_000
-/** The same at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
+/** The same limit at the end of a run, where nobody has asked to stop and a busy disk must not cost the result. */
 const FINAL_CHECKPOINT_MS = 60_000
 
-/** Minimum write throughput, bytes a millisecond: a slower disk counts as hung. */
+/** The least write throughput, in bytes a millisecond. A slower disk counts as hung. */
 const SLOWEST_DISK = 20_000
 
-/** Milliseconds of this time that count, at most, while the process stands still: on a busy machine its checkpoint waits too. */
+/**
+ * The deadline runs in sleeps of this many milliseconds, so a stall of the whole process uses up at most one of them.
+ * On a busy machine, the checkpoint stalls too.
+ */
 const NAP_MS = 100
 
 /** Bounds the wait for the checkpoint with which a peer leaves. @throws MurmurError `TIMED_OUT` */

@@ -7,7 +7,7 @@ export function logState(event: TelemetryEvent): void {
   if (fields) debug.state?.('%s %s', event.type, JSON.stringify(fields))
 }
 
-/** Names each field that may be logged. Others hold names, paths, messages or losses. */
+/** Returns the fields of an event that may be logged. The others hold names, paths, messages or losses. */
 function fieldsOf(event: TelemetryEvent): object | undefined {
   switch (event.type) {
     case 'state':

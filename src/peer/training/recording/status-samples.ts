@@ -4,27 +4,30 @@ import { partOf } from '../../../core/part-layout.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 
-/** Least milliseconds between two records of one peer's status. */
+/** The least milliseconds between two records of one peer's status. */
 const EVERY_MS = 10_000
 
-/** Least milliseconds between two records on average, however many peers: 43,200 lines of some 300 bytes a day, 13 MB. */
+/**
+ * The least milliseconds between two records on average, however many peers there are. That makes 43,200 lines of some
+ * 300 bytes a day, or 13 MB.
+ */
 const SPACING_MS = 2000
 
-/** A peer that crashed never says that it leaves. */
+/** The milliseconds after which a silent peer is forgotten. One that has crashed never says that it leaves. */
 const SILENT_MS = 600_000
 
-/** Peers remembered; a malicious peer could invent any number. */
+/** The largest number of peers that are remembered. A malicious peer could invent any number. */
 const MAX_PEERS = 4096
 
 /** A longer list of shards is not recorded: a malicious peer could fill the disk. */
 const MAX_SHARDS_CHARACTERS = 300
 
 interface Sample {
-  /** Of its last status, recorded or not. */
+  /** When the peer's last status arrived, whether or not it was recorded. */
   heardAt: number
-  /** When its last regular sample was recorded. */
+  /** When the peer's last regular sample was recorded. */
   at: number
-  /** Its steps were done. */
+  /** Whether the peer has finished its steps. */
   finished: boolean
   /** The state that was last recorded. */
   recorded: Status['state']
@@ -37,7 +40,7 @@ interface Sample {
 export class StatusSamples {
   readonly #telemetry: Telemetry
   readonly #clock: Pick<Clock, 'now'>
-  /** In the order of their last records. */
+  /** The latest sample of each peer, in the order of their last records. */
   readonly #latest = new Map<string, Sample>()
 
   constructor({ telemetry, clock }: { telemetry: Telemetry; clock: Pick<Clock, 'now'> }) {
@@ -80,7 +83,7 @@ export class StatusSamples {
   }
 }
 
-/** Without experts, stages or slices every peer hosts the same. */
+/** Whether a peer's shards are worth recording. Without experts, stages or slices, every peer hosts the same. */
 function isWorthRecording(shards: readonly string[]): boolean {
   if (JSON.stringify(shards).length > MAX_SHARDS_CHARACTERS) return false
   return shards.some(shard => isExpert(shard) || partOf(shard) !== undefined)

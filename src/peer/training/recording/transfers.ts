@@ -3,10 +3,12 @@ import type { Telemetry } from '../../../core/telemetry.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { watchStreams } from '../../../network/watch-streams.ts'
 
-/** A refusal is shorter. */
+/** The fewest bytes that count as a transfer. A refusal is shorter. */
 const LEAST_BYTES = 64
 
-/** The same transport, which records each transfer that a protocol declares for the audit, also if it broke off. */
+/**
+ * Wraps a transport, so that it records each transfer that a protocol declares for the audit, even one that broke off.
+ */
 export function withTransferEvents(transport: Transport, telemetry: Telemetry): Transport {
   return watchStreams(transport, (id, role, partner) => {
     const { name: protocol, audit } = findProtocol(id) ?? {}

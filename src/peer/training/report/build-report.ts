@@ -9,8 +9,9 @@ const SITES_IN_EVENT = 32
 const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLate: false, withheld: false, curve: [] }
 
 /**
- * @param own is undefined for a host without data, which has no row
- * @param earlier supplies the sites that are no longer there, if it is about the same model
+ * Builds the run's final report, with one row of scores for each site.
+ * @param own this site's scores; undefined for a host without data, which has no row
+ * @param earlier an earlier report, which supplies the sites that have left, if it is about the same model
  */
 export function buildReport(
   { roster, plan, earlyEnd, deliveries }: RunProgress,
@@ -37,7 +38,7 @@ export function buildReport(
     missing: result.missing.find(({ peer }) => peer === site.id)?.reason ?? null,
   }))
   const { stoppedAt, isOrdered } = earlyEnd
-  // An order finds the sites at slightly different points.
+  // The organizer's order to stop finds the sites at slightly different points, so the report gives the furthest.
   const points = [stoppedAt, ...result.sharedWith.map(({ peer }) => roster.get(peer)?.report?.stoppedAt)]
   const stop = isOrdered
     ? { stoppedAt: Math.max(...points.map(at => at ?? 0)), stoppedBy: 'organizer' as const }
@@ -50,7 +51,10 @@ export function buildReport(
   return { ...report, sites: report.sites.map(({ best: _, ...site }) => site) }
 }
 
-/** A report's author is believed about itself, and about sites of which no results are known yet. */
+/**
+ * Merges a later report into an earlier one about the same model. The later one's author is believed only about itself,
+ * and about sites of which no results are known yet.
+ */
 export function mergeReports(earlier: RunReport | undefined, later: RunReport, author: string): RunReport {
   const known = earlier?.model === later.model ? earlier : undefined
   const rows = new Map(known?.sites.map(site => [site.id, site]))
@@ -83,6 +87,7 @@ const latestOfKinds = (all: readonly Incident[]): Incident[] => [
   ...new Map(all.map(each => [each.kind, each])).values(),
 ]
 
+/** Returns a short form of the report for the event log: the first sites only, and without their curves. */
 export function reportEvent({ sites, ...report }: RunReport): ReportEvent {
   const listed = sites
     .slice(0, SITES_IN_EVENT)

@@ -17,13 +17,16 @@ import { isErrorCode } from '../../../core/errors.ts'
 import { followTraining, trainedLanguageModel } from '../../../run/model/trained-language-model.ts'
 import type { JudgeAnswers } from './scorecard.ts'
 
-/** Of a base in int8, with its cache and buffers, about. */
+/** Roughly the bytes that a base in int8 takes for each parameter, with its KV cache and buffers. */
 const BYTES_PER_PARAMETER = 2
 
-/** Answers in a batch. Each has its own copy of the adapter. */
+/** The number of answers in a batch. Each has its own copy of the adapter. */
 const SEQUENCES = 8
 
-/** A trainer cannot generate, so this opens the base beside it, as `--serve` does. */
+/**
+ * Returns the function that generates answers to validation prompts, and scores them for the report. A trainer cannot
+ * generate, so that function opens the base beside it, as `--serve` does.
+ */
 export function answerJudge(
   config: TrainerConfig,
   { layout, description, expert }: Trainer,

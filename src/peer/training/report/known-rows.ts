@@ -4,7 +4,10 @@ import type { PeerId } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import { mergeReports } from './build-report.ts'
 
-/** A site can write any row into the report that it hands to a keeper. A row stays if the keeper has met that site, or most reports list it. */
+/**
+ * Merges the reports that sites hand to a keeper, the member that holds the model for absent sites. A site can write
+ * any row into its report, so a row stays only if the keeper has met that site, or most reports list it.
+ */
 export class KnownRows {
   readonly #met = new Map<PeerId, true>()
   readonly #lists = new Map<PeerId, ReadonlySet<PeerId>>()
@@ -18,7 +21,7 @@ export class KnownRows {
       void remember(this.#lists, by, new Set(sites.map(({ id }) => id)), MOST_SITES)
     if (held?.model !== offered.model) this.#lists.clear()
     else if (this.#lists.size === 0) {
-      // The report is from before a restart.
+      // The held report is from before a restart, so the sites in it count as met.
       list('', held)
       for (const { id } of held.sites) this.meet(id)
     }

@@ -1,15 +1,19 @@
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
-/** Examples that the report measures for each one that the run trains on, or for each second until its deadline. */
+/** The examples that the report measures for each one that the run trains on, or for each second until its deadline. */
 const SCORED = 0.25
 
 /**
- * Generation takes at most these shares of the time in steps, and of the time for which other sites wait. Opening a model takes seconds.
- * Without those limits, two models answer in roughly `ofMeasuring` times the time of one validation loss.
+ * Limits on generating answers for the report. It takes at most `ofTraining` of the time spent in steps, and `ofLinger`
+ * of the time for which other sites wait. Below `leastMs` it is skipped, since opening a model takes seconds. Without
+ * those limits, two models answer in roughly `ofMeasuring` times the time of one validation loss.
  */
 export const GENERATION = { ofTraining: 0.1, ofLinger: 0.5, leastMs: 2000, ofMeasuring: 15 }
 
-/** The most that the report measures. Fixed by the run's settings, so that both models get the same examples. */
+/**
+ * Returns the most examples that the report measures. The run's settings fix that number, so that the starting and the
+ * final model get the same examples.
+ */
 export function scoredExamples(
   { steps, tokens = 0, time, batch, evaluation }: RunSpecification,
   tokensPerStep: number,
@@ -18,7 +22,7 @@ export function scoredExamples(
   return Math.max(batch * evaluation.batches, Math.ceil(SCORED * length))
 }
 
-/** The time that the report may spend on generating answers. */
+/** Returns the milliseconds that the report may spend on generating answers. */
 export function generationMs(computeMs: number, lingerMs: number): number {
   const ms = Math.min(GENERATION.ofTraining * computeMs, GENERATION.ofLinger * lingerMs)
   return ms < GENERATION.leastMs ? 0 : ms

@@ -16,14 +16,17 @@ import type { RunProgress } from '../progress/run-progress.ts'
 import { GENERATION, generationMs, scoredExamples } from './report-budget.ts'
 import type { TimedEvaluation } from './validation.ts'
 
-/** Shares of the run before which foreign labels mean nothing: a base has its own spelling, and other sites' classes are still confused. */
+/**
+ * The shares of the run before which foreign labels, which this site's data never uses, mean nothing in answers. Early
+ * on, a base has its own spelling, and other sites' classes are still confused.
+ */
 const SETTLED = { respelled: 0.25, others: 0.75 }
 
 type GeneratedScore = Pick<Score, 'generated' | 'metrics'>
 
 /**
- * Lets each of some adapters answer the same validation prompts, as many as fit into `ms`. Only numbers come back.
- * @param init `most` prompts
+ * Lets each of some adapters answer the same validation prompts, and returns only their scores.
+ * @param init limits the prompts to `most`, and to as many as fit into `ms`
  */
 export type JudgeAnswers = (
   adapters: readonly Float32Array[],
@@ -40,12 +43,14 @@ export interface ScorecardInit extends SwarmMemberInit, DisclosureInit, Pick<Fin
 
 export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
 
-/** One site's row of the report: how the starting and the final model do on its own validation data. */
+/** Measures one site's row of the report: how the starting and the final model do on the site's own validation data. */
 export class Scorecard implements SiteService {
   readonly scores: SiteScores
-  /** Once the run is over. */
+  /** The report of all sites, once the run is over. */
   report: RunReport | undefined
+  /** This site's loss with the model in best/, stored here if the site withholds it from that model's file. */
   bestLoss: Baseline['bestLoss']
+  /** Which model is saved in best/, and this site's scores for it. */
   kept: Baseline['kept']
   /** The last validation, unless it failed. */
   latest: Evaluation | undefined
@@ -53,9 +58,11 @@ export class Scorecard implements SiteService {
   readonly #member: SwarmMember
   readonly #progress: RunProgress
   readonly #init: ScorecardInit
-  /** The model that the trainer had before it joined. */
+  /** The hash and score of the model that the trainer had before the site joined. */
   #initial: { model: string; score: Score | null } | undefined
-  /** The adapter that `before` is of. It generates at the end, when the run's time is known. */
+  /**
+   * The adapter that `scores.before` was measured with. It generates answers at the end, when the run's time is known.
+   */
   #start: Float32Array | undefined
   #starting: TimedEvaluation | undefined
   #hasWarned = false
@@ -89,18 +96,21 @@ export class Scorecard implements SiteService {
     progress.start = resumed?.start
   }
 
-  /** A joiner is about to get a partly trained model. Its initial parameters are usually those that the run began with. */
+  /**
+   * Hashes the initial parameters, and at a joiner scores them too. Call it before the site joins: a joiner is about to
+   * get a partly trained model, and its initial parameters are usually those that the run began with.
+   */
   async measureInitial(signal: AbortSignal): Promise<void> {
     const { plan } = this.#progress
     if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
-    // A part of a model has no loss before its peer has joined.
+    // A stage, slice or expert has no loss before its peer has joined.
     if (this.#member.hosting.versions || (this.#init.introducer && this.#init.specification.parent)) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
     else this.#progress.start = model
   }
 
-  /** Called when the site holds the parameters that it trains from. */
+  /** Settles the score of the starting model. Call it when the site holds the parameters that it trains from. */
   async measureBefore(signal: AbortSignal): Promise<void> {
     const { roster, plan } = this.#progress
     const initial = this.#initial
@@ -113,13 +123,13 @@ export class Scorecard implements SiteService {
     const { progress, membership } = this.#member
     const sources = this.#init.introducer ? membership.peers() : []
     this.scores.measuredLate = plan.done > 0 || [progress, ...sources].some(({ step }) => step > 0)
-    // Elsewhere the first validation measures the same.
+    // In all other cases, the first validation measures the same.
     const needsOwn = this.#scoresAnswers || this.#c.trainer.description.evaluatesFirst
     if (!this.#lacksBefore || !needsOwn || plan.done >= 1) return
     this.scores.before = await this.#measure('starting', signal)
   }
 
-  /** Called after the last validation, when the parameters are final. */
+  /** Scores the final model's answers. Call it after the last validation, when the parameters are final. */
   async measureAfter(signal: AbortSignal): Promise<void> {
     if (!this.#scoresAnswers) return
     const { scores } = this
@@ -145,7 +155,10 @@ export class Scorecard implements SiteService {
     if (privacy) this.scores.privacy = privacy
   }
 
-  /** @param evaluation undefined if it failed */
+  /**
+   * Adds a validation to the curve.
+   * @param evaluation the result; undefined if the validation failed
+   */
   onValidation(evaluation: Evaluation | undefined): void {
     const { scores } = this
     const score = evaluation ? this.#scoreOf(evaluation) : null
@@ -158,7 +171,10 @@ export class Scorecard implements SiteService {
     scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
   }
 
-  /** @throws MurmurError `STORAGE_FAILED` */
+  /**
+   * Writes the site's scores so far, and the report if there is one.
+   * @throws MurmurError `STORAGE_FAILED`
+   */
   async save(): Promise<void> {
     const { after: _, best: __, ...baseline } = this.scores
     await this.#c.reportStore?.writeBaseline({
@@ -172,13 +188,19 @@ export class Scorecard implements SiteService {
     if (this.report) await this.#c.reportStore?.writeReport(this.report)
   }
 
-  /** The first point of the curve, if it is known. Asked again, a user's loop would answer only after its first update. */
+  /**
+   * The starting model's evaluation, if it can serve as the first validation. Asked again, a user's loop would answer
+   * only after its first update.
+   */
   get first(): TimedEvaluation | undefined {
     const isCurrent = this.#starting?.evaluation.step === this.#member.progress.step
     return isCurrent && this.#c.trainer.description.evaluatesFirst ? this.#starting : undefined
   }
 
-  /** Measuring the final model takes as long as the starting one did. Before a final mean, a site also validates its own. */
+  /**
+   * Estimates the milliseconds of measuring that follow the last step. The final model takes as long as the starting
+   * one did. Before a final mean, a site also validates its own model.
+   */
   endingMs(): number {
     const { plan } = this.#progress
     const {
@@ -197,7 +219,7 @@ export class Scorecard implements SiteService {
     return this.#init.alone ? Infinity : lingerMs(this.#init)
   }
 
-  /** Those that another site can have taught the model. */
+  /** Returns an evaluation's foreign labels, if another site can have taught them to the model. */
   #foreignLabels({ foreignLabels: found }: Evaluation): Evaluation['foreignLabels'] {
     const { plan, roster } = this.#progress
     return found && roster.withData.length > 0 && plan.done >= SETTLED[found.areRespelled ? 'respelled' : 'others']
@@ -254,7 +276,7 @@ export class Scorecard implements SiteService {
     return (await this.#c.trainer.save()).parameters.slice()
   }
 
-  /** Of the final model, and of the starting one unless the site has restarted since. */
+  /** Scores generated answers of the final model, and of the starting one unless the site has restarted since. */
   async #generate(signal: AbortSignal): Promise<GeneratedScore[]> {
     const { trainer, telemetry, transport, reportStore } = this.#c
     const most = this.scores.after?.count

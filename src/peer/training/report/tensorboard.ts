@@ -8,13 +8,16 @@ import type { RecordSink } from '../../../run/records/recorder.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 
-/** Bytes that may wait for a slow disk. Further points are dropped. */
+/** The bytes that may wait for a slow disk. Further points are dropped. */
 const MOST_QUEUED = 4 * 2 ** 20
 
 /** Field numbers with wire types, from TensorFlow's event.proto and summary.proto. */
 const KEY = { wallTime: 0x09, step: 0x10, fileVersion: 0x1a, summary: 0x2a, value: 0x0a, tag: 0x0a, simpleValue: 0x15 }
 
-/** Writes a peer's curves as they come. @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Opens a TensorBoard event file, and returns a sink that writes a peer's curves to it as they come.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export async function openTensorBoard(
   folder: string,
   specification: RunSpecification,
@@ -70,7 +73,7 @@ function scalarsOf(event: Recorded, ofTokens: boolean): [tag: string, value: num
   }
 }
 
-/** A TFRecord: the length and the data, each followed by its checksum. */
+/** Frames data as a TFRecord: the length and the data, each followed by its checksum. */
 function framed(data: Uint8Array): Buffer {
   const record = Buffer.alloc(16 + data.length)
   record.writeUInt32LE(data.length)
@@ -80,7 +83,7 @@ function framed(data: Uint8Array): Buffer {
   return record
 }
 
-/** CRC-32C, whose polynomial is not zlib's. */
+/** Returns the masked CRC-32C that TFRecords use. Its polynomial is not zlib's. */
 function maskedCrc(bytes: Uint8Array): number {
   let crc = -1
   for (const byte of bytes) {

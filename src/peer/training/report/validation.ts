@@ -23,11 +23,14 @@ interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | '
   member: SwarmMember
   plan: SitePlan
   common: Pick<TrainingSteps, 'nextRound'>
-  /** @returns a result for the starting parameters, which then replaces the first validation */
+  /** Returns a result for the starting parameters, if there is one, which then replaces the first validation. */
   first(): TimedEvaluation | undefined
-  /** Called when one falls due during training. @returns its result, if the parameters are being measured anyway */
+  /**
+   * Called when a validation falls due during training. Returns its result, if the parameters are being measured
+   * anyway.
+   */
   onDue?(signal: AbortSignal): Promise<Evaluation | undefined> | undefined
-  /** @param evaluation undefined if it failed */
+  /** Called with the result of each validation, or with undefined if it failed. */
   onResult(evaluation: Evaluation | undefined): void
 }
 
@@ -40,7 +43,7 @@ export class Validation implements SiteService {
   #known: TimedEvaluation | undefined
   #loss: number | null = null
   #last = { step: 0, done: 0, leastMs: Infinity }
-  /** Since the end of the first validation. */
+  /** When the first validation ended, and the milliseconds that validations have taken since. */
   #spent: { since: number; ms: number } | undefined
 
   constructor(components: ValidationComponents, run: RunSpecification) {
@@ -48,12 +51,12 @@ export class Validation implements SiteService {
     this.#run = run
   }
 
-  /** A pause may have brought other parameters, so each is followed by a validation too. */
+  /** Validates when training begins, and after each pause, which may have brought other parameters. */
   onTraining(signal: AbortSignal): void {
     this.#validate(signal, this.#signal ? undefined : this.#c.first())
   }
 
-  /** A trainer that has failed may never answer. */
+  /** Waits for the validation under way, unless the trainer has failed and so may never answer. */
   async stop(hasFailed: boolean): Promise<void> {
     if (!hasFailed) await this.idle()
   }
@@ -66,12 +69,12 @@ export class Validation implements SiteService {
     if (!this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
-  /** After a synchronous round of averaging. */
+  /** Called after an averaging round. */
   onRound(step: number): void {
     if (this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
-  /** The loss of the parameters as they are; null if it cannot be measured. */
+  /** Validates the current parameters, and returns their loss; null if it cannot be measured. */
   async measure(signal: AbortSignal): Promise<number | null> {
     await this.idle()
     if (signal.aborted) return null
@@ -87,7 +90,10 @@ export class Validation implements SiteService {
     this.#flight.start()
   }
 
-  /** Experiments compare external runs by these losses, and a site's model is at its worst just before a round. */
+  /**
+   * Whether a validation at this step waits for the averaging round that follows. Experiments compare runs of users'
+   * loops by these losses, and a site's model is at its worst just before such a round.
+   */
   #waitsForRound(step: number): boolean {
     return this.#run.model.kind === 'external' && this.#c.common.nextRound(step - 1) === step
   }
@@ -110,7 +116,7 @@ export class Validation implements SiteService {
     const { trainer, telemetry, clock, member, plan, onResult } = this.#c
     if (!member.hasText || !trainer.evaluate) return
     const at = { step: member.progress.step, done: plan.done }
-    // It may have to wait for a step, whose time is not its own.
+    // A validation may have to wait for a step, whose time is not counted as the validation's.
     const otherMs = (): number => clock.now() - plan.computeMs
     const began = otherMs()
     const known = this.#known

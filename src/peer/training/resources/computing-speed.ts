@@ -2,10 +2,10 @@ import { median } from '../../../core/median.ts'
 import type { Recorded } from '../../../core/telemetry.ts'
 import type { RecordSink } from '../../../run/records/recorder.ts'
 
-/** Steps of which the median counts. */
+/** The number of recent steps whose median time is used. */
 const RECENT = 32
 
-/** How fast a peer computes its part of the model, from its events. */
+/** Measures from a peer's events how fast it computes its share of the model. */
 export class ComputingSpeed implements RecordSink {
   #tokensPerStep = 0
   #stepMs: readonly number[] = []
@@ -15,7 +15,7 @@ export class ComputingSpeed implements RecordSink {
     else if (event.type === 'step') this.#stepMs = [...this.#stepMs, event.stepMs].slice(-RECENT)
   }
 
-  /** Without waiting for other peers; null before the first steps. */
+  /** The speed without the waits for other peers; null before the first steps. */
   get tokensPerSecond(): number | null {
     const ms = median(this.#stepMs)
     return ms > 0 && this.#tokensPerStep > 0 ? (1000 * this.#tokensPerStep) / ms : null

@@ -3,13 +3,13 @@ import { request } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
 import { MEASURED_BYTES, type MeasuredLink, RESOURCES_PROTOCOL, resourceMessages } from './resources-protocol.ts'
 
-/** Messages of which the fastest counts: a busy peer answers late. */
+/** The number of round trips that are timed. The fastest counts, since a busy peer answers late. */
 export const ROUND_TRIPS = 5
 
-/** After which a slow link has shown enough. */
+/** The milliseconds after which a slow link has shown enough. */
 const RECEIVING_MS = 2000
 
-/** Megabits a second, if all arrives at once. */
+/** The megabits a second that are reported if all bytes arrive at once. */
 const MOST_BANDWIDTH = 1e6
 
 /** Measures the link to another peer, which answers on the same protocol. */
@@ -36,7 +36,10 @@ async function echo(channel: Channel, bytes: number, signal: AbortSignal): Promi
   return (await resourceMessages.receive(channel, ['echo'], signal)).bytes
 }
 
-/** Of the second half alone, because a connection begins slowly; on a slow link, of what comes in time. */
+/**
+ * Returns the megabits a second of the incoming bytes. Only the second half is timed, because a connection begins
+ * slowly; on a slow link, whatever comes in time.
+ */
 async function bandwidthOf(channel: Channel, clock: Clock, signal: AbortSignal): Promise<number> {
   let received = 0
   let since: { at: number; received: number; isHalf: boolean } | undefined

@@ -23,6 +23,7 @@ export function readSystem(classes = '/sys/class'): System {
         execFile(command, args, { timeout: COMMAND_MS, windowsHide: true }, (error, stdout) =>
           error ? reject(error) : resolve(stdout),
         ).stdin?.end() // PowerShell waits for the end of its input
+        // A command that is missing, fails or takes too long means only that the value is unknown.
       }).catch(() => undefined),
   }
 }
@@ -31,6 +32,7 @@ function attempt<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch {
+    // A file that is missing or forbidden means only that the value is unknown.
     return undefined
   }
 }

@@ -5,35 +5,44 @@ import { messages } from '../../../network/messages.ts'
 import { converse } from '../../../network/request.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 
-/** Bytes of a measurement: enough for a connection to reach its speed. */
+/** The bytes that are sent to measure a link: enough for a connection to reach its speed. */
 export const MEASURED_BYTES = 1024 * 1024
 
 const link = z.strictObject({
-  /** Milliseconds. */
+  /** The time of a round trip, in milliseconds. */
   roundTrip: z.number().min(0).max(60_000),
-  /** Megabits a second that this peer receives; null if nobody had them to send. */
+  /** The megabits a second that this peer receives; null if the other peer declined to send the bytes. */
   bandwidth: z.number().gt(0).max(1e6).nullable(),
 })
 
 const resources = z.strictObject({
   type: z.literal('resources'),
-  /** Bytes for training: what its user allows, or else what is free or its own. Under PyTorch, of its GPU. */
+  /**
+   * The bytes for training: what the peer's user allows, or else what is free or in its own use. Under PyTorch, this is
+   * the memory of its GPU.
+   */
   memory: z
     .int()
     .min(0)
     .max(2 ** 50),
-  /** Tokens a second that its part of the model takes while it computes; null before the first steps. */
+  /** The tokens a second that the peer's share of the model takes while it computes; null before the first steps. */
   tokensPerSecond: z.number().gt(0).max(1e12).nullable(),
-  /** To another peer; null if none answered. */
+  /** The peer's link to another peer; null if none answered. */
   link: link.nullable(),
 })
 
 const ask = z.strictObject({ type: z.literal('ask') })
 
-/** The answer has the same number, or 0 of a peer that has sent enough; then so many bytes follow. */
+/**
+ * Asks for a number of bytes. The answer has the same number, or 0 from a peer that has sent enough lately, and then
+ * that many bytes follow.
+ */
 const echo = z.strictObject({ type: z.literal('echo'), bytes: z.int().min(0).max(MEASURED_BYTES) })
 
-/** What a peer has for a model: `murmur plan` asks for it. Two peers measure their link on the same protocol. */
+/**
+ * The protocol by which `murmur plan` asks a peer for its memory, speed and link. Two peers also measure their link on
+ * it.
+ */
 export const RESOURCES_PROTOCOL = declareProtocol({
   id: '/murmuration/resources/1.0.0',
   schemas: { message: z.discriminatedUnion('type', [ask, resources, echo]) },
@@ -48,7 +57,7 @@ export type MeasuredLink = z.infer<typeof link>
 export type PeerResources = Omit<z.infer<typeof resources>, 'type'>
 
 /**
- * Asks a peer what it has for a model. Nothing proves what it says.
+ * Asks a peer for its memory, speed and link. Nothing proves what it says.
  * @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH`, `MESSAGE_INVALID`, `CHANNEL_BROKEN`, `TIMED_OUT`
  */
 export async function askForResources(

@@ -9,29 +9,32 @@ interface ResourceServerComponents {
   transport: Transport
   clock: Clock
   random: Random
-  /** What this peer has apart from its link. */
+  /** Returns this peer's memory and speed. */
   own(): Omit<PeerResources, 'link'>
 }
 
-/** Milliseconds to measure a link, and to answer who measures one. */
+/** The milliseconds allowed for measuring a link, and for answering a peer that measures one. */
 const MEASURING_MS = 5000
 
-/** Milliseconds for which a measurement holds: whoever asks more often costs nothing more. */
+/** The milliseconds for which a measurement is reused, so that asking more often costs nothing more. */
 const HOLDS_MS = 60_000
 
-/** Peers that are tried: some have left, and a bootstrap node does not answer. */
+/** The number of peers that are tried for a measurement: some have left, and a bootstrap node does not answer. */
 const TRIED = 3
 
-/** Measurements for others in so many milliseconds, at most. */
+/** The most measurements that this peer serves for others within `ms`. */
 const MOST_SENT = { count: 8, ms: 60_000 }
 
 const CHUNK = new Uint8Array(64 * 1024)
 
-/** Tells whoever asks what this peer has for a model, and lets other peers measure their link to this one. */
+/**
+ * Tells whoever asks, such as `murmur plan`, this peer's memory, speed and link, and lets other peers measure their
+ * link to this one.
+ */
 export class ResourceServer {
   readonly #c: ResourceServerComponents
   #link: { until: number; found: Promise<MeasuredLink | null> } | undefined
-  /** When it sent the bytes of a measurement, newest last. */
+  /** The times at which this peer sent the bytes of a measurement, newest last. */
   #sent: readonly number[] = []
 
   constructor(components: ResourceServerComponents) {
@@ -78,13 +81,18 @@ export class ResourceServer {
     return this.#link.found
   }
 
-  /** The link to a random other peer. Never rejects. */
+  /** Measures the link to a random peer other than the asker. Never rejects. */
   async #measure(asker: PeerId): Promise<MeasuredLink | null> {
     const { transport, clock, random } = this.#c
     const others = transport.connected().filter(peer => peer !== asker)
     for (const peer of random.shuffle(others).slice(0, TRIED)) {
-      const link = await withDeadline(clock, MEASURING_MS, `measuring the link to ${peer}`, undefined, inner =>
-        measureLink({ transport, clock }, peer, inner),
+      const link = await withDeadline(
+        clock,
+        MEASURING_MS,
+        `measuring the link to ${peer}`,
+        undefined,
+        inner => measureLink({ transport, clock }, peer, inner),
+        // A failed measurement does not matter, since the next peer may answer.
       ).catch(() => null) // the next one may answer
       if (link) return link
     }

@@ -6,8 +6,9 @@ import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
 /**
- * The transport that a site of this run may use. A secure run neither answers nor opens a protocol unless its declaration allows that, so
- * a new one leaks nothing by default. Nor does it use a topic whose declaration refuses it.
+ * Returns the transport that a site of this run may use. A run with secure aggregation neither answers nor opens a
+ * protocol unless its declaration allows that, so a new protocol leaks nothing by default. Nor does it use a topic
+ * whose declaration refuses it.
  */
 export function confined(transport: Transport, run: RunSpecification): Transport {
   if (!runFeatures(run).secure) return transport
@@ -29,14 +30,21 @@ export function confined(transport: Transport, run: RunSpecification): Transport
   })
 }
 
-/** @throws MurmurError `RUN_MISMATCH` */
+/**
+ * Checks that a run has secure aggregation, for a site that asks for it.
+ * @throws MurmurError `RUN_MISMATCH`
+ */
 export function requireSecure(run: RunSpecification): void {
   if (runFeatures(run).secure) return
   const message = `This site asks for secure aggregation, but the run averages unmasked, with ${run.averaging.algorithm}. No update was sent: ask its organizer to start it with --secure or secure=True`
   throw new MurmurError({ code: 'RUN_MISMATCH', message })
 }
 
-/** @param options that show the site's current model to others, by flag @throws MurmurError `USAGE` */
+/**
+ * Refuses, in a secure run, the options that would show the site's current model to others.
+ * @param options the values of those options, by flag
+ * @throws MurmurError `USAGE`
+ */
 export function refuseExposure(run: RunSpecification, options: Record<string, unknown>): void {
   const flag = Object.keys(options).find(name => options[name] !== undefined)
   if (!flag || !runFeatures(run).secure) return
