@@ -272,10 +272,9 @@ export class Recovery {
         if (cause !== 'readmission') member.averaging.refused.forget()
         if (!hasFetched) await trainer.recover?.()
         return hasCommon
-        // If recovery fails, `during` throws the error that stopped the trainer, which is the one that matters to the
-        // user.
       }).then(
         () => true,
+        // If recovery fails, `during` throws the error that stopped the trainer instead.
         () => false,
       ))
     if (!cause) await progress.divergences.tell({ step, recovers }, signal)

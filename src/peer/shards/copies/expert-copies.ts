@@ -162,10 +162,10 @@ export class ExpertCopies {
     const { shard } = this.#experts.named(expert)
     for (const host of this.#c.hosts(expert).slice(0, MOST_ASKED)) {
       const isSent = await this.#inTurn(host, shard, signal, inner =>
-        // A failure only means that this host does not send the expert, so the next one is asked.
         this.#fetcher.fetch(host, shard, { type: 'ask', after: ANY }, inner),
       ).then(
         () => true,
+        // A failure only means that this host does not send the expert, so the next one is asked.
         () => false,
       )
       if (isSent) return true

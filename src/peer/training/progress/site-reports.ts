@@ -154,7 +154,7 @@ export class SiteReports {
         await clock.sleep(MS.least / 2, signal)
       }
       // A broken stream needs no handling here, because membership finds out whether the site is gone.
-    }).catch(() => {}) // membership finds out whether the site is gone
+    }).catch(() => {})
     return answer
   }
 

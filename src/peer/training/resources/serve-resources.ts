@@ -86,14 +86,10 @@ export class ResourceServer {
     const { transport, clock, random } = this.#c
     const others = transport.connected().filter(peer => peer !== asker)
     for (const peer of random.shuffle(others).slice(0, TRIED)) {
-      const link = await withDeadline(
-        clock,
-        MEASURING_MS,
-        `measuring the link to ${peer}`,
-        undefined,
-        inner => measureLink({ transport, clock }, peer, inner),
-        // A failed measurement does not matter, since the next peer may answer.
-      ).catch(() => null) // the next one may answer
+      // A failed measurement does not matter, since the next peer may answer.
+      const link = await withDeadline(clock, MEASURING_MS, `measuring the link to ${peer}`, undefined, inner =>
+        measureLink({ transport, clock }, peer, inner),
+      ).catch(() => null)
       if (link) return link
     }
     return null
