@@ -15,15 +15,16 @@ import { inTurns, type Range } from './parts.ts'
 import { ask, type Holdings, receiveBytes, SILENCE_MS, SPARSE_PROTOCOL, sendBytes, whileMoving } from './protocol.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
-/** Milliseconds between two questions to the sites that are not ready. */
+/** The milliseconds between two polls of the sites that are not ready. The pause grows from `first` to `most`. */
 const ASKING_MS = { first: 100, most: 2000 }
 
 /** The number of fills or repairs in a row that may bring nothing, before a site goes on without them. */
 const ATTEMPTS = 6
 
+/** The length of a digest in hexadecimal characters, each of which travels as one byte. */
 const DIGEST_BYTES = 16
 
-/** How far another site's model may be, relative to the size of this one's, unless most sites have it. */
+/** The largest distance, as a share of this model's norm, at which a minority's model is still adopted. */
 const FURTHEST = 0.5
 
 interface AgreementComponents extends SparseComponents, SparseState {
@@ -34,9 +35,9 @@ interface AgreementComponents extends SparseComponents, SparseState {
 }
 
 /**
- * Brings all sites to one model at the end of a run. Sites stop taking new updates, fetch those that any of them holds,
- * and compare digests. These differ only after a fork, or where a sum has left the range of the grid. The minority then
- * fetches the pieces that differ.
+ * Brings all sites to one model at the end of a run with `sparse` averaging. Sites stop taking new updates, fetch those
+ * that any of them holds, and vote with a digest of their model. Digests differ only after a fork, or where a sum has
+ * grown too large for float32 to add exactly. The minority then *repairs* its model: it fetches the pieces that differ.
  */
 export class Agreement {
   /**
@@ -47,6 +48,7 @@ export class Agreement {
   /** The sites that voted for the model with which this one ends. */
   holders: readonly PeerId[] = []
   readonly #c: AgreementComponents
+  /** The ranges of the model that a repair compares and sends one by one. Untrained ones are batch statistics. */
   readonly #pieces: (Range & { isTrained: boolean })[]
   /** The digests of all pieces, which only a repair needs. */
   #digests: Promise<string> | undefined
@@ -68,6 +70,7 @@ export class Agreement {
     // Votes are awaited for longer than another site can take to cast its own, whoever holds it up.
     const votingEnd = clock.now() + 2 * waitMs + SILENCE_MS
     const closed = await this.#awaitAll(sites, ({ isClosed }) => isClosed, clock.now() + waitMs, signal)
+    // At the deadline the site votes with the updates that it has. A repair makes up for the rest.
     await settledDeadline(clock, waitMs, 'the last updates', signal, inner => this.#complete(closed, inner)).catch(() =>
       signal.throwIfAborted(),
     )
@@ -85,7 +88,8 @@ export class Agreement {
         (a, b) => b.length - a.length || updatesIn(votes.get(b[0]!)!) - updatesIn(votes.get(a[0]!)!),
       ),
     )
-    if (candidates.length > 1) await this.#ownDigests() // at all sites at once, so that no stream waits for it
+    // Computed at all sites at once, so that no repair waits for them.
+    if (candidates.length > 1) await this.#ownDigests()
     // If a model cannot be had, as when its only holder has crashed, all turn to the next.
     for (const holders of candidates) {
       this.holders = holders
@@ -94,6 +98,7 @@ export class Agreement {
     return members
   }
 
+  /** Answers a site that repairs its model: compares its digests with this site's, and sends the pieces that differ. */
   async answerRepair(channel: Channel, signal: AbortSignal): Promise<void> {
     if (!this.vote) throw new ExchangeRefused('busy')
     const own = await this.#ownDigests()
@@ -112,7 +117,8 @@ export class Agreement {
   }
 
   /**
-   * Polls sites until all are ready, silent or out of time. @returns the holdings of the sites that were ready in time
+   * Polls sites until each is ready or has gone silent, or until the time `end`.
+   * @returns the holdings of the sites that were ready in time
    */
   async #awaitAll(
     sites: () => readonly PeerId[],
@@ -134,6 +140,7 @@ export class Agreement {
     }
   }
 
+  /** Fetches the updates that these sites hold and this one lacks, until `ATTEMPTS` tries in a row bring none. */
   async #complete(closed: Survey, signal: AbortSignal): Promise<void> {
     const { sum, gaps } = this.#c
     for (let failures = 0; failures < ATTEMPTS; ) {
@@ -143,6 +150,7 @@ export class Agreement {
     }
   }
 
+  /** Repairs this site's model from one of the holders. Returns false, after a warning, if that fails. */
   async #adopt(holders: readonly PeerId[], votes: Survey, signal: AbortSignal): Promise<boolean> {
     for (let attempt = 0; ; attempt++) {
       const holder = holders[attempt % holders.length]!
@@ -192,8 +200,8 @@ export class Agreement {
   }
 
   /**
-   * Receives the differing pieces into `into`. @returns which pieces differ, and their squared distance from this
-   * site's
+   * Receives the differing pieces into `into`.
+   * @returns which pieces differ, and their squared distance from this site's
    */
   async #fetchPieces(
     channel: Channel,

@@ -21,13 +21,20 @@ const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAM
 
 export const sketchesLength = ({ matrices }: Part): number => SKETCH_BYTES * matrices.length
 
-/** Follows a thousand values of a tensor, to tell how alike the sites' changes are, and how much of this one's was delivered. */
+/**
+ * Tracks a tensor's change at 1,024 fixed indices, which are the same at all sites. From this sample, `sparse`
+ * averaging estimates how alike the sites' changes are, and how much of this site's change has been delivered.
+ */
 export class ChangeSample {
   /** The sampled indices within the part, in ascending order. */
   readonly #places: Uint32Array
+  /** The latest change that `onCompared` got. */
   readonly #latest = new Float32Array(SAMPLED)
+  /** The sum of all changes so far. */
   readonly #changed = new Float32Array(SAMPLED)
+  /** The change that is still unsent. */
   readonly #owed = new Float32Array(SAMPLED)
+  /** The change that counts as delivered. */
   readonly #sent = new Float32Array(SAMPLED)
 
   constructor({ start, end }: Range) {
@@ -38,7 +45,10 @@ export class ChangeSample {
     return this.#changed.some(Boolean)
   }
 
-  /** The projection of all that was sent on the whole change, as a share of that. Undefined while nothing has changed. */
+  /**
+   * The delivered share of the change: the projection of all that was sent on the whole change, over the latter's norm.
+   * Undefined while nothing has changed.
+   */
   get delivered(): number | undefined {
     const squares = sumOfSquares(this.#changed)
     return squares > 0 ? Math.min(1, Math.max(0, dotProduct(this.#sent, this.#changed) / squares)) : undefined
@@ -49,7 +59,7 @@ export class ChangeSample {
     return Math.sqrt(sumOfSquares(this.#owed) / (sumOfSquares(this.#changed) || 1))
   }
 
-  /** Signs of random projections of what `onCompared` got (SimHash; Charikar 2002). */
+  /** A fingerprint of the latest change's direction: the signs of its random projections (SimHash; Charikar 2002). */
   get sketch(): Uint8Array {
     const sketch = new Uint8Array(SKETCH_BYTES)
     for (let bit = 0; bit < BITS; bit++) {
@@ -61,7 +71,8 @@ export class ChangeSample {
   }
 
   /**
-   * The norms of the latest change and of the tensor, at the sampled places. @param values the values of the whole part
+   * Returns the norms of the latest change and of the tensor, at the sampled indices.
+   * @param values the values of the whole part
    */
   norms(values: Float32Array): { change: number; tensor: number } {
     const squares = this.#places.reduce((sum, place) => sum + values[place]! ** 2, Number.MIN_VALUE)
@@ -69,7 +80,8 @@ export class ChangeSample {
   }
 
   /**
-   * Samples the change that `sketch` compares with other sites'. @param change the change of the values from `start` on
+   * Samples the change that `sketch` compares with other sites'.
+   * @param change the change of the values from `start` on
    */
   onCompared(start: number, change: Float32Array): void {
     this.#gather(start, change, this.#latest, 0)

@@ -13,10 +13,14 @@ const LARGEST_CODE = 127
 
 const matrixBlocks = ({ blocks, matrices }: Part): Block[] => blocks.filter(({ tensor }) => matrices.includes(tensor))
 
+/** Returns the number of bytes of a part's `Update.directions`. */
 export const directionsLength = (part: Part): number =>
   matrixBlocks(part).reduce((sum, block) => sum + edgesOf(block), 0)
 
-/** Separates the leading directions of one block after the other. A *pair* is a right singular vector, followed by a left one. */
+/**
+ * Separates the component along the leading singular vectors from a block's change, so that it can get a lower outer
+ * learning rate than the rest. A *pair* is a right singular vector, followed by a left one.
+ */
 export class Directions {
   readonly #pair: Float32Array
   readonly #products: Float32Array
@@ -114,6 +118,7 @@ function addAligned(sum: Float32Array, vector: Float32Array): void {
   if (normalize(vector)) addScaled(sum, vector, dotProduct(sum, vector) < 0 ? -1 : 1)
 }
 
+/** Quantizes a vector to int8. The scale is not sent, since only the direction matters. */
 function encode(vector: Float32Array, codes: Int8Array): void {
   let largest = Number.EPSILON
   for (let i = 0; i < vector.length; i++) largest = Math.max(largest, Math.abs(vector[i]!))

@@ -5,10 +5,11 @@ import { decodePlaces, encodePlaces, invalidPlaces, lowerBits, placesLength } fr
 import { CHUNK, type Range } from './parts.ts'
 import { bitsOf, HALF } from './unsent.ts'
 
-// The entries of one chunk of an update, and what they do to a vector. The SIMD loops decode them in their scratch memory, and give the
-// same bits as the plain loops here.
+// Encodes the entries of one chunk of a sparse update, and applies them to a vector. An entry is an index, a sign, and
+// one of the chunk's two magnitudes. The SIMD loops decode entries in their scratch memory, and give the same bits as
+// the plain loops here.
 
-/** Changes are multiples of this, so float32 adds them exactly, in any order, while a parameter stays below 8. */
+/** The unit of all changes. Float32 adds its multiples exactly, in any order, while a parameter stays below 8. */
 export const GRID = 2 ** -21
 
 /**
@@ -17,7 +18,7 @@ export const GRID = 2 ** -21
  */
 export const onGrid = (value: number): number => Math.floor(value * 2 ** 21 + 0.5) * 2 ** -21
 
-/** Byte offsets in the scratch memory. */
+/** The byte offsets of the SIMD loops' work areas in the scratch memory. */
 const AT = { code: 0, table: 4 * CHUNK, places: 5 * CHUNK, changes: 10 * CHUNK, values: 15 * CHUNK }
 
 /**
@@ -26,6 +27,7 @@ const AT = { code: 0, table: 4 * CHUNK, places: 5 * CHUNK, changes: 10 * CHUNK, 
  */
 const FEWEST = CHUNK / 128
 
+/** The `count` entries of one chunk of an update. Each changes a value by plus or minus `low` or `high`. */
 export interface CodedChunk extends Range {
   count: number
   low: number
@@ -71,7 +73,7 @@ export function addExactly(values: Float32Array, chunk: CodedChunk, simd?: Simd)
   for (let i = 0; i < places.length; i++) own[places[i]!] = onGrid(own[places[i]!]!) + changes[i]!
 }
 
-/** Takes what was sent out of the unsent change. */
+/** Subtracts the entries that were sent, times `scale`, from the unsent change. */
 export function subtract(unsent: Float32Array, chunk: CodedChunk, scale: number): void {
   if (scatter('subtractEntries', unsent, chunk, scale, simdFor(0, unsent))) return
   const [places, changes] = entriesOf(chunk)
@@ -99,7 +101,10 @@ export function discount(unsent: Uint16Array, chunk: CodedChunk, scale = 1, simd
   }
 }
 
-/** Runs a SIMD loop over a chunk's entries, on a copy if the values lie outside the arena. @returns false if the plain loop is to do it */
+/**
+ * Runs a SIMD loop over a chunk's entries, on a copy if the values lie outside the arena.
+ * @returns false if it did nothing, so that the caller has to run its plain loop
+ */
 function scatter(
   loop: 'addOnGrid' | 'subtractEntries' | 'discountEntries',
   values: Float32Array | Uint16Array,
@@ -124,7 +129,7 @@ function scatter(
   return true
 }
 
-/** The places within a chunk, and the change at each. */
+/** Decodes a chunk into the indices of its entries, and the change at each. */
 function entriesOf(chunk: CodedChunk): [places: Uint32Array, changes: Float32Array] {
   const { count, low, high, codes } = chunk
   const levels = Float32Array.of(low, -low, high, -high)

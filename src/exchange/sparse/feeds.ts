@@ -12,15 +12,22 @@ import type { SignedUpdate } from './update-store.ts'
 /** Milliseconds until a failed stream is opened again. */
 const RETRY_MS = { first: 250, most: 8000 }
 
-/** The most updates that a receiver may lag. Beyond that they say nothing about its link. */
+/** The most unconfirmed updates that a path's meter tracks. A longer backlog says nothing about the link. */
 const MOST_MEASURED = 1024
 
-/** Updates that may be unconfirmed before anything is known about a path. Each confirmation allows one more, as in TCP's slow start. */
+/**
+ * The number of updates that may be unconfirmed on a new stream. Each confirmation allows one more, as in TCP's slow
+ * start.
+ */
 const FIRST_WINDOW = 3
 
-/** To more sites than this, a slow link sends one after the other: a burst would overflow its queue, and TCP takes seconds to recover. */
+/**
+ * The most sites to which a slow link sends an update at once. With more, the sends are staggered: a burst would
+ * overflow the link's queue, and TCP takes seconds to recover.
+ */
 const AT_ONCE = 4
 
+/** The state of the delivery of this site's updates to one other site. */
 interface Feed {
   over: AbortController
   /** The number of updates that the site has confirmed. */
@@ -32,7 +39,10 @@ interface Feed {
   meter?: LinkMeter | undefined
 }
 
-/** Sends this site's updates to every other site, in order, on one stream each. */
+/**
+ * Sends this site's sparse updates to every other site, in order, on one stream (a *feed*) each. It times the
+ * confirmations, from which `Schedule` learns how much the links carry.
+ */
 export class Feeds {
   readonly #c: SparseComponents
   readonly #sum: SharedSum
@@ -68,7 +78,7 @@ export class Feeds {
     return failures > 0 ? 0 : this.#published - confirmed
   }
 
-  /** The share of this site's updates that some other site has confirmed. */
+  /** The share of this site's updates that some other site has confirmed. A lag of up to `FIRST_WINDOW` is ignored. */
   get confirmedShare(): number {
     const confirmed = Math.max(...this.#feeds.values().map(feed => feed.confirmed))
     return confirmed >= 0 && this.#published - confirmed > FIRST_WINDOW ? confirmed / this.#published : 1
@@ -79,7 +89,7 @@ export class Feeds {
     return lowerMedian([...this.#feeds.values()].flatMap(({ meter }) => meter?.roundTripMs ?? []))
   }
 
-  /** The site whose link sets the budget. If all paths are alike, that is this one. */
+  /** The site whose link limits the size of updates. If all paths are alike, it is this site. */
   get bottleneck(): PeerId {
     const paths = [...this.#feeds].flatMap(([site, { meter }]) =>
       meter ? { site, ms: Math.max(1, meter.delayMs - this.#turnOf(site)) } : [],
@@ -92,13 +102,16 @@ export class Feeds {
     return [...this.#feeds].flatMap(([site, { hasRefused }]) => (hasRefused ? site : []))
   }
 
-  /** The `LinkMeter.budget` of the slowest path, since every site needs every update. Undefined if none is measured. */
+  /**
+   * Returns the `LinkMeter.budget` of the slowest path, since every site needs every update, or undefined if no path is
+   * measured.
+   */
   budget(intervalMs: number, updates: number): number | undefined {
     const budgets = [...this.#feeds.values()].flatMap(({ meter }) => meter?.budget(intervalMs, updates) ?? [])
     return budgets.length > 0 ? Math.min(...budgets) : undefined
   }
 
-  /** The spare capacity of the paths: 0 if updates fill some path, and 1 if none is known to be more than half full. */
+  /** Returns the paths' spare capacity: 0 if updates fill some path, and 1 if none is known to be over half full. */
   headroom(intervalMs: number, updates: number): number {
     const growths = [...this.#feeds.values()].flatMap(({ meter }) => meter?.growth(intervalMs, updates) ?? [])
     return Math.max(0, Math.min(2, ...growths) - 1)
@@ -129,7 +142,8 @@ export class Feeds {
     for (const site of sites.filter(each => !this.#feeds.has(each))) {
       const feed = { over: new AbortController(), confirmed: 0, confirmedAt: -Infinity, failures: 0, hasRefused: false }
       this.#feeds.set(site, feed)
-      this.#feedUntilStopped(site, feed).catch(discard('feeding sparse updates')) // no longer followed
+      // It throws only once the site has been dropped.
+      this.#feedUntilStopped(site, feed).catch(discard('feeding sparse updates'))
     }
   }
 
@@ -164,7 +178,7 @@ export class Feeds {
     }
   }
 
-  /** Opens one stream to a site, and sends updates until it ends. @returns false if it failed */
+  /** Opens one stream to a site, and sends updates until it ends. Returns false if the stream failed. */
   async #feed(site: PeerId, feed: Feed): Promise<boolean> {
     const { clock, run } = this.#c
     const { signal } = feed.over

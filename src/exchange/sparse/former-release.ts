@@ -29,7 +29,7 @@ export async function answerFormerRelease(
   const { name } = shards[0]!
   await serve({ transport, clock }, FORMER_PROTOCOL, async (channel, inner) => {
     const { type } = await receiveMessage(channel, FORMER_PROTOCOL.schemas.question, inner)
-    // At its end it would wait for the vote of every site that answers.
+    // Such a site, at the end of its run, would wait for the vote of every site that answers.
     const hasFinished = partners(name).includes(channel.peer) && !training(name).includes(channel.peer)
     if (type === 'holdings' && !hasFinished) await sendMessage(channel, OUT_OF_REACH, inner)
   })

@@ -17,9 +17,14 @@ const FILL_MS = 60_000
 /** A returning site replays updates for this long, plus the time that the whole model would take at 1 Mb/s. */
 const REPLAY = { ms: 20_000, bytesPerMs: 125 }
 
+/** What each of the sites that answered holds of the shared model. */
 export type Survey = Map<PeerId, Holdings>
 
-/** Anti-entropy: finds out what other sites hold, and fetches the updates that did not come from their authors. */
+/**
+ * Finds out which sparse updates other sites hold, and fetches those that did not come from their authors
+ * (anti-entropy). Updates are numbered within *logs*, one for each session of an author, so a count per log says what a
+ * site holds.
+ */
 export class Gaps {
   readonly #c: SparseComponents & SparseState & { inbox: Inbox }
 
@@ -40,7 +45,7 @@ export class Gaps {
     return survey
   }
 
-  /** The logs whose next update a site with these holdings can send. */
+  /** Returns the logs whose next update a site with these holdings can send to this one. */
   offered(holdings: Holdings): string[] {
     return Object.keys(holdings.kept).filter(log => continues(holdings, this.#c.sum.version, log))
   }
@@ -49,7 +54,9 @@ export class Gaps {
   async fill(site: PeerId, logs: readonly string[], signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#c
     if (logs.length === 0) return
+    // A site that runs out of time has sent what it could. The rest can be fetched later.
     await withDeadline(clock, FILL_MS, `updates from ${site}`, signal, async inner => {
+      // A log that fails must not hold up the others. What is still missing can be fetched later, from any site.
       for (const log of random.shuffle([...logs]))
         await this.#fillLog(site, log, inner).catch(() => inner.throwIfAborted())
     }).catch(() => signal.throwIfAborted())
@@ -76,12 +83,14 @@ export class Gaps {
       for (let before = -1; updatesIn(sum.version) > before && clock.now() < end; await clock.sleep(ms, inner))
         before = updatesIn(sum.version)
     }
+    // Silence or lateness ends the replay with an error, which is expected: the result names the slow sites.
     await withDeadline({ sleep: untilSilentOrLate }, ANSWER_MS / 2, 'the missed updates', signal, inner =>
       Promise.all([...survey].map(([site, holdings]) => fetchFrom(site, holdings, inner))),
     ).catch(() => signal.throwIfAborted())
     return clock.now() < end ? [] : [...sending]
   }
 
+  /** Sends a site the updates of one log that it lacks. */
   async answerFill(channel: Channel, { log, from }: Request<'fill'>, signal: AbortSignal): Promise<void> {
     const { sum, traffic } = this.#c
     const end = sum.count(log)
@@ -127,6 +136,7 @@ export function branchesOf(survey: Survey): PeerId[][] {
   )
 }
 
+/** Returns the version that a site can reach by fetching the updates that these sites store. */
 function reachable({ base, counts, retired }: LogCounts, sites: readonly Holdings[]): LogCounts {
   const version = { base, retired, counts: { ...counts } }
   for (const log of new Set(sites.flatMap(({ kept }) => Object.keys(kept)))) {
@@ -136,6 +146,7 @@ function reachable({ base, counts, retired }: LogCounts, sites: readonly Holding
   return version
 }
 
+/** Whether `source` still stores the update of this log that comes next after version `own`. */
 function continues(source: Holdings, own: LogCounts, log: string): boolean {
   const { base, counts, retired } = own
   // A source that has missed so many restarts may offer a log that is retired here.

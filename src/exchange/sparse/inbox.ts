@@ -11,12 +11,16 @@ import { decodeUpdate } from './update.ts'
 import { growthOver, type UpdateBound } from './update-bound.ts'
 import { type Log, logOf, type SignedUpdate } from './update-store.ts'
 
-/** Milliseconds for which an update that seems too large waits: the sizes that its author went by may still be under way. */
+/**
+ * The milliseconds for which an update that seems too large waits before it is refused. The other sites' updates, by
+ * which its author bounded it, may still be under way.
+ */
 const DOUBT_MS = 5000
 
-/** The most updates of one part that may wait to be folded, for each site. */
+/** The most updates of one part, for each site, that may be pending. Further ones wait until the part is folded. */
 const MOST_PENDING = 8
 
+/** The objects that the classes of `sparse` averaging share at one site. */
 export interface SparseState {
   sum: SharedSum
   bound: UpdateBound
@@ -25,7 +29,10 @@ export interface SparseState {
   traffic: Traffic
 }
 
-/** Checks the other sites' updates, and adds each once. */
+/**
+ * Receives the other sites' sparse updates. It checks each one's signature, order and size, and adds it to the shared
+ * model exactly once.
+ */
 export class Inbox {
   readonly #c: SparseComponents & SparseState
   readonly #onUpdate: () => void

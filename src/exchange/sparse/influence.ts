@@ -2,7 +2,7 @@ import { lowerMedian } from '../../core/median.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 
-/** Another site's weight counts within this factor of the median. */
+/** The most that a site's weight counts, as a multiple of the median weight. */
 const WEIGHT_RANGE = 16
 
 /**
@@ -31,16 +31,19 @@ const RULE = {
   agreed: { from: 0.03, fully: 1 / 3 },
 }
 
+/** What a site has measured about the change of one matrix. */
 interface Measured {
   /** The mean cosine between two sites' changes. */
   cosine: number
-  /** A usual period's change over the matrix's norm. */
+  /** The norm of the change in `USUAL_PERIOD` steps, over the matrix's norm. */
   relative: number
   /** The share of this site's change that was delivered; 1 unless a starved link holds it back. */
   delivered: number
 }
 
+/** How the change of one matrix is scaled on its way into the shared model. */
 export interface OuterRate {
+  /** The outer learning rate: the factor on the change, except along its leading singular vectors. */
   rate: number
   /** The outer learning rate along the leading directions. */
   leading: number
@@ -54,7 +57,8 @@ export interface OuterRate {
 }
 
 /**
- * Computes how much this site's change counts in the shared model, from the sites' weights and the outer learning rate.
+ * Computes how much this site's change counts in the shared model of `sparse` averaging, from the sites' weights and
+ * the outer learning rate. That rate is a factor on the weighted mean of the sites' changes.
  */
 export class Influence {
   readonly #c: SparseComponents & { sum: SharedSum }
@@ -91,6 +95,7 @@ export class Influence {
   rates(): (matrix: Measured) => OuterRate {
     if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1, kept: 1 })
     const isShort = (this.#c.contribution?.period() ?? Infinity) < USUAL_PERIOD
+    // The effective number of other sites, which is lower where weights are unequal.
     const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
     const most = Math.min(RULE.most, 1 + RULE.perSite * others)
     return ({ cosine, relative, delivered }) => {
@@ -107,7 +112,7 @@ export class Influence {
     }
   }
 
-  /** Each site's share of all weights, with this site's first. */
+  /** Returns each site's share of all weights, with this site's first. */
   #shares(): number[] {
     const { contribution, sites, sum } = this.#c
     const own = contribution?.weight()

@@ -1,14 +1,15 @@
 import { lowerMedian } from '../../core/median.ts'
 
-/** Share of the time between two updates in which one should arrive. The rest is for heartbeats and reports. */
+/** The share of the time between two updates in which one should arrive. The rest is for heartbeats and reports. */
 const USED = 0.9
 
 /** The least delay that is aimed for. Shorter ones say more about busy processors than about the link. */
 const LEAST_DELAY_MS = 100
 
-/** Weight of the earlier measurements at each new one. */
+/** The weight of the earlier measurements at each new one. */
 const MEMORY = 0.8
 
+/** The share of its allowed delay beyond which an update counts as loading the link. */
 const BUSY = 1 / 10
 
 /** An update that takes this many times as long as it should is stuck in a queue. */
@@ -21,7 +22,7 @@ const CONGESTED = 4
 const SLOWER = 5
 
 /**
- * The path whose far end has a much slower link than the rest, if there is one.
+ * Returns the path whose far end has a much slower link than the rest, if there is one.
  * @param paths the paths, with their delays beyond a round trip
  * @param spreadMs the time over which an update leaves for all sites
  */
@@ -61,6 +62,7 @@ export class LinkMeter {
     return Math.max(0, this.#mean.ms - this.#roundTripMs)
   }
 
+  /** Records that the update with this number and `own` bytes has left. */
   sent(number: number, own: number, now: number): void {
     if (this.#flying.has(number)) return
     const bytes = this.#flying.values().reduce((sum, update) => sum + update.own, own)
@@ -81,7 +83,7 @@ export class LinkMeter {
     return latest.ms
   }
 
-  /** The bytes that each of `updates` updates in `intervalMs` may have; undefined before the first measurement. */
+  /** Returns the bytes that each of `updates` updates in `intervalMs` may have; undefined before any measurement. */
   budget(intervalMs: number, updates = 1): number | undefined {
     if (!this.isMeasured) return undefined
     const { bytes, ms } = this.#mean
@@ -90,8 +92,8 @@ export class LinkMeter {
   }
 
   /**
-   * The factor by which updates could grow. It is at most 2, because a shaper lets a short burst through at any speed,
-   * so the link may be slower than it seems.
+   * Returns the factor by which updates could grow. It is at most 2, because a traffic shaper lets a short burst
+   * through at any speed, so the link may be slower than it seems.
    */
   growth(intervalMs: number, updates: number): number {
     return Math.min(2, this.#goalMs(intervalMs) / this.#mean.ms / updates)
@@ -107,6 +109,7 @@ export class LinkMeter {
     return oldest !== undefined && now - oldest.at > CONGESTED * this.#goalMs(intervalMs)
   }
 
+  /** Returns the time within which an update should be confirmed. */
   #goalMs(intervalMs: number): number {
     return this.#roundTripMs + Math.max(LEAST_DELAY_MS, USED * intervalMs)
   }

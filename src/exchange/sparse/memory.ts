@@ -2,10 +2,13 @@ import { createArena } from '../../core/arena.ts'
 import { MOST_IN_MEMORY } from '../../core/long-vector.ts'
 import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
 
-/** The most parameters for which an arena is used. Six bytes for each, and the buffers of some parts, fit its 4 GiB. */
+/**
+ * The most parameters for which an arena (WebAssembly memory, which the SIMD loops can reach) is used. Six bytes for
+ * each, and the buffers of some parts, fit its 4 GiB.
+ */
 const MOST_IN_ARENA = 2 ** 29
 
-/** Where the vectors of `sparse` lie. */
+/** The allocators for the vectors of `sparse` averaging. */
 export interface SparseMemory {
   /** Allocates a vector of at most a part's length, in reach of the SIMD loops. */
   allocate: ParameterHost['allocate']

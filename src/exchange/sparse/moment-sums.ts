@@ -7,6 +7,7 @@ import { type Block, edgesOf, inTurns, type Part, rowsOf } from './parts.ts'
 // Adam scales a faint gradient, such as that against a class which a site lacks, up to a full step. So sites share their second moments,
 // as the means of each block's rows and columns (Shazeer and Stern 2018, arXiv:1804.04235), in a byte each.
 
+/** How a mean is coded in a byte: logarithmically, with the code `ofOne` for 1. The code 0 stands for zero. */
 const CODES = { perOctave: 3, ofOne: 200 }
 const MEANS = Float32Array.from({ length: 256 }, (_, code) => code && 2 ** ((code - CODES.ofOne) / CODES.perOctave))
 
@@ -19,16 +20,20 @@ const MOST_SCALED = 4
 /** The largest ratio, which is finite in float32. Infinity times zero would give NaN. */
 const LARGEST_RATIO = 1e38
 
+/** Returns the number of bytes of a part's `Update.sums`. */
 export const sumsLength = ({ blocks }: Part): number => blocks.reduce((sum, block) => sum + edgesOf(block), 0)
 
-/** For each block of a part, the means of its columns and then of its rows. */
+/** This site's second moments in short: for each block of a part, the means of its columns and then of its rows. */
 export interface OwnSums {
   means: Float32Array
   /** The means as they travel, in a byte each. */
   codes: Uint8Array
 }
 
-/** Reduces second moments to their means, and gives them those of the swarm, in one sweep each. */
+/**
+ * Shares Adam's second moments between sites under `sparse`. It reduces this site's to row and column means, and later
+ * rescales them to the swarm's means, in one sweep each.
+ */
 export class MomentSums {
   readonly #clock: Pick<Clock, 'turn'>
   /** A value for each column and row of a block. Never in use across a turn of the event loop. */

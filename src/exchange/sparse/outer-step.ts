@@ -6,7 +6,7 @@ import type { Block, Part, Range } from './parts.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import type { Notes } from './shared-sum.ts'
 
-/** What is left after `USUAL_PERIOD` steps: of the earlier cosines' weight, and of the largest change. */
+/** The share that is left after `USUAL_PERIOD` steps, of the earlier cosines' weight and of the largest change. */
 const MEMORY = { cosine: 0.5, peak: 0.9 }
 
 interface TensorState extends OuterRate {
@@ -22,8 +22,9 @@ interface TensorState extends OuterRate {
 }
 
 /**
- * Turns a site's change of one part into the step that it asks of the shared model. Each matrix has its own outer learning rate, which
- * falls to 1 as the sites agree. Its leading directions, and vectors, get the plain mean, or little more.
+ * Turns a site's change of one part into the step that it asks of the shared model, under `sparse` averaging. Each
+ * matrix has its own outer learning rate, a factor on its change that falls to 1 as the sites' changes agree. The
+ * matrix's leading singular vectors, and vectors such as biases, get the plain mean or little more.
  */
 export class OuterStep {
   readonly tensors: readonly TensorState[]
@@ -75,7 +76,7 @@ export class OuterStep {
     this.#steps = steps
   }
 
-  /** `OuterRate.discount` of the tensor that has these values. */
+  /** Returns the `OuterRate.discount` of the tensor in which this range begins. */
   discountAt({ start }: Range): number {
     return this.tensors.find(({ span }) => start < span.end)!.discount
   }
@@ -112,7 +113,7 @@ export class OuterStep {
   }
 }
 
-/** The mean of a measure over the tensors that have changed, weighted by their lengths; undefined if none has. */
+/** Returns the mean of a measure over the changed tensors, weighted by their lengths; undefined if none has changed. */
 export function meanOver(
   tensors: readonly TensorState[],
   measure: (tensor: TensorState) => number,

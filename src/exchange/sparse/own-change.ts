@@ -17,16 +17,16 @@ import { encodeUpdate, type Update } from './update.ts'
 import { growthOver } from './update-bound.ts'
 import type { SignedUpdate } from './update-store.ts'
 
-/** What is left of the unsent change after `USUAL_PERIOD` steps (SparseLoCo, arXiv:2508.15706). */
+/** The share of the unsent change that is left after `USUAL_PERIOD` steps (SparseLoCo, arXiv:2508.15706). */
 const DECAY = 0.95
 
-/** Share of a block's root mean square change below which a value's change is faint. */
+/** The share of a block's root mean square change below which a value's change is faint: see `accumulate`. */
 const FAINT = 0.1
 
 /** A final flush leaves about this share of a part's whole change unsent, by its norm. */
 const REMAINDER = 0.05
 
-/** A site's change is like the others' up to this multiple. */
+/** The multiple of the other sites' median change up to which this site's change counts as usual. */
 const USUAL_CHANGE = 2
 
 /** The largest sum of squares of a block's change. Products of a larger one could overflow float32. */
@@ -37,6 +37,7 @@ const ODD_PASSES = 5
 
 type Vector = Float32Array<SharedArrayBuffer>
 
+/** This site's state for one part of the model. */
 interface Account {
   /** The change that is not published yet, for error feedback. Only the trained values mean anything. */
   unsent: Uint16Array
@@ -47,12 +48,17 @@ interface Account {
   steps: number
   change: number
   statistics: Float32Array
+  /** Whether the part is still trained, is sending its unsent change after the last step, or has no more to send. */
   phase: 'training' | 'flushing' | 'flushed'
 }
 
 type Extracted = Omit<Update, 'sums'>
 
-/** The arithmetic of `sparse`: what a site publishes of its own change, and how it follows the shared model. */
+/**
+ * Does the arithmetic of `sparse` averaging on one site's own training. `extract` turns the trainer's change of a part
+ * (a range of the parameters) into an update of its largest entries, and saves the rest for later as the *unsent
+ * change*. `publish` adds the update to the shared model, and `rebase` moves the trainer onto that model.
+ */
 export class OwnChange {
   readonly #c: SparseComponents & SparseState
   readonly #selector: Selector
@@ -65,7 +71,9 @@ export class OwnChange {
   #widened: Vector | undefined
   readonly #widening = new Semaphore(1)
   readonly #numbering = new Semaphore(1)
+  /** The number of updates without entries despite a change. It is -Infinity once any update has had entries. */
   #silent = 0
+  /** The number of heavily clipped updates, less the later normal ones. It is -Infinity once the user was warned. */
   #clipped = 0
 
   constructor(components: SparseComponents & SparseState) {
@@ -90,6 +98,7 @@ export class OwnChange {
     return [...this.#accounts.values()].flatMap(({ outer }) => outer.tensors)
   }
 
+  /** Drops the unsent change and the measurements. Call it when the trainer has been given other parameters. */
   forget(): void {
     for (const [part, account] of this.#accounts) {
       account.unsent.fill(0)
@@ -177,9 +186,10 @@ export class OwnChange {
   }
 
   /**
-   * Moves the trainer to its base with all that has arrived, plus its change since it had these values.
+   * Moves the trainer onto the shared model, with all updates that have arrived. What the trainer has learned since the
+   * snapshot is preserved.
    * @param values the trainer's values at the part's snapshot, which are overwritten
-   * @returns the step at which that happened
+   * @returns the step at which the trainer was moved
    */
   async rebase(part: Part, values: Vector): Promise<number> {
     const { sum, clock, parameters, transport, schedule } = this.#c
@@ -250,7 +260,7 @@ export class OwnChange {
         newAccount(newUnsent(part.length, sum.memory.allocateLong), this.#newOuterStep(part))
       this.#accounts.set(part, account)
       this.#widened ??= sum.memory.allocate(Math.max(...parts.map(({ length }) => length)))
-      account.outer.onUnsent(account.unsent, 1) // what was discounted, other sites have delivered
+      account.outer.onUnsent(account.unsent, 1) // the other sites have delivered what `discount` took off
       return await task(this.#widened.subarray(0, part.length), account)
     })
   }
@@ -291,8 +301,8 @@ export class OwnChange {
   }
 
   /**
-   * This site's entries per update over the others', and at most 1. On a slower link than theirs, a change waits for
-   * longer, and must not decay more for that.
+   * Returns this site's entries per update over the others', and at most 1. On a slower link than theirs, a change
+   * waits for longer, and must not decay more for that.
    */
   #relativeDensity(part: Part): number {
     const { sum, sites, transport } = this.#c
@@ -342,8 +352,8 @@ export class OwnChange {
   }
 
   /**
-   * The share of these values that is within the bound. The first updates only announce their size, so that a site with a wrong learning
-   * rate is clipped from the start.
+   * Returns the factor, at most 1, that brings the selected values within `UpdateBound`. The first updates only
+   * announce their size, so that a site with a wrong learning rate is clipped from the start.
    */
   #allowed({ norm }: { norm: number }, byPeaks: boolean): number {
     const { bound, sum, transport, parts, sites, schedule } = this.#c

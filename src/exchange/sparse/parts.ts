@@ -3,7 +3,7 @@ import type { TensorSlot } from '../../core/layout.ts'
 /** The most values in a chunk. The entries of one chunk share two magnitudes. */
 export const CHUNK = 16_384
 
-/** About the most values of a block. */
+/** The approximate limit on the values in a block. */
 const BLOCK = 2 ** 19
 
 /** The number of values between two turns of the event loop, which take a few milliseconds. */
@@ -25,8 +25,8 @@ export interface Block extends Range {
 }
 
 /**
- * The section of the model that one update changes, as a stretch of the parameter vector. Its ranges count from
- * `offset`, and never span two tensors.
+ * The section of the model that one update of `sparse` averaging changes, as a stretch of the parameter vector. Its
+ * ranges count from `offset`, and never span two tensors.
  */
 export interface Part {
   index: number
@@ -40,11 +40,13 @@ export interface Part {
   tensors: Range[]
   /** The indices in `tensors` of the matrices, which are all but short vectors such as biases. */
   matrices: number[]
+  /** The values that are measured and not trained, such as the running statistics of batch normalization. */
   statistics: Range[]
 }
 
 type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'>
 
+/** Returns the length at which a model of `total` values is cut into parts. It need not be whole. */
 export const partLength = (total: number): number =>
   total / Math.max(Math.min(PARTS.usual, Math.floor(total / PARTS.shortest)), Math.ceil(total / PARTS.longest))
 
@@ -111,7 +113,7 @@ export const lengthOf = (ranges: readonly Range[]): number =>
 
 export const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
 
-/** The number of a block's columns and rows together. */
+/** Returns the number of a block's columns and rows together. */
 export const edgesOf = (block: Block): number => block.columns + rowsOf(block)
 
 /** Visits ranges in order, and lets the thread serve the network in between. */
@@ -130,6 +132,7 @@ export async function inTurns<R extends Range>(
   }
 }
 
+/** Returns the length of a tensor's rows. A vector, or a tensor with very long rows, gets rows of up to 1,024. */
 function columnsOf({ shape, length }: Tensor): number {
   const row = length / (shape.find(axis => axis > 1) ?? 1)
   return row > 1 && row <= 4 * CHUNK ? row : Math.min(length, 1024)

@@ -15,6 +15,7 @@ import type { SignedUpdate } from './update-store.ts'
 /** Milliseconds without progress after which a stream is given up. */
 export const SILENCE_MS = 30_000
 
+/** The byte with which a receiver confirms an update. */
 export const TAKEN = 1
 
 const count = z.int().min(0)
@@ -28,10 +29,13 @@ export const requestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('repair'), run }),
 ])
 
+/** The answer to `feed`: the number of the first update that the receiver lacks. */
 export const positionSchema = z.object({ from: count })
 
+/** The answer to `fill`: the log's author and session, and how many updates follow. */
 export const rangeSchema = z.object({ author: z.string().max(128), session, count })
 
+/** What a site holds of the shared model: its version, and the stored updates that it can pass on. */
 export const holdingsSchema = logCounts.extend({
   /** How many of each log's last updates the site can send. */
   kept: countsByLog,
@@ -63,7 +67,9 @@ export const SPARSE_PROTOCOL = declareProtocol({
 export type Holdings = z.output<typeof holdingsSchema>
 export type Request<Type = string> = Extract<z.output<typeof requestSchema>, { type: Type }>
 
-/** What an author signs. */
+/**
+ * Returns the bytes that an author signs. They tie an update to its run, its starting model and its place in the log.
+ */
 export const signedBytes = (
   run: string,
   base: string,
@@ -86,7 +92,7 @@ export function ask<T>(
   })
 }
 
-/** Gives a task time for as long as bytes move on its stream. */
+/** Runs a task, and times it out only once no bytes have moved on its stream for `SILENCE_MS`. */
 export function whileMoving<T>(
   { clock }: Pick<SparseComponents, 'clock'>,
   channel: Channel,
@@ -109,7 +115,10 @@ export function sendUpdate(channel: Channel, { body, signature }: SignedUpdate, 
   return sendBytes(channel, frame, signal).then(() => freeBytes(frame))
 }
 
-/** @throws MurmurError `MESSAGE_INVALID` */
+/**
+ * Receives an update as `sendUpdate` frames it.
+ * @throws MurmurError `MESSAGE_INVALID` if it is larger than any honest update
+ */
 export async function receiveUpdate(
   { parts }: SparseComponents,
   channel: Channel,

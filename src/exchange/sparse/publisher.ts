@@ -19,8 +19,9 @@ const BUFFERS = { least: 3, values: 2 ** 23 }
 const DELAY = 2
 
 /**
- * When updates carry moment sums and directions. These take `share` of the bytes, or at first the multiple `first`, and
- * come at least `steps` apart. In a part of over `long` values they double the cost, so they come `longSteps` apart.
+ * When an update also carries *notes*: the means of the second moments, and the leading directions. Notes may take
+ * `share` of a part's bytes, or at first the multiple `first`, and come at least `steps` apart. In a part of over
+ * `long` values they double the cost, so they come `longSteps` apart.
  */
 const NOTES = { share: 1 / 4, first: 4, steps: 4, long: 2 ** 19, longSteps: 40 }
 
@@ -34,7 +35,11 @@ interface Buffers {
   moments?: Vector
 }
 
-/** Takes the parts in turn while training goes on: publishes each, and rebases it a step or two later. */
+/**
+ * Publishes a site's training under `sparse` averaging, while that training goes on. It takes the parts (ranges of the
+ * parameters) in the order that `Schedule` gives, and sends an update of each. A step or two later it *rebases* the
+ * part: it moves the trainer onto the shared model, which by then has the other sites' updates too.
+ */
 export class Publisher {
   /** The number of local steps finished. */
   step = 0
@@ -43,6 +48,7 @@ export class Publisher {
   readonly #moments: MomentSums
   /** The parts that are due, with the step at which each became so. */
   readonly #due = new Map<Part, number>()
+  /** The task under way for each part that has one. */
   readonly #busy = new Map<Part, Promise<void>>()
   /** The sites that a part's last rebase did not wait for. */
   readonly #late = new Map<Part, PeerId[]>()
@@ -81,6 +87,7 @@ export class Publisher {
     return this.#change.delivered
   }
 
+  /** Makes the parts due whose turn has come, and begins those that it can. Call it after every step. */
   onStep(step: number): void {
     const { schedule, sum } = this.#c
     this.step = step
@@ -121,7 +128,9 @@ export class Publisher {
     return true
   }
 
-  /** Begins what is due and has room. */
+  /**
+   * Begins to publish the parts that are due, as far as buffers and links allow, and applies updates that came late.
+   */
   advance(): void {
     const { parts, sum, feeds, sites, schedule } = this.#c
     for (const part of this.#due.keys()) {
@@ -236,6 +245,7 @@ export class Publisher {
     if (late().length > 0 && !signal.aborted) this.#late.set(part, late())
   }
 
+  /** Returns those of the sites from which no update of this part is pending. */
   #unheard(part: Part, sites: readonly PeerId[]): PeerId[] {
     return sites.filter(site => !this.#c.sum.pending[part.index]!.some(({ author }) => author === site))
   }

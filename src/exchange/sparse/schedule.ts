@@ -10,14 +10,14 @@ import { bytesFor, DENSITY, densityFor } from './update.ts'
 export const USUAL_PERIOD = 10
 
 /**
- * The work that a site does even if its processor is busy: this many entries in an update and, in a short run, this
- * many values and messages in a step.
+ * The work that a site does even if its processor is busy. An update may always have this many `entries`. A short run,
+ * which needs a shorter period, may also go through this many `values` and send this many `messages` in a step.
  */
 const BASIC = { entries: 2 ** 19, values: 2 ** 22, messages: 8 }
 
 /**
- * The limits on work beyond `BASIC`: a share of the process's processor time, a share of one thread, and a number of
- * messages a second.
+ * The limits on work beyond `BASIC`: the share of the process's processor time and the share of one thread that this
+ * thread may use, and the number of messages a second.
  */
 const EXTRA = { process: 0.2, thread: 0.5, messages: 50 }
 
@@ -28,8 +28,9 @@ const EXTRA = { process: 0.2, thread: 0.5, messages: 50 }
 const RISES_BELOW = 0.6
 
 /**
- * The sizes of an update in bytes. Until a link is measured, it has `first` for each value, and at least `firstLeast`.
- * Later it has at least `least`. From `worthwhile` on, it outweighs its packets' headers.
+ * The sizes of an update in bytes. Until a link is measured, an update has `first` bytes for each value of the longest
+ * part, and at least `firstLeast`. Later it has at least `least`. From `worthwhile` on, it outweighs its packets'
+ * headers.
  */
 const BYTES = { first: 0.02, firstLeast: 4000, least: 256, worthwhile: 2000 }
 
@@ -43,17 +44,18 @@ const WHILE_JOINING = 4
 const GROWTH_ALONE = 1.005
 
 /**
- * The period is reviewed once both `steps` and `ms` have passed, and is the median of the last `remembered` reviews.
+ * A review of the processor's load and the link is due once both `steps` and `ms` have passed. The affordable period is
+ * the median of the last `remembered` reviews.
  */
 const REVIEW = { steps: 3, ms: 1000, remembered: 5 }
 
-/** How long a missing site is expected back. */
+/** The milliseconds for which a missing site is expected back. */
 const ABSENCE_MS = 600_000
 
 /** The number of recent steps over which a step's duration is measured. */
 const RECENT = 16
 
-/** The milliseconds of the link that each update of the final flush may take. */
+/** The milliseconds for which each update may occupy the link in the final flush, which follows the last step. */
 const FLUSH_INTERVAL_MS = 1000
 
 /** The share of the time between two updates over which a slow link staggers its sends to the other sites. */
@@ -65,29 +67,44 @@ interface ScheduleComponents extends SparseComponents {
 }
 
 /**
- * Decides how often a site publishes its changes under `sparse`, and how many bytes each update may have. As long as
- * its link and its processor have room, it first makes updates denser, and then more frequent.
+ * Decides how often a site publishes its changes under `sparse` averaging, and how large each update may be. The model
+ * is cut into *parts*, which take turns, and an update carries the largest changes of one part. Two figures are
+ * controlled:
+ *
+ * - The *density* is the share of a part's values that an update carries. `nextBytes` fits it to the measured link.
+ * - The *period* is the number of steps between two updates of a part. `#review` fits it to processor and link.
+ *
+ * As long as both have room, updates first become denser, and then more frequent. Every site has to receive all
+ * updates, so each announces the period that it can afford, and the longest one is used.
  */
 export class Schedule {
-  /** The shortest period that this site can afford. */
+  /** The shortest period that this site can afford. Its updates announce it to the other sites. */
   affordable = USUAL_PERIOD
-  /** Local steps between two updates of a part. */
+  /** The period in use: the number of local steps between two updates of a part. */
   period: number
+  /** The period that the user has set, or else the longest automatic one. */
   readonly longestPeriod: number
   readonly #c: ScheduleComponents
   readonly #isAutomatic: boolean
+  /** The longest part, for which densities and sizes are planned. */
   readonly #longest: Part
+  /** The times at which the recent steps ended. */
   readonly #stepsAt: number[] = []
-  /** What the latest reviews found affordable. */
+  /** The periods that the latest reviews found affordable. */
   readonly #periods: number[] = []
   /** The index of the part whose turn it is. */
   #next: number | undefined
+  /** Counts the chances to get back in step with the other sites. Every second one is taken. */
   #turns = 0
+  /** The size in bytes that the link currently allows an update. */
   #bytes: number
-  /** The work that the site currently affords, as a multiple of `BASIC`. */
+  /** The work that the processor currently affords, as a multiple of `BASIC`. It buys density first, then frequency. */
   #effort = 1
+  /** The time, step and processor time at the last review. */
   #reviewed: { at: number; step: number; used: ProcessorTime | undefined } | undefined
+  /** The most other sites that were present within `ABSENCE_MS`, and when that was last so. */
   #largestSwarm = { sites: 0, at: 0 }
+  /** What held updates back at the last review. */
   #limit: Delivery['limit'] = 'none'
 
   constructor(components: ScheduleComponents, every: number | 'auto') {
@@ -98,6 +115,7 @@ export class Schedule {
     this.#bytes = Math.max(BYTES.firstLeast, BYTES.first * this.#longest.length)
   }
 
+  /** The current density and period, and what limits them, for the site's status and report. */
   get state(): Omit<Delivery, 'delivered'> {
     const density = this.density(this.#longest, this.#bytes)
     const limit = this.#isSlow && !this.#c.feeds.hasRoom(this.intervalMs) ? 'link' : this.#limit
@@ -112,17 +130,24 @@ export class Schedule {
     return this.#stepMs * Math.max(1, this.period / this.#c.parts.length)
   }
 
-  /** Whether the link allows less than half of the highest density, and less than even a busy processor. */
+  /**
+   * Whether the link is so slow that it allows neither half of the highest density, nor the `BASIC.entries` that even a
+   * busy processor affords.
+   */
   get isStarved(): boolean {
     return this.#bytes < bytesFor(this.#longest, Math.min(DENSITY.most / 2, BASIC.entries / this.#longest.length))
   }
 
-  /** How far link and processor are from holding updates back, from 0 to 1. */
+  /**
+   * How freely updates flow: 1 if link and processor allow the highest density with room to spare, 0 on a full link.
+   */
   get ease(): number {
     return (this.#headroom * this.density(this.#longest, Infinity)) / DENSITY.most
   }
 
-  /** The time over which an update may leave for the other sites; 0 unless the link is slow. */
+  /**
+   * The milliseconds over which the sends of one update to the other sites are staggered; 0 unless the link is slow.
+   */
   get spreadMs(): number {
     return this.#isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.parts.length) : 0
   }
@@ -136,15 +161,18 @@ export class Schedule {
     if (this.#stepsAt.push(clock.now()) > RECENT) this.#stepsAt.shift()
     this.#review(step)
     if (this.#isAutomatic) {
-      // Each site has to take all updates. One with many more steps can do that although its own period is long.
+      // A site that has made over twice as many steps is left out: its steps are so short that it can take this site's
+      // updates although its own period is long.
       const peers = sites().filter(site => progress(site) <= 2 * step)
       const periods = peers.map(site => sum.claimsOf(site)?.affordable ?? 1)
       this.period = Math.min(USUAL_PERIOD, Math.max(this.affordable, ...periods))
     }
+    // The number of updates up to a step. It depends only on step and period, so it is the same at all sites.
     const position = (at: number): number => Math.floor((at * parts.length) / this.period)
     const due = position(step) - position(step - 1)
     this.#next ??= position(step - 1) % parts.length
-    // After a change of period it gets back in step one part at a time, so that none is left out.
+    // A change of period makes `position` jump, but the parts must go on in order, so that none is left out. The site
+    // gets back in step by taking one part more or one fewer at every second chance, whichever way is shorter.
     const behind = (((position(step - 1) - this.#next) % parts.length) + parts.length) % parts.length
     const correction = behind === 0 || due === 0 || this.#turns++ % 2 ? 0 : 2 * behind <= parts.length ? 1 : -1
     const taken = [...parts.slice(this.#next), ...parts.slice(0, this.#next)].slice(
@@ -159,36 +187,40 @@ export class Schedule {
   nextBytes(): number {
     const { sites, joining } = this.#c
     const wanted = this.#budget ?? this.#bytes * (sites().length > 0 ? 1 : GROWTH_ALONE)
-    // The measurement follows what is sent, so it must not count while less is sent on purpose.
+    // The link's budget follows the sizes that are sent, so it is not stored while less is sent on purpose.
     if (joining?.()) return Math.max(BYTES.least, Math.min(wanted, this.#bytes / WHILE_JOINING))
-    // Nor must an empty update, as the first ones are, make a fast link seem slow.
+    // Likewise an empty update, as the first ones are, must not make a fast link seem slow.
     const least = this.#headroom === 1 ? this.#bytes : BYTES.least
     this.#bytes = Math.max(least, Math.min(this.#longest.length, wanted))
     return this.#bytes
   }
 
+  /** Returns the density at which an update of a part has about these bytes, or less if the processor is the limit. */
   density(part: Part, bytes: number): number {
     return densityFor(part, bytes, Math.min(DENSITY.most, (this.#effort * BASIC.entries) / part.length))
   }
 
-  /** The density of an update in the final flush, when the processor has nothing else to do. */
+  /** Returns the density of an update in the final flush, when the processor has nothing else to do. */
   flushDensity(part: Part): number {
     return densityFor(part, Math.max(this.#bytes, this.#c.feeds.budget(FLUSH_INTERVAL_MS, 1) ?? 0), DENSITY.flush)
   }
 
+  /** Whether the link holds the density below what the processor affords. */
   get #isSlow(): boolean {
     return this.density(this.#longest, this.#bytes) < this.density(this.#longest, Infinity)
   }
 
+  /** The bytes that the slowest path allows an update; undefined until a path is measured. */
   get #budget(): number | undefined {
     return this.#c.feeds.budget(this.intervalMs, this.#updates)
   }
 
+  /** The links' spare capacity, from 0 if one is full to 1 if none is known to be over half full. */
   get #headroom(): number {
     return this.#c.feeds.headroom(this.intervalMs, this.#updates)
   }
 
-  /** The number of updates in `intervalMs`. */
+  /** The number of updates that leave in `intervalMs`. */
   get #updates(): number {
     return Math.max(1, this.#c.parts.length / this.period)
   }
@@ -200,6 +232,7 @@ export class Schedule {
     return usual.length === 0 ? 1000 : Math.max(1, usual.reduce((sum, gap) => sum + gap, 0) / usual.length)
   }
 
+  /** Adapts the effort to the processor's load, and derives the affordable period, if a review is due. */
   #review(step: number): void {
     const { clock, processorTime } = this.#c
     const [last, at] = [this.#reviewed, clock.now()]
@@ -208,6 +241,7 @@ export class Schedule {
     const used = processorTime?.()
     this.#reviewed = { at, step, used }
     const basicPeriod = this.#basicPeriod()
+    // The effort at which the longest part reaches the highest density. Only effort beyond it shortens the period.
     const forDensity = Math.max(1, (DENSITY.most * this.#longest.length) / BASIC.entries)
     const load = last ? this.#load(at - last.at, last.used, used) : 1
     if (load > 1) this.#effort /= Math.min(2, load)
@@ -222,13 +256,17 @@ export class Schedule {
     else this.#limit = byLink > byProcessor ? 'link' : 'processor'
   }
 
+  /** Returns the period without extra effort: `USUAL_PERIOD`, or less in a short run, as far as `BASIC` allows. */
   #basicPeriod(): number {
     const { parts, sites, contribution } = this.#c
     const ofPart = Math.max(this.#longest.length / BASIC.values, sites().length / BASIC.messages)
     return Math.min(USUAL_PERIOD, Math.max(Math.ceil(parts.length * ofPart), contribution?.period() ?? Infinity))
   }
 
-  /** The share of `EXTRA` that these milliseconds have used. */
+  /**
+   * Returns the load of the last `ms` milliseconds, as a share of the tightest limit in `EXTRA`. Above 1 it is too
+   * high.
+   */
   #load(ms: number, before?: ProcessorTime, after?: ProcessorTime): number {
     const { parts, sites } = this.#c
     const messages = (1000 * parts.length * sites().length) / (this.period * this.#stepMs) / EXTRA.messages
@@ -238,8 +276,9 @@ export class Schedule {
   }
 
   /**
-   * The shortest period that the link allows. A slow link gets an update at each step, since a larger one would arrive
-   * late, unless that update would be tiny.
+   * Returns the shortest period that the link allows. That is the one at which updates still have half the density that
+   * the processor affords. A slower link still gets an update at each step, since a larger one would arrive late,
+   * unless that update would be tiny. No period is shorter than a round trip.
    */
   #linkPeriod(): number {
     const { parts, feeds } = this.#c
@@ -248,6 +287,7 @@ export class Schedule {
     const periodFor = (bytes: number): number => (this.period * bytes) / budget
     const dense = periodFor(bytesFor(this.#longest, this.density(this.#longest, Infinity) / 2))
     const period = Math.min(dense, Math.max(parts.length, periodFor(BYTES.worthwhile)))
+    // On a link with much room, the budget is low only because little was sent, so half the period is tried.
     const most = feeds.hasRoom(this.intervalMs) ? this.period / 2 : Infinity
     return Math.ceil(Math.max(1, Math.min(most, period), feeds.roundTripMs / this.#stepMs))
   }

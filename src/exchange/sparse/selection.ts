@@ -7,7 +7,7 @@ import { type CodedChunk, codePlaces, GRID } from './entries.ts'
 import { CHUNK, inTurns, type Part } from './parts.ts'
 import { countHigh } from './update.ts'
 
-/** The threshold comes from a sample that has about `hits` values above it. */
+/** A tensor's threshold is estimated from a sample of at most `most` values, of which about `hits` lie above it. */
 const SAMPLE = { hits: 256, most: 2 ** 17 }
 
 /**
@@ -29,8 +29,8 @@ interface SelectorComponents {
 }
 
 /**
- * Picks the largest values of each tensor, and codes each as a sign and one of its chunk's two magnitudes. With one threshold for all,
- * a tensor with a low learning rate would never be sent.
+ * Picks the entries of a sparse update: the largest values of each tensor, each coded as a sign and one of its chunk's
+ * two magnitudes. Each tensor has its own threshold, or one with a low learning rate would never be sent.
  */
 export class Selector {
   readonly #c: SelectorComponents
@@ -74,6 +74,7 @@ export class Selector {
     return { chunks, norm: Math.sqrt(squares) }
   }
 
+  /** Estimates the magnitude that the share `density` of the values reach. */
   #threshold(values: Float32Array, density: number): number {
     const size = Math.min(values.length, SAMPLE.most, Math.ceil(SAMPLE.hits / density))
     const stride = values.length / size

@@ -25,8 +25,8 @@ import type { Update } from './update.ts'
 import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
 
 /**
- * The bytes of updates that a site stores for a model of this length. A site that lacks many more gets the model sooner
- * by fetching it.
+ * Returns the bytes of updates that a site stores for a model of this length. A site that lacks many more gets the
+ * model sooner by fetching it.
  */
 export const storedBytes = (length: number): number => Math.max(2 ** 25, Math.min(2 ** 28, 2 * length), length / 2)
 
@@ -44,13 +44,17 @@ export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directi
 /** What a site's latest update said about the site. */
 type Claims = Pick<Update, 'weight' | 'affordable'>
 
-/** The shared model as this site knows it: the start plus all updates that it holds. They stay sparse until their part is folded. */
+/**
+ * The shared model of `sparse` averaging as this site knows it: the starting parameters plus all updates that it holds.
+ * An update stays *pending*, in its coded form, until its part of the model is *folded*, which adds it to `values`.
+ */
 export class SharedSum {
   readonly memory: SparseMemory
   /** The shared model's parameters, without the updates in `pending`. */
   readonly values: Float32Array<SharedArrayBuffer>
-  /** The loops of `memory`, if it is an arena. */
+  /** The SIMD loops that can reach `memory`, if it is an arena. */
   readonly simd: Simd | undefined
+  /** The updates that are not folded yet, by the index of their part. */
   readonly pending: (Update & { author: PeerId })[][]
   /**
    * A condition that is notified at each update, and whenever something else happens that a task of `sparse` may wait
@@ -59,7 +63,7 @@ export class SharedSum {
   readonly changed: Condition
   /** The shared model's version, which includes the updates in `pending`. Its base is empty before `reset`. */
   version: LogCounts = { base: '', counts: {} }
-  /** The values' hashes under `version` until they change, and a copy's under the version that came with it. */
+  /** Known hashes by version object: those of `values` until they change, and those of each copy that was made. */
   readonly hashes = new WeakMap<LogCounts, readonly RangeHash[] | undefined>()
   store = new UpdateStore(0)
   /** The log that this site writes. */
@@ -69,6 +73,7 @@ export class SharedSum {
   readonly #c: SparseComponents
   readonly #notes: Map<PeerId, Notes>[]
   readonly #claims = new Map<PeerId, Claims>()
+  /** Lets only one of `reset`, `fold` and `copy` run at a time. */
   readonly #turns = new Semaphore(1)
   /** For each copy that awaits its turn: the updates that were pending when it was asked for. */
   readonly #awaitedCopies: ReadonlySet<Update>[] = []
@@ -85,6 +90,7 @@ export class SharedSum {
     this.changed = new Condition(clock)
   }
 
+  /** Returns how many updates of a log the model holds. */
   count(log: string): number {
     return this.version.counts[log] ?? 0
   }
@@ -153,7 +159,7 @@ export class SharedSum {
     return this.#claims.get(site)
   }
 
-  /** The notes on a part from each of these sites that has sent some, in an order that is the same everywhere. */
+  /** Returns the notes on a part from each of these sites that has sent some, in the same order at every site. */
   notesOf(part: Part, sites: readonly PeerId[]): Notes[] {
     return sites.toSorted().flatMap(site => this.#notes[part.index]!.get(site) ?? [])
   }
@@ -199,7 +205,8 @@ export class SharedSum {
     const { clock, transport, sites } = this.#c
     await inTurns(
       clock,
-      updates.flatMap(({ chunks }) => chunks).sort((a, b) => a.start - b.start), // each is fetched from memory once
+      // Sorted, so that each range is read from memory once.
+      updates.flatMap(({ chunks }) => chunks).sort((a, b) => a.start - b.start),
       chunk => addExactly(values, chunk, this.simd),
     )
     // Statistics get the plain mean: a sum of late changes could make a variance negative.

@@ -53,14 +53,20 @@ export const sparseBytes = (length: number): number =>
 
 /**
  * The shared model's relation to the trainer, which publishes nothing until another site comes.
- * - `current`: it has just been reset.
+ * - `current`: the shared model has just been reset.
  * - `held-for-joiner`: the trainer has moved on, but a joiner may just have got the shared model as it is.
  * - `outdated`: the trainer has moved on, and the shared model will start again from there.
- * - `partnered`: it has trained beside a site. A large model's first update takes long, and a missed heartbeat must not fork it meanwhile.
+ * - `partnered`: the trainer has trained beside another site. A large model's first update takes long, and a missed
+ * heartbeat must not fork the model meanwhile.
  */
 type SharingState = 'current' | 'held-for-joiner' | 'outdated' | 'partnered'
 
-/** Runs `sparse` at one site. Unlike other averagers it can start again after `stop`, because it holds the shared model. */
+/**
+ * Runs `sparse` averaging at one site. All sites hold one *shared model*: the start plus every update that any site has
+ * published. This class connects the objects that send updates (`Publisher`, `Feeds`), receive them (`Inbox`), fetch
+ * missed ones (`Gaps`) and settle the final model (`Agreement`). Unlike other averagers it can start again after
+ * `stop`, because it holds the shared model.
+ */
 export class SparseAverager implements Averager, SharedModel {
   readonly hosts: readonly string[]
   readonly counters: AveragingCounters
@@ -86,6 +92,7 @@ export class SparseAverager implements Averager, SharedModel {
   #firstStepAt: number | undefined
   /** The schedule's state at the last step, since the final flush says nothing about training. */
   #lastSchedule: Schedule['state'] | undefined
+  /** When the model was last copied for a joiner. */
   #lentAt = -Infinity
   #forks = { refusals: 0, nextAt: 0 }
 
@@ -124,6 +131,7 @@ export class SparseAverager implements Averager, SharedModel {
     return this.#state === 'outdated'
   }
 
+  /** Whether other sites may hold this shared model too, so that it must not start again from the trainer. */
   get #isShared(): boolean {
     return !this.#isOutdated && (this.#state === 'partnered' || updatesIn(this.#c.sum.version) > 0)
   }
@@ -131,7 +139,7 @@ export class SparseAverager implements Averager, SharedModel {
   async start(): Promise<void> {
     await this.#renew()
     this.#running = new AbortController()
-    this.#gossip(this.#running.signal).catch(discard('comparing holdings')) // stopped
+    this.#gossip(this.#running.signal).catch(discard('comparing holdings')) // it throws when the averager stops
     if (this.#isServing) return
     this.#isServing = true
     await this.#c.transport.handle(SPARSE_PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
@@ -158,7 +166,7 @@ export class SparseAverager implements Averager, SharedModel {
     if (sites().length === 0 && !joining?.() && !this.#isShared) {
       this.#state = this.#isOutdated || clock.now() > this.#lentAt + MS.joiner ? 'outdated' : 'held-for-joiner'
     } else if (this.#isOutdated)
-      this.#renew().catch(discard('renewing the shared model')) // the trainer says why
+      this.#renew().catch(discard('renewing the shared model')) // the trainer reports its own failure
     else {
       if (sites().length > 0) this.#state = 'partnered'
       this.#feeds.follow(sites())
@@ -305,6 +313,7 @@ export class SparseAverager implements Averager, SharedModel {
     }
   }
 
+  /** Asks a random site for its holdings every few seconds, to detect forks and to fetch updates that went missing. */
   async #gossip(signal: AbortSignal): Promise<never> {
     const { clock, random, sites, sum } = this.#c
     for (;;) {

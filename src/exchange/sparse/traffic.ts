@@ -16,7 +16,10 @@ export interface StreamTally {
   end(outcome: ExchangeOutcome): void
 }
 
-/** Reports one pass over the model, from one site to another, as an exchange: an event for each update would flood logs and heartbeats. */
+/**
+ * Records the traffic of `sparse` averaging in the event log and the counters. One pass over the model, from one site
+ * to another, counts as an exchange: an event for each update would flood logs and heartbeats.
+ */
 export class Traffic {
   readonly counters: AveragingCounters = zeroCounters()
   /** The figures of the latest update and rebase, which go into the next event. */
@@ -51,6 +54,7 @@ export class Traffic {
     }
   }
 
+  /** Counts one exchange, and records its event. */
   record(
     role: ExchangeEvent['role'],
     partner: PeerId,

@@ -2,9 +2,10 @@ import { type Simd, simdFor } from '../../core/arena.ts'
 import { copyBytes } from '../../core/copy-bytes.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 
-// What a site has not published yet, in bfloat16: the upper half of a float32.
+// Loops over the *unsent change* of `sparse` averaging: what a site has learned but not published yet. It is stored in
+// bfloat16, the upper half of a float32, to save memory.
 
-/** Half of bfloat16's last bit, in those of a float32. */
+/** Half of bfloat16's last bit, in the bits of a float32. Adding it before truncating rounds to nearest. */
 export const HALF = 0x8000
 
 export const bitsOf = ({ buffer, byteOffset, length }: Float32Array): Int32Array =>
@@ -15,7 +16,7 @@ export function newUnsent(length: number, allocate: (length: number) => Float32A
   return new Uint16Array(buffer, byteOffset, length)
 }
 
-/** The address at which the SIMD loops can read these values: in place, or in a copy. */
+/** Returns the address at which the SIMD loops can read these values: in place, or in a copy. */
 function addressOf(values: ArrayBufferView, simd: Simd, room: ArrayBufferView = simd.scratch): number {
   if (simdFor(0, values) === simd) return values.byteOffset
   copyBytes(rawBytes(room), 0, rawBytes(values))
@@ -33,6 +34,7 @@ export function widen(unsent: Uint16Array, into: Float32Array): void {
 const one = new Float32Array(1)
 const oneBits = bitsOf(one)
 
+/** Converts one value from bfloat16 to float32. */
 export function widened(half: number): number {
   oneBits[0] = half << 16
   return one[0]!
@@ -64,8 +66,9 @@ export function narrow(values: Float32Array, unsent: Uint16Array, dither = 1 / 2
 }
 
 /**
- * Adds a change. What was unsent is partly out of date, and shrinks to `kept`, except where the change is at most `faint`: weight decay
- * alone, or a rare token, would otherwise never add up to enough to be sent.
+ * Adds a change to the unsent one. What was unsent is partly out of date, and decays by the factor `kept`, except where
+ * the change is at most `faint`: weight decay alone, or a rare token, would otherwise never add up to enough to be
+ * sent.
  */
 export function accumulate(unsent: Float32Array, change: Float32Array, kept: number, faint: number): void {
   const simd = simdFor(unsent.length, unsent, change)

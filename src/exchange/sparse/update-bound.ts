@@ -10,8 +10,8 @@ import { normOf, type Update } from './update.ts'
 const ALLOWED = { amongMany: 2, ofTwo: 8 }
 
 /**
- * Sites must take the same updates, though each knows other sizes. So a receiver allows more than an author, and more again if a third
- * site has taken the update.
+ * The factors by which a receiver allows more than an author. Sites must take the same updates, though each knows other
+ * sizes. The factor is larger for a relayed update, which a third site has taken already.
  */
 const TOLERATED = { direct: 2, relayed: 8 }
 
@@ -32,22 +32,26 @@ const MOST_SITES = 256
 /** The number of steps for which momentum holds a change nearly straight. Beyond that, it grows like a random walk. */
 const STRAIGHT = 10
 
-/** About how a change's norm depends on its steps. An update's `scale` is this times its factor. */
+/** Returns roughly how a change's norm grows with its steps. An update's `scale` is this times its author's factor. */
 export const growthOver = (steps: number): number => Math.sqrt(steps) * Math.min(1, steps / STRAIGHT) ** (1 / 4)
 
 interface Account {
   /** The size that the site claimed in its latest update of each part. */
   sizes: Map<number, number>
+  /** The largest size that the site has claimed. */
   peak: number
   updates: number
   /** The sum of the real sizes of the site's updates. */
   spent: number
+  /** The number of logs that the site has begun. It decays as other sites publish. */
   sessions: number
 }
 
 /**
- * Bounds each site's updates by those of the others. An update's norm over its `scale` is its real size, which does not depend on the
- * author's weight or period. Its `size` says what that would have been without clipping.
+ * Bounds the size of each site's sparse updates by those of the others, so that a site with a wrong learning rate
+ * cannot ruin the shared model. Authors clip to `limitFor`, and receivers check with `admits`. An update's norm over
+ * its `scale` is its real size, which does not depend on the author's weight or period. Its `size` says what that would
+ * have been without clipping.
  */
 export class UpdateBound {
   readonly #accounts = new Map<PeerId, Account>()
@@ -67,7 +71,7 @@ export class UpdateBound {
   }
 
   /**
-   * The largest size that a site may publish; undefined until another has published.
+   * Returns the largest size that a site may publish; undefined until another has published.
    * @param byPeaks whether to go by the largest sizes so far. Recent ones are small at sites that have converged.
    */
   limitFor(author: PeerId, byPeaks = false): number | undefined {

@@ -22,7 +22,7 @@ export interface SignedUpdate {
   signature: Uint8Array
 }
 
-/** Memory of an update beside its body. */
+/** The bytes of memory that an update takes beside its body. */
 const OVERHEAD_BYTES = 512
 
 /**
@@ -31,7 +31,7 @@ const OVERHEAD_BYTES = 512
  */
 const SPARING = { share: 0.6, least: 1 / 64 }
 
-/** The latest updates of all sites, for those that have missed some. The oldest go first. */
+/** Stores the latest sparse updates of all sites, for sites that have missed some. The oldest are dropped first. */
 export class UpdateStore {
   readonly mostBytes: number
   readonly #updates = new Map<string, SignedUpdate>()
@@ -49,7 +49,10 @@ export class UpdateStore {
     return this.#updates.get(`${log} ${number}`)
   }
 
-  /** A factor of the next update's size. It falls as the store fills with what a joiner will need, however long its download takes. */
+  /**
+   * Returns a factor by which to shrink the next update. It falls as the store fills with what a joiner will need,
+   * however long its download takes.
+   */
   sparing(isJoining: boolean): number {
     if (!isJoining) this.#sinceJoining = 0
     const used = this.#sinceJoining / this.mostBytes

@@ -10,9 +10,13 @@ import { type CodedChunk, checkPlaces, onGrid } from './entries.ts'
 import { sumsLength } from './moment-sums.ts'
 import { inTurns, lengthOf, type Part } from './parts.ts'
 
-// A change to one part of the shared model, and its bytes: docs/internals/protocol.md#sparse-updates.
+// An update of `sparse` averaging is a change to one part (a range of parameters) of the shared model. This file
+// encodes and decodes it: docs/internals/protocol.md#sparse-updates.
 
-/** Share of a part's values that an update changes. Denser ones learn no more during training, and overshoot sooner. */
+/**
+ * The limits on the share of a part's values that an update changes; `flush` applies after the last step. Denser
+ * updates learn no more during training, and overshoot sooner.
+ */
 export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
 
 /** The limit on every number in an update but statistics. No run is long enough to add such numbers up to infinity. */
@@ -25,11 +29,9 @@ export interface Update {
   part: Part
   /** The author's `Contribution.weight`; 0 if unknown. */
   weight: number
-  /**
-   * The author's `Schedule.affordable`. `steps` are those that this change took, which only earlier releases read. Both
-   * go up to 255.
-   */
+  /** The author's `Schedule.affordable`, up to 255. */
   affordable: number
+  /** The steps that this change took, up to 255. Only earlier releases read it. */
   steps: number
   /**
    * The size that the update would have had without clipping. `scale` relates its norm to its real size: see
@@ -50,21 +52,21 @@ export interface Update {
   sums: Uint8Array
 }
 
-/** About the length of an update without its optional fields. */
+/** Returns the approximate bytes of an update of this density, without its optional fields. */
 export const bytesFor = (part: Part, density: number): number =>
   HEADER_BYTES +
   sketchesLength(part) +
   CHUNK_HEADER_BYTES * part.chunks.length +
   (part.length * density * (4 - Math.log2(density))) / 8
 
-/** The density at which an update takes about so many bytes. */
+/** Returns the density at which an update takes about so many bytes. */
 export function densityFor(part: Part, bytes: number, most: number = DENSITY.most): number {
   let density = most
   while (density > DENSITY.least && bytesFor(part, density) > bytes) density *= 0.95
   return density
 }
 
-/** The most bytes that an honest update of a part can have. */
+/** Returns the most bytes that an honest update of a part can have. */
 export const mostBytes = (part: Part): number =>
   HEADER_BYTES +
   sketchesLength(part) +
@@ -134,7 +136,7 @@ export async function decodeUpdate(
   return { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
 
-/** The Euclidean norm of an update's entries. */
+/** Returns the Euclidean norm of an update's entries. */
 export function normOf({ chunks }: Update): number {
   let squares = 0
   for (const { count, low, high, codes } of chunks) {
