@@ -2,29 +2,29 @@ import type { Clock } from '../../core/clock.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 
-/** Milliseconds between two looks at whether a part has a host again. */
+/** The milliseconds between two checks of whether every shard has a host. */
 const PAUSE = 250
 
 export interface HostNaming {
-  /** For warnings. @default its id */
+  /** Returns the name of a peer for warnings. @default its id */
   nameOf?(peer: PeerId): string
-  /** Whether a part has lost a host, of which the peer says more itself. @default false */
+  /** Whether a stage or slice has had a host and lost it, which the peer reports elsewhere. @default false */
   hadHost?(part: string): boolean
 }
 
 interface AwaitedHostsComponents extends HostNaming {
   clock: Clock
   telemetry: Telemetry
-  /** Live peers that host a part of the model. */
+  /** Returns the live peers that host the stage or slice with this index. */
   hosts(part: number): readonly PeerId[]
 }
 
-/** Waits for peers that host the other parts of a model, and says for which. */
+/** Waits until the other stages or slices of a split model have hosts, and tells the user which are missing. */
 export class AwaitedHosts {
   readonly #c: AwaitedHostsComponents
-  /** Names by index. */
+  /** The names of the awaited stages or slices, by index. */
   readonly #parts: ReadonlyMap<number, string>
-  /** Those without a host, as last said. */
+  /** The names that had no host at the last check, so that a warning is not repeated. */
   #missing = ''
 
   constructor(components: AwaitedHostsComponents, parts: ReadonlyMap<number, string>) {
@@ -32,7 +32,7 @@ export class AwaitedHosts {
     this.#parts = parts
   }
 
-  /** Resolves when all of them have a host. @throws the signal's reason */
+  /** Resolves when every awaited stage or slice has a host. @throws the signal's reason */
   async complete(signal: AbortSignal): Promise<void> {
     const { clock, telemetry, hosts } = this.#c
     for (;;) {

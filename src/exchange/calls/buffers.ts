@@ -5,7 +5,7 @@ export interface CallBuffers {
   gradient: Float32Array<SharedArrayBuffer>
 }
 
-/** Memory for calls, which is used again: it could not be freed. */
+/** Lends buffers to the calls between stages or slices. They are reused, because their memory cannot be freed. */
 export class BufferPool {
   readonly #host: Pick<ParameterHost, 'allocate'>
   readonly #length: number

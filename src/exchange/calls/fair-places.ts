@@ -4,18 +4,19 @@ import { median } from '../../core/median.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /**
- * Milliseconds for which a caller may keep a place that others wait for: until some callers have finished, then at least, and in
- * proportion to what callers usually take. Doubled with every place that is taken back until one finishes: perhaps all are slow.
+ * The milliseconds for which a caller may hold a place that others wait for: `first` until some call has finished, and
+ * then `factor` times the usual duration, but at least `least`. The time doubles with every place that is taken back
+ * until a call finishes, since all callers may be slow.
  */
 const PATIENCE = { first: 30_000, least: 5000, factor: 8 }
 
-/** Callers whose latest durations count, one each: a single one could else change what is usual. */
+/** The number of callers whose latest duration is remembered. Each counts once, so that none decides what is usual. */
 const REMEMBERED = 64
 
-/** Milliseconds between two looks at who keeps a place for too long. */
+/** The milliseconds between two checks of who holds a place for too long. */
 const LOOK_MS = 1000
 
-/** A caller has kept its place for too long while others waited. */
+/** The error of a call that has held its place for too long while others waited. */
 export class PlaceTaken extends MurmurError {
   constructor() {
     super({ code: 'TIMED_OUT', message: 'Other callers are waiting for this slot' })
@@ -25,7 +26,7 @@ export class PlaceTaken extends MurmurError {
 interface Place {
   peer: PeerId
   since: number
-  /** Ends the task that has it. */
+  /** Aborts the task that holds the place. */
   over: AbortController
 }
 
@@ -34,15 +35,18 @@ interface Waiting {
   enter: PromiseWithResolvers<Place>
 }
 
-/** Shares a peer's room for micro-batches among callers. Those with the fewest places come first, and a place that is kept for long is taken back. */
+/**
+ * Shares a peer's room for micro-batches among the peers that call its stage or slice. Each micro-batch takes one
+ * *place*. Callers with the fewest places come first, and a place that is held for too long is taken back.
+ */
 export class FairPlaces {
   readonly #clock: Clock
   #free: number
-  /** Oldest first. */
+  /** The places in use, the oldest first. */
   readonly #taken = new Set<Place>()
   readonly #waiting = new Set<Waiting>()
   readonly #durations = new Map<PeerId, number>()
-  /** Places taken back since a caller finished. */
+  /** The number of places taken back since a call last finished. */
   #takenBack = 0
 
   constructor(clock: Clock, places: number) {
@@ -52,8 +56,8 @@ export class FairPlaces {
 
   /**
    * Runs a task as soon as its caller has a place.
-   * @param task its signal also fires when the caller has to give up the place
-   * @throws PlaceTaken; the signal's reason
+   * @param task gets a signal that also fires when the caller has to give up the place
+   * @throws PlaceTaken, or the signal's reason
    */
   async run<T>(peer: PeerId, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const place = await this.#enter(peer, signal)
@@ -92,7 +96,7 @@ export class FairPlaces {
     }
   }
 
-  /** Those with the fewest places come first. */
+  /** Gives the free places to waiting callers, first to those with the fewest places. */
   #admit(): void {
     while (this.#free > 0 && this.#waiting.size > 0) {
       const [next] = [...this.#waiting].toSorted((a, b) => this.#placesOf(a.peer) - this.#placesOf(b.peer))
@@ -104,9 +108,10 @@ export class FairPlaces {
     }
   }
 
-  /** Takes a place back that somebody keeps for too long, until this caller has its first. */
+  /** Takes back places that are held for too long, until this caller has its first. */
   async #claim(peer: PeerId, entered: AbortSignal): Promise<void> {
     for (;;) {
+      // The sleep fails only when `entered` fires, which the next line checks.
       await this.#clock.sleep(LOOK_MS, entered).catch(() => {})
       if (entered.aborted || this.#placesOf(peer) > 0) return
       const oldest = [...this.#taken].find(place => !place.over.signal.aborted)
@@ -129,7 +134,7 @@ export class FairPlaces {
     if (this.#durations.size > REMEMBERED) this.#durations.delete(this.#durations.keys().next().value!)
   }
 
-  /** Without those that it has to give up. */
+  /** Counts a peer's places, without those that it has been told to give up. */
   #placesOf(peer: PeerId): number {
     return [...this.#taken].filter(place => place.peer === peer && !place.over.signal.aborted).length
   }

@@ -2,36 +2,40 @@ import type { Clock } from '../../core/clock.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import type { PeerId } from '../../network/transport.ts'
 
-/** Share of a new duration in the mean of a peer's. */
+/** The weight of the latest call in the moving average of a host's durations. */
 const NEWEST = 0.2
 
-/** Durations from which a deadline follows. */
+/** The number of recent durations from which the deadline is derived. */
 const REMEMBERED = 64
 
-/** Milliseconds until a call counts as failed: at first, at least, and in proportion to the slowest of the latest ones. */
+/**
+ * The milliseconds until a call counts as failed: `first` while few have finished, and then `factor` times the 95th
+ * percentile of the recent ones, but at least `least`.
+ */
 const DEADLINE = { first: 120_000, least: 10_000, factor: 3 }
 
-/** Milliseconds for which a peer that refuses calls is avoided: doubled with every refusal in a row. */
+/** The milliseconds for which a peer that refuses calls is avoided. They double with every refusal in a row. */
 const REST = { first: 250, longest: 60_000 }
 
-/** Share of the time that calls may take which only find out whether a slow host has become fast. */
+/** The share of the time that may go to trial calls, which only find out whether a slow host has become fast. */
 const TRIAL_SHARE = 0.05
 
 interface Host {
-  /** Mean duration of a call; undefined before the first. */
+  /** The mean duration of a call; undefined before the first. */
   ms: number | undefined
-  /** When its latest call ended, or else when it appeared. */
+  /** When the host's latest call ended, or else when the host appeared. */
   endedAt: number
-  /** Calls under way. */
+  /** The number of calls under way. */
   open: number
-  /** In a row. */
+  /** The number of failures in a row. `refusals` also counts only those in a row. */
   failures: number
   refusals: number
 }
 
 /**
- * Chooses among the hosts of a stage the one that is expected to finish first, by how long its calls took, and leaves out those that fail.
- * A host that was not called for long gets one call: links change.
+ * Chooses among the hosts of a stage or slice the one that is expected to finish first, by how long its calls took, and
+ * leaves out those that fail. A host that was not called for long gets one trial call, since links change. Follow each
+ * `begin` with one of `succeed`, `fail`, `refuse` and `cancel`.
  */
 export class HostChoice {
   readonly #clock: Pick<Clock, 'now'>
@@ -45,8 +49,9 @@ export class HostChoice {
   }
 
   /**
-   * @param peers live hosts of the stage; the others are forgotten
-   * @param last those that come after all others. @default none
+   * Returns the host to call next, or undefined if there is none.
+   * @param peers the live hosts; all others are forgotten
+   * @param last the hosts to choose only if there is no other. @default none
    */
   choose(peers: readonly PeerId[], last: ReadonlySet<PeerId> = new Set()): PeerId | undefined {
     for (const peer of this.#hosts.keys()) if (!peers.includes(peer)) this.#hosts.delete(peer)
@@ -61,14 +66,14 @@ export class HostChoice {
     return best?.peer
   }
 
-  /** Milliseconds after which a call has failed. */
+  /** The milliseconds after which a call counts as failed. */
   get deadline(): number {
     if (this.#durations.length < REMEMBERED / 8) return DEADLINE.first
     const slow = this.#durations.toSorted((a, b) => a - b)[Math.floor(0.95 * this.#durations.length)]!
     return Math.max(DEADLINE.least, DEADLINE.factor * slow)
   }
 
-  /** @returns when it begins */
+  /** Records that a call to a peer begins, and returns the time, which the other methods take as `since`. */
   begin(peer: PeerId): number {
     this.#of(peer).open++
     return this.#clock.now()
@@ -87,28 +92,28 @@ export class HostChoice {
     if (this.#durations.length > REMEMBERED) this.#durations.shift()
   }
 
-  /** @returns failures of this peer in a row */
+  /** Records a failed call, and returns the number of this peer's failures in a row. */
   fail(peer: PeerId, since: number): number {
     this.#endInVain(peer, since)
     this.#reputation.failed(peer, this.#clock.now() - since)
     return ++this.#of(peer).failures
   }
 
-  /** The peer said that it cannot take the call: others come first for a while, but it is not at fault. */
+  /** Records that the peer could not take a call. Others come first for a while, but the peer is not at fault. */
   refuse(peer: PeerId, since: number): void {
     this.#endInVain(peer, since)
     const ms = REST.first * 2 ** this.#of(peer).refusals++
     this.#reputation.rest(peer, Math.min(REST.longest, ms))
   }
 
-  /** The caller no longer needs the result: no fault of the peer. */
+  /** Ends a call without judging the peer, as when the caller does not need the result any more. */
   cancel(peer: PeerId): void {
     const host = this.#of(peer)
     host.open = Math.max(0, host.open - 1)
     host.endedAt = this.#clock.now()
   }
 
-  /** A trial that brought no result puts the next one off by as much as one that did. */
+  /** Ends a call that brought no result. A failed trial puts the next one off by as much as a successful one. */
   #endInVain(peer: PeerId, since: number): void {
     const host = this.#of(peer)
     if (host.ms !== undefined && this.#isStale(host.ms, since - host.endedAt)) {

@@ -18,22 +18,22 @@ export interface CallServerComponents extends CallTallyComponents {
 
 interface CallServerInit {
   protocol: string
-  /** What this peer hosts. */
+  /** The name of the stage or slice that this peer hosts. */
   shard: string
-  /** Number of parts of the model. */
+  /** The number of stages or slices of the model. */
   parts: number
-  /** Values of a micro-batch. */
+  /** The most activations of a micro-batch, which is the length of each buffer. */
   activations: number
-  /** @returns false if it refused the call */
+  /** Serves one call. Returns false if it refused the call. */
   answer(channel: Channel, buffers: CallBuffers, signal: AbortSignal): Promise<boolean>
 }
 
-/** Answers the calls of peers that have other parts of the model: a limited number at once, each within a deadline. */
+/** Answers the calls of peers that host other stages or slices: a limited number at once, each within a deadline. */
 export class CallServer {
   readonly #c: CallServerComponents
   readonly #init: CallServerInit
   readonly #buffers: BufferPool
-  /** Calls under way, by caller. */
+  /** The number of calls under way, by caller. */
   readonly #callers = new Map<PeerId, number>()
   readonly #tally: CallTally
 
@@ -73,7 +73,10 @@ export class CallServer {
     }
   }
 
-  /** New identities are free: they leave room for callers that have finished a call, and one that lets calls run out has one at a time. */
+  /**
+   * Whether another call of this peer may begin. Identities are free, so half of the room is reserved for callers that
+   * have finished a call before. A caller that lets calls time out gets one at a time.
+   */
   #hasRoomFor(peer: PeerId): boolean {
     const { reputation } = this.#c
     const { parts } = this.#init
@@ -84,6 +87,7 @@ export class CallServer {
   }
 }
 
+/** Tells a caller why its call is refused. Returns false, which is what `answer` returns for a refusal. */
 export async function refuse(channel: Channel, reason: Refusal, clock: Clock, signal: AbortSignal): Promise<false> {
   await withDeadline(clock, RECEIVING.ms, 'refusing a micro-batch', signal, inner =>
     sendMessage(channel, { type: 'refused', reason }, inner),

@@ -2,14 +2,14 @@ import type { Clock } from '../../core/clock.ts'
 import type { CallsEvent, Telemetry } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 
-/** Milliseconds that one event covers: there are too many calls for one each. */
+/** The milliseconds that one event covers. There are too many calls for an event each. */
 const PERIOD = 1000
 
-/** Calls in one event, at most. */
+/** The most successful calls in one event. */
 const MOST = 64
 
 export interface FinishedCall {
-  /** Undefined if it failed. */
+  /** The call's duration; undefined if it failed. */
   ms?: number
   bytesSent: number
   bytesReceived: number
@@ -27,7 +27,7 @@ interface OpenTally {
   event: CallsEvent
 }
 
-/** Records the calls that a peer makes, or answers, once a second for each other peer. */
+/** Logs the calls that a stage or slice makes, or answers, as one event a second for each other peer. */
 export class CallTally {
   readonly #c: CallTallyComponents
   readonly #calls: Pick<CallsEvent, 'role' | 'shard'>

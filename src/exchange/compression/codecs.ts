@@ -6,19 +6,19 @@ import { float32 } from './float32.ts'
 import { int4 } from './int4.ts'
 import { int8 } from './int8.ts'
 
-/** By their names on the wire and in run.yaml. */
+/** The built-in codecs, by their names on the wire and in run.yaml. */
 export const codecs = { int8, int4, float16, float32 } satisfies Record<string, Codec>
 
 export type CodecId = keyof typeof codecs
 
-/** A codec of a program's own. All peers of a run need the same one under the same name. */
+/** A codec that a program brings itself. All peers of a run need the same one under the same name. */
 export interface NamedCodec {
-  /** At most 32 characters. */
+  /** The codec's name, of at most 32 characters. */
   name: string
   encoding: Codec
 }
 
-/** The setting of an algorithm that sends values. */
+/** Returns the schema of an averaging algorithm's `codec` setting, with `standard` as its default. */
 export const codec = (standard: CodecId) =>
   z
     .enum(Object.keys(codecs) as CodecId[])

@@ -7,7 +7,7 @@ import { type WireFormat, wireFormat } from './wire-format.ts'
 
 export const TOP_K = 'Stich et al. 2018, arXiv:1809.07599'
 
-/** The setting of an algorithm that sends deltas: what is left out of one goes with later ones. */
+/** Returns the schema of the `compressor` setting, for algorithms that send deltas. What is left out is sent later. */
 export const compressor = () =>
   z.enum(['none', 'top-k', 'random-k']).default('none').register(keyDocumentation, {
     description: 'Sparsification of updates, with error feedback.',
@@ -21,7 +21,10 @@ export const fraction = () =>
 
 type Compressor = z.output<ReturnType<typeof compressor>>
 
-/** How a message travels whose name is its own, made of these parts: random places follow from it, on both sides. */
+/**
+ * Returns the wire format for one message. The arguments together must name the message uniquely: both sides derive the
+ * indices of `random-k` from them.
+ */
 export type FormatOfMessage = (...message: (string | number)[]) => WireFormat
 
 export function sparseFormat(
@@ -39,7 +42,7 @@ export function sparseFormat(
   })
 }
 
-/** Undefined where all values are sent. */
+/** Returns the sparse format that these settings ask for, or undefined if all values are sent. */
 export function deltaFormat({
   compressor,
   fraction,

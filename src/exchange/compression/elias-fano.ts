@@ -1,9 +1,10 @@
 import { MurmurError } from '../../core/errors.ts'
 
 /**
- * Ascending places below `n` in about 2 + log2(n/k) bits each, half a bit more than the least possible, and of a length
- * that follows from their number k and n alone (Elias 1974; Fano 1971). Each place is split: the lower floor(log2(n/k))
- * bits as they are, then, for the rest, a bit at upper + rank. Both parts begin at a byte, lowest bit first.
+ * Returns the bytes that the Elias-Fano code needs for `k` ascending indices (*places*) below `n` (Elias 1974; Fano
+ * 1971). It takes about 2 + log2(n/k) bits for each, half a bit more than the least possible. Each index is split. Its
+ * lower floor(log2(n/k)) bits are stored as they are. For its upper bits, the bit at upper + rank is set in a second
+ * section. Both sections begin at a byte, lowest bit first.
  */
 export function placesLength(k: number, n: number): number {
   if (k === 0) return 0
@@ -11,7 +12,7 @@ export function placesLength(k: number, n: number): number {
   return Math.ceil((k * lower) / 8) + Math.ceil(upperLength(k, n, lower) / 8)
 }
 
-/** @param places ascending, below `n` */
+/** Encodes indices, which must be ascending and below `n`. */
 export function encodePlaces(places: Uint32Array, n: number): Uint8Array {
   const k = places.length
   const length = placesLength(k, n)
@@ -29,7 +30,10 @@ export function encodePlaces(places: Uint32Array, n: number): Uint8Array {
   return new Uint8Array(words.buffer, 0, length)
 }
 
-/** @throws MurmurError `MESSAGE_INVALID` unless these are `k` ascending places below `n` */
+/**
+ * Decodes what `encodePlaces` wrote.
+ * @throws MurmurError `MESSAGE_INVALID` unless these are `k` ascending indices below `n`
+ */
 export function decodePlaces(bytes: Uint8Array, k: number, n: number): Uint32Array {
   const places = new Uint32Array(k)
   const words = wordsFor(bytes.length)
@@ -56,8 +60,8 @@ export function decodePlaces(bytes: Uint8Array, k: number, n: number): Uint32Arr
 }
 
 /**
- * Room for these bytes and a spare word, so that lower bits can always span two words, without a branch. Shifts count modulo 32:
- * one by 1 and then by `~first` is one by the bits that are left in the word.
+ * Allocates room for these bytes and a spare word, so that lower bits can always span two words, without a branch.
+ * Shifts count modulo 32: a shift by 1 and then by `~first` shifts by the bits that are left in the word.
  */
 const wordsFor = (bytes: number): Int32Array<ArrayBuffer> => new Int32Array(Math.ceil(bytes / 4) + 1)
 

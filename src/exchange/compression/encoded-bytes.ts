@@ -15,7 +15,7 @@ export function tooShort(received: number, expected: number): MurmurError {
   })
 }
 
-/** The wire is little-endian and so are the typed arrays that go onto it untouched. */
+/** Throws on a big-endian machine. The wire is little-endian, and typed arrays go onto it as they are. */
 export function requireLittleEndian(): void {
   if (new Uint8Array(new Uint16Array([1]).buffer)[0] === 1) return
   throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: 'Big-endian machines are not supported' })

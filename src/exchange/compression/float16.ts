@@ -1,23 +1,23 @@
 import { BOUND_BLOCK } from './codec.ts'
 import { scaledBlocks } from './scaled-blocks.ts'
 
-/** The block's largest magnitude in halves: the largest power of two they have, for the most room below. */
+/** The half to which a block's largest magnitude is scaled: the largest power of two, for the most room below. */
 const UNIT = 2 ** 15
-/** Half a unit in the last of the 11 bits, of the largest; and what single precision adds. */
+/** The largest error relative to that magnitude: half a unit in the last of 11 bits, plus what float32 adds. */
 const ROUNDING = 2 ** -12 + 2 ** -23
 
-/** One half and its bits. */
+/** One half precision number and a view of its bits, for conversions. */
 const half = new Float16Array(1)
 const bits = new Uint16Array(half.buffer)
 
 /**
- * Blocks of 256 values: the largest magnitude m as a little-endian float32, then one IEEE 754 half precision number h a
- * value, which means m h / 2^15. Plain halves would turn what exceeds 65504 into infinity, and deltas, which are often
- * below 6e-5, into subnormals of few bits; with a scale a block neither can happen: values down to m / 2^29 keep 11
- * bits. 4 bytes for 256 values cost 0.8%.
+ * The 16-bit codec. Each block of 256 values has its largest magnitude m as a little-endian float32, and then for each
+ * value an IEEE 754 half precision number h, which means m h / 2^15. Plain halves would turn what exceeds 65504 into
+ * infinity, and deltas, which are often below 6e-5, into subnormals of few bits. With a scale for each block neither
+ * can happen: values down to m / 2^29 retain 11 bits. The scales cost 0.8%.
  *
- * |error| <= 2^-11 |value|, and at most m / 4096: the one bound that is announced. Single precision throughout, like the loops in
- * assembly/loops.ts.
+ * The error is at most 2^-11 |value|, and at most m / 4096, which is the bound that the decoder reports. The arithmetic
+ * is float32 throughout, like that of the loops in assembly/loops.ts.
  */
 export const float16 = scaledBlocks({
   block: BOUND_BLOCK,

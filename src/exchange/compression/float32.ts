@@ -6,7 +6,7 @@ import { notFinite, requireLittleEndian, tooLong, tooShort } from './encoded-byt
 
 const CHUNK_VALUES = MAX_CHUNK_BYTES / 4
 
-/** IEEE 754 single precision, little-endian: the values' own bytes. Lossless. */
+/** The lossless codec, which sends the values' own bytes: IEEE 754 single precision, little-endian. */
 export const float32: Codec = {
   lossless: true,
   encodedLength: count => count * 4,

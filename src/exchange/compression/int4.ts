@@ -1,20 +1,21 @@
 import { scaledBlocks } from './scaled-blocks.ts'
 
 /**
- * Values that share a scale: as in QLoRA (Dettmers et al. 2023, arXiv:2305.14314). With so few levels a small block pays:
- * 4 bytes of scale cost 12%, and the largest of 64 normal values is a fifth smaller than that of 256.
+ * The number of values that share a scale, as in QLoRA (Dettmers et al. 2023, arXiv:2305.14314). With so few levels a
+ * small block pays: 4 bytes of scale cost 12%, and the largest of 64 normal values is a fifth smaller than that of 256.
  */
 const BLOCK = 64
 const LEVELS = 7
 /** What single precision may add to the error, relative to the largest value. */
 const ROUNDING = 2 ** -23
-/** Adding it to a small number rounds that to the nearest integer, ties to even. */
+/** Adding this constant to a small number rounds that number to the nearest integer, ties to even. */
 const ROUNDER = 1.5 * 2 ** 52
 
 /**
- * Blocks of 64 values: the largest magnitude m as a little-endian float32, then four bits q a value, -7 to 7, which
- * mean q m / 7; the first of two in the lower half of a byte. Rounds to nearest: |error| <= m / 14. Zeros and the
- * block's largest value survive exactly, so coding is idempotent.
+ * The 4-bit codec. Each block of 64 values has its largest magnitude m as a little-endian float32, and then for each
+ * value four bits q, from -7 to 7, which mean q m / 7. The first of two values is in the lower half of a byte. It
+ * rounds to nearest, so |error| <= m / 14. Zeros and the block's largest value survive exactly, so coding is
+ * idempotent.
  */
 export const int4 = scaledBlocks({
   block: BLOCK,

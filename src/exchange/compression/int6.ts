@@ -10,9 +10,9 @@ const LEVELS = 31
 const CHUNK_BLOCKS = Math.floor(MAX_CHUNK_BYTES / BLOCK_BYTES)
 /** The upper 16 bits of 2^-100, below which a block counts as zeros, and of 2^120, above which decoding could overflow. */
 const SCALES = { least: 0x0d80, most: 0x7b80 }
-/** The SIMD loops keep the signs and one block at the start of their scratch memory. */
+/** The bytes at the start of the scratch memory, where the SIMD loops hold the signs and one block. */
 const WORK_BYTES = 2 * 4 * BLOCK
-/** Adding it to a small number rounds that to the nearest integer, ties to even. */
+/** Adding this constant to a small number rounds that number to the nearest integer, ties to even. */
 const ROUNDER = 1.5 * 2 ** 23
 
 const work = new Float32Array(BLOCK)
@@ -45,7 +45,7 @@ export const int6: Encoding = {
   decoder: into => new Int6Decoder(into),
 }
 
-/** Messages get different signs, so that a recurring token does not get the same error every time. */
+/** Derives the seed of the signs from the values, so that a recurring token does not get the same error every time. */
 function seedOf(values: Float32Array): number {
   let seed = values.length
   for (let i = 0; i < values.length; i += Math.ceil(values.length / BLOCK)) {
@@ -68,7 +68,7 @@ function scaleOf(upperBits: number): number {
   return single[0]!
 }
 
-/** The Hadamard transform of `work`, in place. Applied twice, it multiplies by 64. */
+/** Applies the Hadamard transform to `work`, in place. Applied twice, it multiplies by 64. */
 function transform(): void {
   for (let apart = 1; apart < BLOCK; apart *= 2) {
     for (let i = 0; i < BLOCK; i++) {
@@ -80,7 +80,7 @@ function transform(): void {
   }
 }
 
-/** Zeros complete the last block. @param first the place of the values in their message */
+/** Encodes values, and pads the last block with zeros. `first` is their index in the message, for errors. */
 function encodeBlocks(values: Float32Array, signs: Float32Array, first: number): Uint8Array<ArrayBuffer> {
   const blocks = Math.ceil(values.length / BLOCK)
   const simd = values.length % BLOCK === 0 ? simdFor(0, values) : undefined
@@ -154,7 +154,7 @@ class Int6Decoder implements Decoder {
     for (let rest = chunk; rest.length > 0; ) rest = rest.subarray(this.#take(rest))
   }
 
-  /** @returns how many of the bytes it has used */
+  /** Decodes or buffers the first of these bytes, and returns how many it has used. */
   #take(bytes: Uint8Array): number {
     if (this.#signs && this.#partLength === 0 && bytes.length >= BLOCK_BYTES) {
       const length = BLOCK_BYTES * Math.min(CHUNK_BLOCKS, Math.floor(bytes.length / BLOCK_BYTES))

@@ -2,32 +2,32 @@ import { BOUND_BLOCK } from './codec.ts'
 import { scaledBlocks } from './scaled-blocks.ts'
 
 /**
- * Values that share a scale. 4096, the block of 8-bit optimizers (Dettmers et al. 2022, arXiv:2110.02861), saves 1.5%
- * of the bytes; but the error is proportional to the block's largest value, and neighbouring parameters of a
- * transformer differ by orders of magnitude between rows (embeddings, biases, layer-norm gains), so a small block is
- * what keeps one outlier from erasing its neighbours. 4 bytes of scale for 256 values cost 1.6%.
+ * The number of values that share a scale, whose 4 bytes cost 1.6%. The block of 8-bit optimizers, 4096 (Dettmers et
+ * al. 2022, arXiv:2110.02861), would save 1.5% of the bytes. But the error is proportional to the block's largest
+ * value, and a transformer's parameters differ by orders of magnitude between rows (embeddings, biases, layer-norm
+ * gains). A small block prevents one outlier from erasing its neighbours.
  */
 const BLOCK = BOUND_BLOCK
 const LEVELS = 127
 /** What single precision may add to the error, relative to the largest value: 1.5 x 2^-23 by three roundings. */
 const ROUNDING = 2 ** -22
-/** The inverse of what is smaller might be infinite: such blocks are lifted first. */
+/** A block whose largest magnitude is below this is multiplied by `LIFT` first, or its inverse might be infinite. */
 const TINY = 2 ** -60
 const LIFT = 2 ** 64
-/** No encoder writes -128, which among larger values may stand for infinity. */
+/** The scale above which decoded values are checked: the byte -128, which no encoder writes, could overflow there. */
 const SAFE = 2 ** 127
-/** Adding it to a number of magnitude below 2^22 rounds that to the nearest integer, ties to even. */
+/** Adding this constant to a number of magnitude below 2^22 rounds it to the nearest integer, ties to even. */
 const ROUNDER = 1.5 * 2 ** 23
 /** Splits a double into its first 16 bits and the rest (Dekker 1971). */
 const SPLITTER = 2 ** 37 + 1
 
 /**
- * Blocks of 256 values: the largest magnitude m as a little-endian float32, then one signed byte q a value, which
- * means q m / 127. Rounds to nearest: |error| <= m / 254. The block's largest value survives exactly, so coding is
- * idempotent; zeros survive exactly too.
+ * The 8-bit codec. Each block of 256 values has its largest magnitude m as a little-endian float32, and then for each
+ * value a signed byte q, which means q m / 127. It rounds to nearest, so |error| <= m / 254. Zeros and the block's
+ * largest value survive exactly, so coding is idempotent.
  *
- * Both peers must decode to the same bit, so the arithmetic is fixed: float32 throughout, and the same here as in
- * assembly/loops.ts, which serves the vectors of an arena.
+ * Both peers must decode to the same bits, so the arithmetic is fixed: float32 throughout, and the same here as in
+ * assembly/loops.ts, which serves the vectors in WebAssembly memory.
  */
 export const int8 = scaledBlocks({
   block: BLOCK,
@@ -53,8 +53,9 @@ export const int8 = scaledBlocks({
 })
 
 /**
- * A level, m / 127, in two parts whose products with a byte lose nothing that counts: the first has 16 bits, so that is
- * exact, and 127 times their sum is m again. Among the tiniest numbers, where parts would vanish, one of double precision.
+ * Splits the step between two levels, m / 127, into two terms that a byte multiplies without a loss that counts. The
+ * first has 16 bits, so its product is exact, and 127 times their sum is m again. For the tiniest numbers, whose terms
+ * would vanish, it returns the step in double precision.
  */
 function partsOf(largest: number): readonly [high: number, low: number] {
   const step = largest / LEVELS

@@ -2,8 +2,9 @@ import { simdFor } from '../../core/arena.ts'
 import type { Moments, ParameterHost } from '../../core/parameters.ts'
 import { blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
 
-// Moments take a byte each: the logarithm of the second, then the first as a multiple of the second's root. So whatever bytes arrive,
-// the second moment is positive and finite, and Adam's step is bounded.
+// Codes Adam's moments, which sites share, in a byte each: the logarithm of the second moment, then the first as a
+// multiple of the second's root. So whatever bytes arrive, the second moment is positive and finite, and Adam's step is
+// bounded.
 
 /** The top 10 bits of a float32 count half octaves. Code 0 stands for 2^-96 and code 255 for 1.5 * 2^31. */
 const SHIFT = 22
@@ -11,24 +12,24 @@ const LOWEST = 2 * (127 - 96)
 const SQUARES = new Float32Array(Uint32Array.from({ length: 256 }, (_, code) => (code + LOWEST) << SHIFT).buffer)
 const ROOTS = SQUARES.map(Math.sqrt)
 
-/** Codes for a ratio of one; the largest ratio is about four. */
+/** The number of codes for each unit of the first moment over the second's root. The largest ratio is about four. */
 const PER_RATIO = 32
 const ZERO_RATIO = 128
 
-/** Values that are decoded at a time. They stay in the processor's cache, and their squared codes fit 32 bits. */
+/** The number of values decoded at a time. They stay in the processor's cache, and their squared codes fit 32 bits. */
 const BLOCK = 4096
 
 /** How large moments are, for comparing one site's with another's. */
 export interface MomentSize {
-  /** Mean of the second moment. */
+  /** The mean of the second moment. */
   second: number
-  /** Root mean square of the first moment. */
+  /** The root mean square of the first moment. */
   first: number
-  /** Root mean square of the first moment over the second's root: Adam's step, in learning rates. */
+  /** The root mean square of the first moment over the second's root, which is Adam's step in learning rates. */
   step: number
 }
 
-/** @param codes twice as long as a moment */
+/** Encodes both moments into `codes`, which is twice as long as one: the second moment, and then the first. */
 export function encodeMoments({ first, second }: Moments, codes: Uint8Array): void {
   const { length } = second
   const simd = simdFor(0, first, second, codes)
@@ -70,7 +71,7 @@ export class MomentDecoder {
     return { second: second / length, first: Math.sqrt(first / length), step: Math.sqrt(step / length) / PER_RATIO }
   }
 
-  /** into += factors * the decoded moments */
+  /** Adds the decoded moments to `into`, each times its factor. */
   add(codes: Uint8Array, factors: Record<keyof Moments, number>, into: Moments): void {
     for (let at = 0; at < codes.length / 2; at += BLOCK) {
       const block = this.#decode(codes, at)

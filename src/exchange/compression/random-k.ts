@@ -3,13 +3,14 @@ import { randomPlaces } from './random-places.ts'
 import { type SparseInit, sparse } from './sparse.ts'
 
 export interface RandomKInit extends SparseInit {
-  /** Names the places: both sides must know it, and it must change from message to message. */
+  /** The seed of the indices. Both sides must know it, and it must change from message to message. */
   seed: string | number
 }
 
 /**
- * A random share whose places follow from the seed, so that values alone travel. Not scaled up by 1 / fraction, hence
- * biased: it needs error feedback, and contracts by 1 - fraction in expectation (Stich et al. 2018, arXiv:1809.07599).
+ * Returns a codec that sends a random share of a delta. The indices follow from the seed, so only values travel. They
+ * are not scaled up by 1 / fraction, so the codec is biased and needs error feedback. It contracts by 1 - fraction in
+ * expectation (Stich et al. 2018, arXiv:1809.07599).
  */
 export function randomK({ seed, ...init }: RandomKInit): DeltaCodec {
   return sparse(init, {

@@ -1,8 +1,8 @@
 import { random } from '../../core/random.ts'
 
 /**
- * `k` different places below `n`, uniformly random, ascending: the same for all who know the seed (Bentley and Floyd
- * 1987, O(k) draws).
+ * Returns `k` different indices below `n`, uniformly random and ascending, which are the same for all who know the seed
+ * (Bentley and Floyd 1987, O(k) draws).
  */
 export function randomPlaces(k: number, n: number, seed: string | number): Uint32Array {
   const stream = random(seed)

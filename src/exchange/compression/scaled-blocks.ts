@@ -8,19 +8,19 @@ const SCALE_BYTES = 4
 
 /** How the values of one block are written, given the block's largest magnitude. */
 export interface BlockFormat {
-  /** Values that share a scale. `BOUND_BLOCK` must be a multiple of it. */
+  /** The number of values that share a scale. `BOUND_BLOCK` must be a multiple of it. */
   block: number
-  /** Bytes of `count` values, `count` <= `block`, without the scale. */
+  /** Returns the bytes that `count` values of one block take, without the scale. */
   bytesOf(count: number): number
   /** Writes `values[start..end)` from `bytes[at]` on. All are finite; `largest` is their largest magnitude. */
   encode(values: Float32Array, start: number, end: number, largest: number, bytes: Uint8Array, at: number): void
-  /** Reads them. Returns the place of the first that no encoder writes, or -1. */
+  /** Reads what `encode` wrote. Returns the index of the first value whose code no encoder writes, or -1. */
   decode(bytes: Uint8Array, at: number, largest: number, into: Float32Array, start: number, end: number): number
-  /** Largest possible |decoded - original|. */
+  /** Returns the largest possible |decoded - original| in a block with this largest magnitude. */
   boundOf(largest: number): number
   /**
-   * The loops that do the same for vectors of an arena, scales included. They stop at a block with values that are not finite, or that
-   * `decode` has to look at, and return the place of its first value; else -1.
+   * The SIMD loops that do the same for vectors in WebAssembly memory, scales included. They stop at a block with
+   * values that are not finite, or that `decode` has to look at, and return the index of its first value; otherwise -1.
    */
   loops?: { encode: LoopName<'encode'>; decode: LoopName<'decode'> }
 }
@@ -28,8 +28,9 @@ export interface BlockFormat {
 type LoopName<Kind extends string> = Extract<keyof Loops, `${Kind}${'Int8' | 'Float16'}`>
 
 /**
- * A codec of blocks: the largest magnitude as a little-endian float32, then the values in units of it. A format must
- * let that one survive exactly, and encode decoded values to the same bytes again: members of a group would else end with different means.
+ * Builds a codec that quantizes block by block. Each block has its largest magnitude as a little-endian float32, and
+ * then the values in units of it. A format must let that magnitude survive exactly, and encode decoded values to the
+ * same bytes again. Otherwise the members of a group would end with different means.
  */
 export function scaledBlocks(format: BlockFormat): Codec {
   const { block } = format
@@ -88,7 +89,7 @@ function encodeBlocks(
   return bytes
 }
 
-/** @throws MurmurError `VALUES_INVALID` */
+/** Returns the largest magnitude in a range. @throws MurmurError `VALUES_INVALID` if a value is not finite */
 function largestMagnitude(values: Float32Array, start: number, end: number): number {
   let largest = 0
   let probe = 0
@@ -108,7 +109,7 @@ class ScaledBlocksDecoder implements Decoder {
   readonly #into: Float32Array
   readonly #bounds: Float32Array | undefined
   readonly #simd: Simd | undefined
-  /** Of a block that is cut by the end of a chunk. */
+  /** Collects the bytes of a block that the end of a chunk has cut. */
   readonly #part: Uint8Array
   #partLength = 0
   #received = 0
@@ -140,12 +141,12 @@ class ScaledBlocksDecoder implements Decoder {
     this.#partLength = chunk.length - next
   }
 
-  /** Values of the next block. */
+  /** Returns the number of values in the next block. */
   #blockCount(): number {
     return Math.min(this.#format.block, this.#into.length - this.#at)
   }
 
-  /** Bytes of the next block. */
+  /** Returns the number of bytes of the next block. */
   #blockLength(): number {
     return SCALE_BYTES + this.#format.bytesOf(this.#blockCount())
   }

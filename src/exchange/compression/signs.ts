@@ -1,17 +1,18 @@
 import type { Decoder, Encoding } from './codec.ts'
 import { notFinite, tooLong, tooShort } from './encoded-bytes.ts'
 
-/** Values that share a magnitude, which adds an eighth of a bit to each. */
+/** The number of values that share a magnitude, which adds an eighth of a bit to each. */
 const BLOCK = 256
 const MAGNITUDE_BYTES = 4
-/** Values of a chunk: 36 KiB. */
+/** The number of values in a chunk, which take 36 KiB. */
 const CHUNK_VALUES = 1024 * BLOCK
 
 const encodedLength = (count: number): number => MAGNITUDE_BYTES * Math.ceil(count / BLOCK) + Math.ceil(count / 8)
 
 /**
- * Blocks of 256 values: their mean magnitude as a little-endian float32, then a bit for each value, lowest first, which is set if it is
- * negative (Karimireddy et al. 2019, arXiv:1901.09847). Of normal values this keeps 64% of the sum of squares.
+ * The 1-bit encoding. Each block of 256 values has their mean magnitude as a little-endian float32, and then a bit for
+ * each value, lowest first, which is set if it is negative (Karimireddy et al. 2019, arXiv:1901.09847). For normally
+ * distributed values it preserves 64% of the sum of squares.
  */
 export const signs: Encoding = {
   encodedLength,
@@ -32,7 +33,7 @@ export const signs: Encoding = {
   decoder: into => new SignsDecoder(into),
 }
 
-/** Returns the mean magnitude. */
+/** Sets the bit of each negative value, and returns the block's mean magnitude. */
 function writeSigns(block: Float32Array, bits: Uint8Array): number {
   let sum = 0
   for (let i = 0; i < block.length; i++) {

@@ -3,26 +3,29 @@ import { BOUND_BLOCK, boundsLength, type Codec, type Decoder, type DeltaCodec, M
 import { notFinite, tooLong, tooShort } from './encoded-bytes.ts'
 
 export interface SparseInit {
-  /** Share of the values that is sent, rounded up to whole ones. Must be in (0, 1]. */
+  /** The share of the values that is sent, rounded up to whole values. It must be in (0, 1]. */
   fraction: number
-  /** How those travel. */
+  /** The codec for the values that are sent. */
   values: Codec
 }
 
-/** Which values are sent, and how their places travel. */
+/** Chooses which values are sent, and codes their indices (*places*). */
 export interface Places {
-  /** Bytes of the places of k among n values. */
+  /** Returns the bytes that the indices of k among n values take. */
   encodedLength(k: number, n: number): number
-  /** Ascending. */
+  /** Returns the indices of the k values to send, in ascending order. */
   choose(values: Float32Array, k: number): Uint32Array
   encode(places: Uint32Array, n: number): Uint8Array
   /** @throws MurmurError `MESSAGE_INVALID` */
   decode(bytes: Uint8Array, k: number, n: number): Uint32Array
-  /** Largest possible magnitude of a value that was not sent, given that of the smallest that was. */
+  /** Returns the largest possible magnitude of a value that was not sent, given that of the smallest that was. */
   unsent(smallest: number): number
 }
 
-/** The chosen values, encoded as a vector of their own, and then their places. Whatever is not sent comes out as 0. */
+/**
+ * Builds a codec that sends only some values of a delta: the chosen values, encoded as a vector of their own, and then
+ * their indices. Whatever is not sent comes out as 0.
+ */
 export function sparse({ fraction, values: codec }: SparseInit, places: Places): DeltaCodec {
   const countOf = (n: number) => Math.ceil(fraction * n)
   const encodedLength = (n: number) => codec.encodedLength(countOf(n)) + places.encodedLength(countOf(n), n)

@@ -4,7 +4,7 @@ import { freeBytes } from '../../core/free-bytes.ts'
 import { type Channel, receiveChunks } from '../../network/transport.ts'
 import type { Encoding } from './codec.ts'
 
-/** Bytes between two turns of the event loop: about a millisecond of coding. */
+/** The bytes sent between two turns of the event loop, which is about a millisecond of coding. */
 const BYTES_PER_TURN = 256 * 1024
 
 type BulkSender = Pick<Channel, 'sendBulk' | 'copiesChunks'>
@@ -21,8 +21,9 @@ export async function sendValues(
 }
 
 /**
- * Lets the event loop turn now and then, so that coding a large vector never stalls the network. Makes no chunk once the signal has fired:
- * the buffers may belong to the next exchange by then. Frees the chunks that the channel has copied: see `freeBytes`.
+ * Sends chunks, and lets the event loop turn now and then, so that coding a large vector never stalls the network. It
+ * makes no chunk once the signal has fired, since the buffers may belong to the next exchange by then. It frees the
+ * chunks that the channel has copied: see `freeBytes`.
  */
 export async function sendChunks(
   channel: BulkSender,
@@ -47,8 +48,8 @@ export async function sendChunks(
 }
 
 /**
- * Receives encoded values into `into`, which holds anything when it fails. Bad values do not end the stream early: the
- * rest is read and dropped, so that the sender receives the reason of the refusal.
+ * Receives encoded values into `into`, whose content is undefined after a failure. Bad values do not end the stream
+ * early: the rest is read and dropped, so that the sender receives the reason for the refusal.
  * @throws MurmurError `VALUES_INVALID`
  */
 export async function receiveValues(

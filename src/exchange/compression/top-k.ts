@@ -4,9 +4,10 @@ import { decodePlaces, encodePlaces, placesLength } from './elias-fano.ts'
 import { type SparseInit, sparse } from './sparse.ts'
 
 /**
- * The share of largest magnitude, and their places (Strom 2015; Aji and Heafield 2017, arXiv:1704.05021). Biased, so it
- * wants error feedback; contracts by 1 - fraction or better (Stich et al. 2018, arXiv:1809.07599). With int8 values 1%
- * of a vector takes 2.1 bytes a value that is sent, 0.5% of float32's bytes.
+ * Returns a codec that sends a delta's values of largest magnitude, and their indices (Strom 2015; Aji and Heafield
+ * 2017, arXiv:1704.05021). It is biased, so it needs error feedback, and contracts by 1 - fraction or better (Stich et
+ * al. 2018, arXiv:1809.07599). Sending 1% of a vector in int8 takes 2.1 bytes for each value sent, or 0.5% of float32's
+ * bytes.
  */
 export function topK(init: SparseInit): DeltaCodec {
   return sparse(init, {

@@ -4,7 +4,7 @@ import { type CodecId, codecs, type NamedCodec } from './codecs.ts'
 
 /** An encoding and the name by which two peers know that they mean the same one, its settings included. */
 export interface WireFormat {
-  /** At most 64 characters. */
+  /** The format's name, of at most 64 characters. */
   readonly name: string
   readonly encoding: Encoding
 }
@@ -24,8 +24,8 @@ export function decodeAsReceived({ encoding }: WireFormat, values: Float32Array,
 }
 
 /**
- * Encodes now what is sent to several: the format that comes back hands out copies of these bytes, whatever it is given, and `into`,
- * which may be `values`, becomes what its receivers decode.
+ * Encodes values once, for several receivers. `into`, which may be `values`, becomes what they will decode.
+ * @returns a format that hands out copies of these bytes, whatever values it is given
  * @throws MurmurError `VALUES_INVALID`
  */
 export function encodeOnce({ name, encoding }: WireFormat, values: Float32Array, into: Float32Array): WireFormat {

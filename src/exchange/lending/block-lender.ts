@@ -26,11 +26,11 @@ export interface LendingOffer {
   /** The first of the lent blocks, counted from 0. */
   first: number
   count: number
-  /** Values of a hidden state. */
+  /** The number of values in a token's hidden state. */
   width: number
-  /** Sequences for whose keys and values there is memory, of all borrowers together. */
+  /** The number of sequences that the KV cache holds, for all borrowers together. */
   sequences: number
-  /** Longest sequence, in tokens. */
+  /** The length of the longest sequence, in tokens. */
   context: number
 }
 
@@ -42,20 +42,20 @@ export interface BlockLenderComponents {
   onChange?(change: { peer: PeerId; sequences: number; borrows: boolean }): void
 }
 
-/** What one borrower has. */
+/** One borrower's share of the KV cache. */
 interface Loan {
-  /** The first of its places. */
+  /** The index of the borrower's first sequence in the cache. */
   place: number
-  /** Tokens of each sequence whose keys and values it has written: it must not read what others left behind. */
+  /** For each sequence, the tokens that this borrower has cached. It must not read what others left behind. */
   known: number[]
 }
 
-/** Computes blocks of a model for peers that lack the memory for them. */
+/** Computes some transformer blocks during inference, for peers (*borrowers*) that lack the memory for them. */
 export class BlockLender {
   readonly #c: BlockLenderComponents
   readonly #offer: LendingOffer
   readonly #places: SequencePlaces
-  /** By borrower. One that comes again has lost its stream. */
+  /** The open loans, by borrower. A borrower that asks again has lost its stream, so its earlier loan is ended. */
   readonly #loans = new Map<PeerId, { stop(): void; ended: Promise<void> }>()
 
   constructor(components: BlockLenderComponents, offer: LendingOffer) {
@@ -100,7 +100,7 @@ export class BlockLender {
     await loan?.ended
   }
 
-  /** Until the borrower leaves, breaks a rule or is silent for too long. */
+  /** Computes a borrower's steps until it leaves, breaks a rule or is silent for too long. */
   async #serve(channel: Channel, loan: Loan, signal: AbortSignal): Promise<void> {
     for (;;) {
       const step = await this.#nextStep(channel, signal)
@@ -122,7 +122,7 @@ export class BlockLender {
     try {
       return await this.#within(IDLE_MS, signal, inner => lendingMessages.receive(channel, ['step'], inner))
     } catch (error) {
-      if (isErrorCode(error, 'CHANNEL_BROKEN')) return undefined // it has left
+      if (isErrorCode(error, 'CHANNEL_BROKEN')) return undefined // the borrower has left
       throw error
     }
   }

@@ -16,7 +16,7 @@ export interface Lender {
 
 export interface BorrowedBlocksComponents {
   clock: Clock
-  /** In the order in which they are asked. */
+  /** The peers that may lend, in the order in which they are asked. */
   lenders: readonly Lender[]
   /** Called with the first loan, and with each that replaces it. */
   onLoan?(loan: Loan): void
@@ -29,11 +29,12 @@ export interface BorrowedBlocksInit extends LoanInit {
   takesLessContext?: boolean
 }
 
-/** Milliseconds to reach a lender. */
+/** The milliseconds allowed for reaching a lender. */
 const DIALLING_MS = 10_000
 
 /**
- * Blocks of a model that another peer computes. If it fails, the next one gets all that it got, and goes on: a sequence does not notice.
+ * Transformer blocks that another peer, the *lender*, computes for this one during inference. If the lender fails, the
+ * next one is sent the same hidden states to rebuild the KV cache, and generation goes on.
  */
 export class BorrowedBlocks implements LentBlocks {
   readonly range: BlockRange
@@ -44,7 +45,7 @@ export class BorrowedBlocks implements LentBlocks {
   readonly #sent: SentStates
   readonly #closed = new AbortController()
   #loan: Loan | undefined
-  /** Index of the lender of this loan, or of the one that is asked next. */
+  /** The index of the current lender, or of the one that is asked next. */
   #next: number
 
   private constructor(components: BorrowedBlocksComponents, init: LoanInit, { loan, lender }: FoundLoan) {
@@ -57,7 +58,10 @@ export class BorrowedBlocks implements LentBlocks {
     this.#next = lender
   }
 
-  /** Asks the lenders one after the other. @throws MurmurError see `Loan.open` */
+  /**
+   * Asks the lenders one after the other, and borrows from the first that agrees.
+   * @throws MurmurError see `Loan.open`
+   */
   static async open(
     components: BorrowedBlocksComponents,
     init: BorrowedBlocksInit,
@@ -67,7 +71,10 @@ export class BorrowedBlocks implements LentBlocks {
     return new BorrowedBlocks(components, init, await findLoan(components, asked, 0, signal))
   }
 
-  /** @throws MurmurError `VALUES_INVALID` if the states are not finite; `PEER_UNREACHABLE` if no lender is left */
+  /**
+   * Passes hidden states through the borrowed blocks.
+   * @throws MurmurError `VALUES_INVALID` if the states are not finite; `PEER_UNREACHABLE` if no lender is left
+   */
   async run(step: BlockStep): Promise<Float32Array> {
     if (!allFinite(step.states)) {
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'The model computed values that are not finite' })
@@ -100,7 +107,7 @@ export class BorrowedBlocks implements LentBlocks {
     return loan
   }
 
-  /** Sends again what another lender got of these sequences. */
+  /** Replays the earlier tokens of these sequences to a lender that has not cached them. */
   async #catchUp(loan: Loan, { first, lengths }: BlockStep, signal: AbortSignal): Promise<void> {
     for (const [i, length] of lengths.entries()) {
       const sequence = first + i
@@ -120,11 +127,11 @@ export class BorrowedBlocks implements LentBlocks {
 
 interface FoundLoan {
   loan: Loan
-  /** Its index. */
+  /** The lender's index in `lenders`. */
   lender: number
 }
 
-/** @param next index of the lender that is asked first */
+/** Asks each lender once, beginning at the index `next`, and returns the first loan of the right blocks. */
 async function findLoan(
   { clock, lenders, onLoan }: BorrowedBlocksComponents,
   { range, ...init }: BorrowedBlocksInit,

@@ -12,9 +12,9 @@ export interface LoanInit {
   /** The SHA-256 of the model's file, or the one that names a stage of a run. */
   model: string
   sequences: number
-  /** Longest sequence, in tokens. */
+  /** The length of the longest sequence, in tokens. */
   context: number
-  /** Values of a hidden state. */
+  /** The number of values in a token's hidden state. */
   width: number
 }
 
@@ -30,7 +30,7 @@ const REFUSALS: Record<Refusal, { code: ErrorCode; message: string }> = {
   step: { code: 'MESSAGE_INVALID', message: 'it did not expect these tokens' },
 }
 
-/** A stream to a peer that computes some blocks of a model for this one. */
+/** A stream to a peer, the *lender*, that computes some transformer blocks for this one during inference. */
 export class Loan {
   readonly peer: PeerId
   readonly blocks: BlockRange
@@ -38,7 +38,7 @@ export class Loan {
   readonly trained: string | undefined
   /** The longest sequence that the lender is known to take. */
   readonly context: number
-  /** Tokens of each sequence whose keys and values the lender has. */
+  /** For each sequence, the number of tokens in the lender's KV cache. */
   readonly known: number[]
   readonly #c: LoanComponents
   readonly #channel: Channel
@@ -60,7 +60,10 @@ export class Loan {
     this.#width = width
   }
 
-  /** @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH` if it lends nothing, `MODEL_MISMATCH`, `BUSY`, `USAGE` */
+  /**
+   * Asks a peer to lend its blocks.
+   * @throws MurmurError `PEER_UNREACHABLE`, `PROTOCOL_MISMATCH` if it lends nothing, `MODEL_MISMATCH`, `BUSY`, `USAGE`
+   */
   static async open(components: LoanComponents, peer: PeerId, init: LoanInit, signal: AbortSignal): Promise<Loan> {
     const { transport, clock } = components
     const { model, sequences, context } = init
@@ -79,7 +82,10 @@ export class Loan {
     })
   }
 
-  /** @throws MurmurError if the lender fails, or returns values that are not finite: the loan has ended then */
+  /**
+   * Sends the hidden states of new tokens, and returns what the lent blocks make of them.
+   * @throws MurmurError if the lender fails, or returns values that are not finite. That ends the loan.
+   */
   async run({ first, lengths, states }: BlockStep, signal: AbortSignal): Promise<Float32Array> {
     const channel = this.#channel
     const { clock } = this.#c

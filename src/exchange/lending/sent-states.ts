@@ -1,6 +1,9 @@
 import type { BlockStep } from '../../core/lent-blocks.ts'
 
-/** Keeps the hidden states that a lender got, so that another one can get them too. The memory grows with each sequence. */
+/**
+ * Stores the hidden states that were sent to a lender of blocks, so that they can be replayed to another if it fails.
+ * The memory grows with each sequence.
+ */
 export class SentStates {
   readonly #width: number
   readonly #sequences: Float32Array[] = []
@@ -17,7 +20,7 @@ export class SentStates {
     }
   }
 
-  /** The states of some tokens of a sequence. */
+  /** Returns the states of a sequence's tokens from `from` up to, but without, `to`. */
   of(sequence: number, from: number, to: number): Float32Array {
     return this.#room(sequence, to * this.#width).subarray(from * this.#width, to * this.#width)
   }

@@ -1,13 +1,12 @@
-/** Neighbouring places of a memory for sequences, which several borrowers share. */
+/** Allocates runs of consecutive sequences in a lender's KV cache, which several borrowers share. */
 export class SequencePlaces {
-  /** By place. */
   readonly #isTaken: boolean[]
 
   constructor(count: number) {
     this.#isTaken = Array<boolean>(count).fill(false)
   }
 
-  /** @returns the first of them; undefined if there are not as many side by side */
+  /** Reserves `count` consecutive places. Returns the first, or undefined if no such run is free. */
   take(count: number): number | undefined {
     const first = this.#isTaken.findIndex((_, i) => {
       const row = this.#isTaken.slice(i, i + count)

@@ -2,19 +2,22 @@ import type { Clock } from '../../core/clock.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 
-/** By the run's `staleness`. */
+/**
+ * The run's `staleness` setting. With 0 a step *flushes*: it waits until all its micro-batches are back. With 1 the
+ * next step begins meanwhile, so gradients are one step stale. `auto` chooses by the links.
+ */
 export type Staleness = 'auto' | 0 | 1
 
 /** The links' share of a pass's time from which steps become stale, and below which they flush again. */
 const LIMITING = { begins: 1 / 3, ends: 1 / 5 }
 
-/** Milliseconds from a stage to the next and back, below which a link is never the limit. A call on loopback takes a few. */
+/** The milliseconds from a stage to the next and back, below which a link is never the limit. Loopback takes a few. */
 const LEAST_LINK_MS = 20
 
-/** Steps of each measurement. The first one compiles graphs, and counts for nothing. */
+/** The number of steps that each measurement covers; the last repeats. The first compiles graphs, and is ignored. */
 const STEPS = [1, 1, 4, 16]
 
-/** Passes whose fastest transfer tells the links' rate. */
+/** The number of recent passes whose fastest transfer gives the links' rate. */
 const REMEMBERED = 16
 
 interface LinkWatchComponents {
@@ -23,19 +26,23 @@ interface LinkWatchComponents {
   stage: Pick<StageHost, 'count' | 'pace'>
 }
 
-/** A micro-batch of the first stage, from sending its activations until their gradient was back. */
+/** The timing of one micro-batch at the first stage, from sending its activations until their gradient was back. */
 export interface TimedPass {
   /** This pass's share of its step. */
   share: number
+  /** The number of activations that were sent. */
   values: number
-  /** Milliseconds on links, and within stages, computing or queued. */
+  /** The milliseconds spent on links. `busyMs` are those spent within stages, computing or queued. */
   linkMs: number
   busyMs: number
-  /** Milliseconds that opening its stream took, which is a round trip to the next stage. */
+  /** The milliseconds that opening the pass's stream took, which is a round trip to the next stage. */
   openMs: number
 }
 
-/** Sets the first stage's pace from what its passes measure: whether steps flush, and how much must be in flight. */
+/**
+ * Paces the first stage under pipeline parallelism, from the timings of its micro-batches. It decides whether steps
+ * flush or are one step stale, and how many activations must be in flight to fill the links.
+ */
 export class LinkWatch {
   readonly #c: LinkWatchComponents
   readonly #isAuto: boolean
@@ -54,8 +61,8 @@ export class LinkWatch {
   }
 
   /**
-   * Resolves when the pass before has had time to leave. Passes that leave together share every link and arrive together, so that all
-   * other links and stages idle meanwhile.
+   * Resolves when the previous pass has had time to leave. Passes that leave together share every link and arrive
+   * together, so that all other links and stages idle meanwhile.
    */
   async awaitDeparture(values: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
@@ -65,6 +72,7 @@ export class LinkWatch {
     if (ms >= 1) await clock.sleep(ms, signal)
   }
 
+  /** Records a finished pass, and updates the stage's pace whenever a measurement is complete. */
   add(pass: TimedPass): void {
     // Each call takes two round trips and two transfers.
     const transferMs = Math.max(0, pass.linkMs / this.#c.stage.count / 2 - pass.openMs)
@@ -89,7 +97,7 @@ export class LinkWatch {
         telemetry.record({ type: 'pipeline', staleness, linkShare, roundTripMs: Math.round(roundTripMs) })
       this.#staleness = staleness
     }
-    // Twice the product of rate and round trip, so that it grows for as long as it is what limits the rate.
+    // The window is twice the product of rate and round trip, so that it grows for as long as it limits the rate.
     stage.pace?.({ staleness: this.#staleness, inFlight: (2 * total('values') * roundTripMs) / ms })
   }
 }

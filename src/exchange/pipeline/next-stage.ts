@@ -27,38 +27,42 @@ export interface NextStageComponents extends CallTallyComponents, HostNaming {
   format?: ActivationFormat | undefined
   /** @default 1 */
   staleness?: Staleness | undefined
-  /** Live peers that host a stage and answer for it. */
+  /** Returns the live peers that host a stage and answer for it. */
   hosts(stage: number): readonly PeerId[]
 }
 
-/** Attempts to pass on the micro-batch of another peer, or one that is only measured. An owner that trains does not give up. */
+/**
+ * The most attempts to pass on another peer's micro-batch, or one that is only evaluated. The owner of a training
+ * micro-batch does not give up.
+ */
 const ATTEMPTS = 3
 
-/** Milliseconds for which such a peer is avoided. */
+/** The milliseconds for which a peer that returned an implausibly large gradient is avoided. */
 const SUSPECT_MS = 600_000
 
-/** Milliseconds after a failed attempt. */
+/** The milliseconds to wait after a failed attempt. */
 const PAUSE = 250
 
 /**
- * Hands micro-batches on to the peers with the next stage. If one of them dies, is late or refuses, another gets the same activations:
- * no stage before notices.
+ * Hands micro-batches on to the hosts of the next stage, under pipeline parallelism. If a host dies, is late or
+ * refuses, another gets the same activations, and no earlier stage notices. A micro-batch's *owner* is the first-stage
+ * peer whose text it is. The last stage calls the owner, which computes the loss.
  */
 export class NextStage implements StageLink {
   readonly #c: NextStageComponents
-  /** The name of the stage that it calls. */
+  /** The name of the stage that this peer calls. */
   readonly #next: string
   readonly #choice: HostChoice
   readonly #sizes = new UsualSize()
   readonly #tally: CallTally
   readonly #awaited: AwaitedHosts
-  /** This peer's own micro-batches that have not come back to its text yet. */
+  /** The ids of this peer's own micro-batches that the last stage has not brought back yet. */
   readonly #away = new Set<string>()
-  /** Only in the first stage. */
+  /** Paces the micro-batches. Only the first stage has one. */
   readonly #watch: LinkWatch | undefined
   /** Milliseconds that other peers' micro-batches spent on links after this stage, until their callers are answered. */
   readonly #linkMs = new Map<string, number>()
-  /** Of the micro-batches so far. A rare long one must not miss a deadline that short ones have set. */
+  /** The fewest and most values of a micro-batch so far. A rare long one must not miss a deadline set by short ones. */
   #lengths = { least: Infinity, most: 0 }
 
   constructor(components: NextStageComponents) {
@@ -111,19 +115,22 @@ export class NextStage implements StageLink {
     }
   }
 
-  /** The last stage has led one of this peer's own micro-batches back to its text. */
+  /** Records that the last stage has brought one of this peer's own micro-batches back. */
   returned(id: string): void {
     this.#away.delete(id)
   }
 
-  /** How long another peer's micro-batch has been on links after this stage. Must be called once it has passed, or failed. */
+  /**
+   * Returns and forgets the milliseconds that another peer's micro-batch spent on links after this stage. Call it once
+   * for each that has passed or failed.
+   */
   takeLinkMs(id: string): number {
     const ms = this.#linkMs.get(id) ?? 0
     this.#linkMs.delete(id)
     return ms
   }
 
-  /** Says once what is wrong with a peer, until it finishes a micro-batch again. */
+  /** Warns that a peer has failed. Callers do so once, until that peer finishes a micro-batch again. */
   #blame(peer: PeerId, { message }: Error): void {
     const { telemetry } = this.#c
     const text = `${peer} announces ${this.#next}, but did not finish a micro-batch: ${message}`
@@ -137,7 +144,7 @@ export class NextStage implements StageLink {
     reputation.rest(peer, SUSPECT_MS)
   }
 
-  /** After the last stage, the way leads back to the text. */
+  /** Chooses the peer to call: a host of the next stage or, after the last stage, the micro-batch's owner. */
   #choose({ owner }: { owner: PeerId }, doubting: ReadonlySet<PeerId>): PeerId | undefined {
     const { stage, hosts } = this.#c
     const next = (stage.index + 1) % stage.count
@@ -152,11 +159,12 @@ export class NextStage implements StageLink {
     return next < stage.count && hosts(next).some(peer => !doubting.has(peer))
   }
 
-  /** Resolves when all stages after the first have a host; says which one it waits for. */
+  /** Resolves when all stages after the first have a host, and tells the user which ones it waits for. */
   async awaitHosts(signal: AbortSignal): Promise<void> {
     await this.#awaited.complete(signal)
   }
 
+  /** Runs a call under a deadline, and records in `HostChoice` how it ended. */
   async #timed(
     peer: PeerId,
     isOwn: boolean,
@@ -167,7 +175,7 @@ export class NextStage implements StageLink {
     const host = { isThere: () => hosts((stage.index + 1) % stage.count).includes(peer) }
     const usual = this.#choice.deadline
     const stretched = Math.min(LONGEST_CALL, (usual * this.#lengths.most) / this.#lengths.least)
-    // Longer than for the calls that follow from this one, so that the peer before a silent one finds it out.
+    // The deadline exceeds those of the nested calls, so that the peer just before a silent one notices it first.
     const deadline = (stage.count - stage.index) * Math.max(usual, stretched)
     const since = this.#choice.begin(peer)
     try {
@@ -235,7 +243,10 @@ export class NextStage implements StageLink {
   }
 }
 
-/** The gradient of a hard example can be thousands of times that of an easy one, so only similar passes are compared. */
+/**
+ * Returns a key that groups passes of similar length and loss. The gradient of a hard example can be thousands of times
+ * that of an easy one, so only similar passes are compared.
+ */
 function kindOf({ length }: Float32Array, loss: number): string {
   return [length, Math.min(8, Math.max(2 ** -20, loss))].map(value => Math.floor(Math.log2(value))).join()
 }

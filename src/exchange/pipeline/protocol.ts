@@ -8,7 +8,7 @@ import { float32 } from '../compression/float32.ts'
 import { int6 } from '../compression/int6.ts'
 import { int8 } from '../compression/int8.ts'
 
-/** By the run's `activations`. */
+/** The codecs for activations and their gradients, by the run's `activations` setting. */
 export const STAGE_CODECS = {
   int6: { activations: int6, gradients: int6 },
   /** Against float32 this changes the loss by 1.5e-4 and the gradients by 0.6%, at 3 instead of 8 bytes a value. */
@@ -26,7 +26,7 @@ const row = z
   .min(0)
   .max(2 ** 24)
 
-/** See `PassPacking`. */
+/** How several examples are packed into one pass: see `PassPacking`. */
 const packing = z.strictObject({
   prefix: row,
   sizes: z.array(row.min(1)).min(1).max(MOST_SPANS),
@@ -39,20 +39,20 @@ const packing = z.strictObject({
 const pass = z.strictObject({
   type: z.literal('pass'),
   run: z.string().max(128),
-  /** Names the micro-batch at every attempt. */
+  /** The id of the micro-batch, which is the same at every attempt. */
   id: z.uuid(),
-  /** Whose text it is. */
+  /** The first-stage peer whose text the micro-batch is. */
   owner: peer,
-  /** The stage that is called; the number of stages for the end of the way. */
+  /** The index of the stage that is called. The last call, back to the owner, has the number of stages. */
   stage: z.int().min(1).max(1024),
   trains: z.boolean(),
-  /** Of a pass that has fewer than the most. */
+  /** The number of activations that follow. Absent if it is the most that the stage takes. */
   values: z.int().min(1).optional(),
   share: z.number().min(1e-9).max(1).optional(),
   packing: packing.optional(),
 })
 
-/** The gradient follows, if the call trains. */
+/** The answer to `pass`. The gradient follows it, if the call trains. */
 const passed = z.strictObject({
   type: z.literal('passed'),
   loss,
@@ -61,8 +61,9 @@ const passed = z.strictObject({
 })
 
 /**
- * One nested call for each micro-batch. The caller sends activations and gets their gradient; before it answers, the peer makes the same
- * call to a host of the next stage, and the last one to the peer whose text it is. In a fine-tuning, only the trained rows make that last call.
+ * The protocol of pipeline parallelism, with one nested call for each micro-batch. The caller sends activations and
+ * gets their gradient. Before a peer answers, it makes the same call to a host of the next stage, and the last stage
+ * calls the peer whose text it is. In fine-tuning, only the trained rows make that last call.
  */
 export const STAGE_PROTOCOL = declareProtocol({
   id: '/murmuration/stage/2.0.0',

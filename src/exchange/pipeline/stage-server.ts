@@ -14,15 +14,19 @@ import { STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 export interface StageServerComponents extends CallServerComponents, Pick<NextStageComponents, 'format'> {
   stage: StageHost
   run: string
-  /** Learns which micro-batches of this peer have come back to its text, and knows how long the others were on links. */
+  /** This peer's link to the next stage. It is told which own micro-batches came back, and knows the time on links. */
   next: Pick<NextStage, 'returned' | 'takeLinkMs'>
 }
 
-/** Answers the calls of the stage before this one; in the first stage, those that come back to their text. */
+/**
+ * Answers the calls of the previous stage, under pipeline parallelism: it takes a micro-batch's activations, and
+ * returns the loss and their gradient. In the first stage it answers the last one, which brings micro-batches back to
+ * the peer whose text they are.
+ */
 export class StageServer {
   readonly #c: StageServerComponents
   readonly #server: CallServer
-  /** The first stage needs none: it only ends ways that it has begun. */
+  /** Limits the micro-batches in this stage. The first stage needs no limit: it only ends those that it has begun. */
   readonly #places: FairPlaces
 
   constructor(components: StageServerComponents) {
@@ -43,7 +47,7 @@ export class StageServer {
     await this.#server.start()
   }
 
-  /** @returns false if it was refused */
+  /** Answers one call. Returns false if it refused the call. */
   async #pass(channel: Channel, buffers: CallBuffers, signal: AbortSignal): Promise<boolean> {
     const { clock, run, stage, next, format = 'int8' } = this.#c
     const codecs = STAGE_CODECS[format]
@@ -51,7 +55,7 @@ export class StageServer {
       stageMessages.receive(channel, ['pass'], inner),
     )
     const here = stage.index === 0 ? stage.count : stage.index
-    // The second stage is called by those whose text it is. Later ones take the word of the stage before.
+    // The second stage is called by the owner of the text itself. Later ones take the word of the stage before.
     const isOwner = here !== 1 || call.owner === channel.peer
     const { values = stage.activations } = call
     // The graphs check that values match their packing, and the first stage knows how many it expects.

@@ -24,7 +24,7 @@ export interface SliceGroupComponents extends CallTallyComponents, HostNaming {
   parameters: Pick<ParameterHost, 'allocate'>
   run: string
   slice: Pick<SliceHost, 'count' | 'layers' | 'activations'>
-  /** Live peers that host a slice and answer for it. */
+  /** Returns the live peers that host a slice and answer for it. */
   hosts(slice: number): readonly PeerId[]
 }
 
@@ -44,10 +44,13 @@ interface Member {
   isImplausible?: boolean
 }
 
-/** Milliseconds before a micro-batch begins again. */
+/** The milliseconds to wait before a failed micro-batch begins again. */
 const PAUSE = 250
 
-/** Lets other peers compute the rest of each layer, one for each other slice. If one of them fails, the micro-batch ends for all. */
+/**
+ * The caller's side of tensor parallelism. This peer has the text and slice 0 of each layer. It sends each layer's
+ * input to one host of every other slice, and sums their answers. If one of them fails, the micro-batch ends for all.
+ */
 export class SliceGroup implements SliceLink {
   readonly #c: SliceGroupComponents
   readonly #awaited: AwaitedHosts
@@ -166,13 +169,13 @@ export class SliceGroup implements SliceLink {
     warn(telemetry, 'form', message)
   }
 
-  /** The bytes that travel in one stream, both ways. */
+  /** Returns the bytes that travel in one stream, both ways. */
   #bytes(trains: boolean): number {
     const { activations, layers } = this.#c.slice
     return 2 * (trains ? 2 : 1) * layers * VALUES.encodedLength(activations)
   }
 
-  /** Says once what is wrong with a peer, until it finishes a micro-batch again. */
+  /** Records a peer's failure, and warns of it once, until that peer finishes a micro-batch again. */
   #blame({ peer, choice, since }: Pick<Member, 'peer' | 'choice' | 'since'>, { message }: Error): void {
     const { telemetry } = this.#c
     if (choice.fail(peer, since) > 1) return

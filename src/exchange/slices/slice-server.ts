@@ -19,7 +19,9 @@ export interface SliceServerComponents extends CallServerComponents {
 /** Milliseconds that a caller may take between two passes: it computes its own slice, and waits for the others. */
 const LONGEST_PAUSE = 60_000
 
-/** Answers the calls of peers whose text passes this slice. */
+/**
+ * The host's side of tensor parallelism. It computes this peer's slice of each layer for the peers that have the text.
+ */
 export class SliceServer {
   readonly #c: SliceServerComponents
   readonly #server: CallServer
@@ -72,7 +74,8 @@ export class SliceServer {
     } catch (error) {
       const { activations, gradient } = buffers
       const always = new AbortController().signal
-      await slice.pass({ id, pass: 'end' }, activations, gradient, always).catch(() => {}) // the first error says why
+      // The first error is the one to report.
+      await slice.pass({ id, pass: 'end' }, activations, gradient, always).catch(() => {})
       throw error
     }
   }
