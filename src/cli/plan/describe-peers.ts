@@ -1,7 +1,7 @@
 import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
 import { formatBytes } from '../format.ts'
 
-/** "2 peers, as fast as this machine, with 8 GB, 100 Mb/s and 25 ms each" */
+/** Describes planned peers in a line: "2 peers, as fast as this machine, with 8 GB, 100 Mb/s and 25 ms each". */
 export function describePeers({ peers, links }: Pick<PlanInit, 'peers' | 'links'>): string {
   const count = peers.length === 1 ? '1 peer' : `${peers.length} peers`
   const speeds = distinct(peers.map(({ speed }) => `${Number(speed.toPrecision(2))}`))

@@ -8,11 +8,11 @@ import type { PartTimes } from '../../experiment/plan/time-parts.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { FoundPeer, FoundSwarm } from './find-swarm.ts'
 
-/** What a user says of the peers. It comes before what they say themselves. */
+/** The peers as the flags of `murmur plan` describe them. These override what a running swarm reports. */
 export interface DescribedPeers {
   peers?: number
   speeds?: readonly number[]
-  /** Of all, or of each. */
+  /** The bytes of memory: one number for all peers, or one for each. */
   memory?: number | readonly number[]
   bandwidth?: number
   latency?: number
@@ -24,10 +24,10 @@ export interface TimedModel {
   times: PartTimes
 }
 
-/** Without a swarm or a description: two peers like this machine, on the links of homes. */
+/** The defaults without a swarm or flags: two peers like this machine, on home connections. */
 const USUAL = { peers: 2, bandwidth: 100, latency: 25 }
 
-/** More peers than a swarm has are like those that it has. */
+/** Returns the peers to plan for, from the flags and a running swarm. Peers beyond the swarm's repeat those it has. */
 export function plannedPeers(
   described: DescribedPeers,
   swarm: (FoundSwarm & TimedModel) | undefined,
@@ -42,7 +42,7 @@ export function plannedPeers(
   })
 }
 
-/** Medians of what the peers have measured: a few may say anything. */
+/** Returns the links to plan for. From a swarm it takes the medians of what peers measured, since a few may lie. */
 export function plannedLinks({ bandwidth, latency }: DescribedPeers, swarm: FoundSwarm | undefined): PlanInit['links'] {
   const links = swarm?.peers.flatMap(({ link }) => link ?? []) ?? []
   const bandwidths = links.flatMap(link => link.bandwidth ?? [])
@@ -52,7 +52,7 @@ export function plannedLinks({ bandwidth, latency }: DescribedPeers, swarm: Foun
   }
 }
 
-/** Like this machine if it has not trained yet. */
+/** Returns a peer's speed relative to this machine, or 1 if the peer has not trained yet. */
 function speedOf({ tokensPerSecond, shards }: FoundPeer, { specification, model, times }: FoundSwarm & TimedModel) {
   if (tokensPerSecond === null) return 1
   const division = divisionOf(specification)

@@ -10,39 +10,43 @@ import type { StepTimes } from './time-steps.ts'
 
 const VALUE_BYTES: Readonly<Record<string, number>> = { float32: 4, float16: 2, int8: 1, int4: 0.56 }
 
-/** Exchanges that a site begins in a run: usually, and at least, for which it waits. Moments triple their size. */
+/**
+ * The exchanges that a site begins in a run: `usual`, and at `least`, for which it waits. Sharing moments triples their
+ * size, and they may use `linkShare` of the link.
+ */
 const PAIRWISE = { usual: 100, least: 10, withMoments: 3, linkShare: 0.5 }
 
 /** Beside its bytes, an exchange takes the rest of a step, one-way trips, and some milliseconds of work. */
 const EXCHANGE = { trips: 6, ms: 25 }
 
-/** Bytes a parameter in the densest update, and the bounds of the time for sending the rest at the end. */
+/** The bytes a parameter in the densest update, and the bounds of the time for sending the rest at the end. */
 const SPARSE = { densest: 1 / 8, flushMs: [20_000, 120_000] } as const
 
 export interface PlannedSites {
   count: number
-  /** Of the slowest, where this machine is 1. */
+  /** The speed of the slowest site, where this machine is 1. */
   speed: number
-  /** Mb/s */
+  /** The bandwidth in Mb/s. */
   bandwidth: number
-  /** Milliseconds, one way. */
+  /** The latency in milliseconds, one way. */
   latency: number
 }
 
-/** For each site. Sizes are in bytes. */
+/** What a run is expected to cost each site. Sizes are in bytes. */
 export interface RunEstimate {
   steps: number
   ms: Record<'start' | 'steps' | 'validation' | 'network' | 'ending', number>
   memory: number
   disk: number
-  /** It receives as much. */
+  /** The bytes that a site sends. It receives as many. */
   sent: number
   /** What a joiner fetches first. */
   download: { bytes: number; ms: number }
-  /** Why a secure run is, if so. */
+  /** Why a run with secure aggregation is impractical, if it is. */
   impractical?: string | undefined
 }
 
+/** Extrapolates a whole run's duration, memory, disk and traffic from a few timed steps, for `murmur plan`. */
 export function estimateRun(run: RunSpecification, times: StepTimes, sites: PlannedSites): RunEstimate {
   const { batch, evaluation, time, tokens = 0 } = run
   const {
@@ -76,13 +80,14 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
     ms: {
       start: times.openMs / sites.speed + reportMs,
       steps: computeMs,
-      // A deadline includes these two.
+      // A run with a deadline spends these two within its time.
       validation: time ? 0 : validations * curveMs,
       network: time && !sums ? 0 : waitMs,
       ending: endMs + reportMs + answersMs,
     },
     memory: times.memory + 4 * ADAPTER_COPIES * parameters + (answersMs && baseBytes),
-    // A checkpoint has two moments beside each value, and is written before an old one goes. Generation caches the base in int8.
+    // A checkpoint has two moments beside each value, and is written before an old one goes. Generation caches the base
+    // in int8.
     disk: baseBytes * (answersMs ? 1.6 : 1) + 12 * parameters * adapters * (run.checkpoint.keep + 1),
     sent,
     ...('secure' in averaging &&
@@ -94,7 +99,10 @@ export function estimateRun(run: RunSpecification, times: StepTimes, sites: Plan
 
 const bytesPerMs = ({ bandwidth }: PlannedSites): number => 125 * bandwidth
 
-/** Algorithms for research count as a ring all-reduce every `every` steps. */
+/**
+ * Estimates the bytes that a site sends, its waits for the network, and the time of the ending. The algorithms for
+ * research count as a ring all-reduce every `every` steps.
+ */
 function traffic(
   { averaging }: RunSpecification,
   { steps, computeMs, parameters, curveMs }: Record<'steps' | 'computeMs' | 'parameters' | 'curveMs', number>,
@@ -111,7 +119,7 @@ function traffic(
       endMs,
     }
   }
-  // A secure round also sums the second moments.
+  // A secure averaging round also sums the second moments.
   const size =
     ('secure' in averaging && averaging.secure ? 2 : 1) *
     parameters *
@@ -132,7 +140,7 @@ function traffic(
   const isAuto = averaging.every === 'auto'
   const wanted =
     averaging.every === 'auto' ? Math.min(steps, Math.max(PAIRWISE.usual, steps / 100)) : steps / averaging.every
-  // It takes part in one at a time, so fast steps leave room for fewer.
+  // A site is in one exchange at a time, so fast steps leave room for fewer.
   const bothMs = 2 * (computeMs / steps + EXCHANGE.trips * sites.latency + EXCHANGE.ms)
   const fitting = computeMs / Math.max(bothMs, both / (PAIRWISE.linkShare * rate))
   const rounds = Math.min(wanted, Math.max(isAuto ? PAIRWISE.least : 0, fitting))

@@ -3,7 +3,7 @@ import { LINK_TIME, matrixOf, planSums, rankSetting } from '../../exchange/power
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { formatDuration } from '../format.ts'
 
-/** A message's header and answer. */
+/** The bytes of a message's header and of its answer. */
 const HEADER_BYTES = 250
 
 /** A run that takes this many times as long as its computing is called impractical. */
@@ -11,13 +11,16 @@ const IMPRACTICAL = 4
 
 interface Sites {
   count: number
-  /** Mb/s */
+  /** The bandwidth in Mb/s. */
   bandwidth: number
-  /** Milliseconds, one way. */
+  /** The latency in milliseconds, one way. */
   latency: number
 }
 
-/** One step of all-reduce with PowerSGD or masks, by the plan that the sites would make. */
+/**
+ * Estimates the bytes that a site sends, and the milliseconds that it waits, in one step of all-reduce with PowerSGD or
+ * masks. It uses the plan that the sites would make.
+ */
 export function estimateSums(
   averaging: Parameters<typeof rankSetting>[0],
   { tensors, stepMs }: { tensors: readonly TensorSpec[]; stepMs: number },
@@ -26,13 +29,16 @@ export function estimateSums(
   const [vectors, rate] = [(2 * (count - 1)) / count, 125 * bandwidth]
   const budget = { rank: rankSetting(averaging), bytes: (LINK_TIME * stepMs * rate) / vectors, lightest: 1 / count }
   const { bytes, ranks } = planSums(tensors.filter(({ frozen }) => !frozen).map(matrixOf), budget)
-  // The opening, and two trips for each sum.
+  // A step takes one trip to open, and two for each sum.
   const trips = ranks.some(Boolean) ? 5 : 3
   const sent = vectors * bytes + trips * (count - 1) * HEADER_BYTES
   return { sent, ms: sent / rate + trips * latency }
 }
 
-/** Why a secure run is impractical, if it is. @param step milliseconds of computing, and of waiting for the network */
+/**
+ * Returns why a run with secure aggregation is impractical, if it is.
+ * @param step a step's milliseconds of computing, and of waiting for the network
+ */
 export function secureObstacle(step: { computeMs: number; waitMs: number }, { count }: Sites): string | undefined {
   if (count < LEAST_MEMBERS) return `secure aggregation needs ${LEAST_MEMBERS} sites, and ${count} would wait in vain`
   const { computeMs, waitMs } = step

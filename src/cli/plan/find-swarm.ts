@@ -5,27 +5,27 @@ import type { PeerId } from '../../network/transport.ts'
 import type { PeerResources } from '../../peer/training/resources/resources-protocol.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-/** Milliseconds to hear all peers of a swarm: two heartbeats of most runs. */
+/** The milliseconds to listen for all peers of a swarm, which is two heartbeats in most runs. */
 const LISTEN_MS = 3000
 
-/** Peers that are asked, at most: the others count as being like them. */
+/** The most peers that are asked. The others count as being like them. */
 const MOST_ASKED = 64
 
 export interface FoundPeer extends PeerResources {
-  /** Names of the shards that it hosts. */
+  /** The names of the shards that the peer hosts. */
   shards: readonly string[]
 }
 
 export interface FoundSwarm {
   specification: RunSpecification
-  /** Those that said what they have. */
+  /** The peers that have reported their resources. */
   peers: readonly FoundPeer[]
-  /** Its tokenizer's file, where it has one: the path in its specification is another machine's. */
+  /** The content of the run's tokenizer file, if it has one. The path in the specification is another machine's. */
   tokenizer?: Uint8Array | undefined
 }
 
 /**
- * The peers of a running swarm, and what each has for a model.
+ * Observes a running swarm for `murmur plan`, and asks its peers for their memory, speed and links.
  * @param where an invitation, or the directory of a peer that runs on this machine
  * @returns undefined for anything else, such as a file
  * @throws MurmurError `USAGE` if no peer runs in the directory; see `observeRun`
@@ -56,7 +56,8 @@ export async function findSwarm(where: string | undefined, signal: AbortSignal):
     await systemClock.sleep(LISTEN_MS, signal)
     const components = { transport: observing.transport, clock: systemClock }
     const asked = [...shards].slice(0, MOST_ASKED).map(async ([peer, shards]) => {
-      const found = await askForResources(components, peer, signal).catch(() => undefined) // it left, or is an older version
+      // A peer that has left, or runs an older release, is left out of the plan.
+      const found = await askForResources(components, peer, signal).catch(() => undefined)
       return found ? [{ ...found, shards }] : []
     })
     const peers = (await Promise.all(asked)).flat()
@@ -73,6 +74,7 @@ async function invitationTo(where: string): Promise<string | undefined> {
   if (isInvitation(where)) return where
   const isDirectory = await stat(where).then(
     found => found.isDirectory(),
+    // A path that cannot be read is treated as a file, whose reader reports why.
     () => false,
   )
   if (!isDirectory) return undefined

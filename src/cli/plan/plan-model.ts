@@ -14,14 +14,18 @@ import { type DescribedPeers, plannedLinks, plannedPeers } from './described-pee
 
 const WEIGHTS = 'int8'
 
-/** Whether the argument of `murmur plan` is a pretrained model, and no run. An invitation is too long to be opened as a path. */
+/** Whether the argument of `murmur plan` names a pretrained model, and not a run. */
 export async function isPretrained(argument: string): Promise<boolean> {
+  // An argument that cannot be opened as a path, such as an invitation, which is too long, is no model folder.
   return (
     hubNameOf(argument) !== undefined || (await isGguf(argument)) || (await isModelFolder(argument).catch(() => false))
   )
 }
 
-/** Says what it costs to write with a model whose layers two peers share. @throws MurmurError `USAGE` if they lack the memory */
+/**
+ * Prints what generating with a model costs on one machine, and on two that share its layers.
+ * @throws MurmurError `USAGE` if they lack the memory
+ */
 export async function planModel(
   context: CommandContext,
   path: string,

@@ -18,12 +18,12 @@ import { table } from '../table.ts'
 import { type DescribedPeers, plannedLinks } from './described-peers.ts'
 import type { FoundSwarm } from './find-swarm.ts'
 
-/** Narrow rows keep the simulation short. */
+/** The steps and the width of the simulated pipeline. Narrow activations make the simulation fast. */
 const SIMULATED = { steps: 4, width: 64 }
 
 /**
- * Says how the stages of a base fit their hosts' devices, and whether their links are the limit. It loads no weights.
- * @throws MurmurError `USAGE` if one does not; see `describeBase`
+ * Prints how the stages of a base fit their hosts' devices, and whether their links are the limit. It loads no weights.
+ * @throws MurmurError `USAGE` if a stage does not fit; see `describeBase`
  */
 export async function planStages(
   { output, signal }: CommandContext,

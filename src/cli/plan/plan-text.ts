@@ -3,7 +3,7 @@ import { formatBytes, formatCount, formatPercent } from '../format.ts'
 import { table } from '../table.ts'
 import { describePeers } from './describe-peers.ts'
 
-/** The forms as a table, the choice with its reason, and the notes. */
+/** Formats a plan for the terminal: the layouts as a table, the choice with its reason, and the notes. */
 export function planText(
   { forms, chosen, reason, notes }: Plan,
   { peers, links }: Pick<PlanInit, 'peers' | 'links'>,

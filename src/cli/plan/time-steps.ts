@@ -6,26 +6,29 @@ import type { TelemetryEvent } from '../../core/telemetry.ts'
 import { openTrainer } from '../../peer/starting/setup/open-trainer.ts'
 import type { CommandContext } from '../command.ts'
 
-/** The first steps compile graphs. Batches differ in length, so it times as many as fit into `ms`. */
+/**
+ * How many steps are timed. The first compile graphs, and are `untimed`. Batches differ in length, so as many are timed
+ * as fit into `ms`, between `least` and `most`.
+ */
 const STEPS = { untimed: 2, least: 4, most: 30, ms: 15_000 }
 
-/** What this machine needs for a run's parts. */
+/** What a run's work costs on this machine. */
 export interface StepTimes {
   description: TrainerDescription
   parameters: number
   tensors: readonly TensorSpec[]
-  /** Loading and compiling. */
+  /** The milliseconds for loading and compiling. */
   openMs: number
   stepMs: number
-  /** Of all threads. */
+  /** The processor time of a step, over all threads. */
   stepCpuMs: number
-  /** Validation of one batch. */
+  /** The milliseconds for validating one batch. */
   batchMs: number
-  /** Peak resident bytes of this process. */
+  /** The peak resident bytes of this process. */
   memory: number
 }
 
-/** Trains briefly, and keeps nothing. @throws MurmurError see `openTrainer` */
+/** Trains for a few steps to time them, and saves nothing. @throws MurmurError see `openTrainer` */
 export async function timeSteps({ output, signal, clock }: CommandContext, config: TrainerConfig): Promise<StepTimes> {
   await using resources = new AsyncDisposableStack()
   const view = resources.adopt(await output.taskProgress(), each => each.stop())

@@ -5,34 +5,36 @@ import { baseStages } from '../../compute/models/stages.ts'
 import { slotsFor } from '../../compute/pipeline/open-stage.ts'
 import { passCapacity } from '../../compute/pipeline/packed-passes.ts'
 
-/** Bytes of a linear layer's weight, the more exact format first. */
+/** The bytes of one weight of a linear layer in each format, the more exact format first. */
 const FORMATS = { bfloat16: 2, nf4: 4.5 / 8 } as const
 type Format = keyof typeof FORMATS
 
-/** Of the memory. A worker quantizes a larger base. */
+/** The share of a device's memory that the weights may take in bfloat16. A PyTorch worker quantizes a larger base. */
 const WEIGHTS_SHARE = 0.75
 
+/** How one pipeline stage fits the GPU of its host. */
 export interface StageFit {
   blocks: number
-  /** Of its device. */
+  /** The bytes of memory of the stage's device. */
   memory: number
-  /** The least memory for each format, with gradient checkpointing. */
+  /** The least memory that the stage needs in each format, with gradient checkpointing. */
   needs: Record<Format, number>
-  /** Null if none fits. */
+  /** The most exact format in which the stage fits; null if none does. */
   weights: Format | null
 }
 
 interface FitStagesInit {
-  /** Of each stage's device. */
+  /** The bytes of memory of each stage's device. */
   memory: readonly number[]
   batch: number
   context: number
-  /** @default they are chosen */
+  /** The number of blocks of each stage. @default they are chosen */
   blocks?: readonly number[] | undefined
 }
 
 /**
- * Divides a base among GPUs. The slowest stage sets the pace, so blocks leave the cut of equal work only for lack of memory.
+ * Divides a base model's blocks among the GPUs of a pipeline, for `murmur plan`. The slowest stage sets the pace, so it
+ * departs from the cut of equal work only for lack of memory.
  * @throws MurmurError see `baseStages`
  */
 export function fitStages(base: SequenceModel, init: FitStagesInit): StageFit[] {
@@ -42,7 +44,7 @@ export function fitStages(base: SequenceModel, init: FitStagesInit): StageFit[] 
   return exact.every(({ weights }) => weights === 'bfloat16') ? exact : relieve(base, init, even, 'nf4')
 }
 
-/** Moves blocks from the fullest device to the one with the fewest that has room, until all fit or none has. */
+/** Moves blocks from the fullest device to the one with the fewest that has room, until all fit or none has room. */
 function relieve(base: SequenceModel, init: FitStagesInit, stages: StageFit[], format: Format): StageFit[] {
   const fill = ({ needs, memory }: StageFit): number => needs[format] / memory
   const from = stages.reduce((a, b) => (fill(b) > fill(a) ? b : a))
@@ -55,7 +57,7 @@ function relieve(base: SequenceModel, init: FitStagesInit, stages: StageFit[], f
   return stages
 }
 
-/** As `make_plan` in python/src/murmur_mesh/_worker/device.py does on the device itself. */
+/** Estimates each stage's memory, as `make_plan` in python/src/murmur_mesh/_worker/device.py does on the device. */
 function estimate(base: SequenceModel, { memory, batch, context, blocks: given }: FitStagesInit): StageFit[] {
   const waiting = slotsFor(memory.length, batch) - 1
   return baseStages(base, memory.length, given).map((parts, i) => {

@@ -2,30 +2,39 @@ import type { Staleness } from '../../exchange/pipeline/link-watch.ts'
 import { type ActivationFormat, STAGE_CODECS } from '../../exchange/pipeline/protocol.ts'
 import type { PipelineScenario } from './simulate-pipeline.ts'
 
-/** Assumptions, as no GPU is timed: operations a millisecond (50 TFLOP/s), and milliseconds in which PyTorch dispatches a block's pass. */
+/**
+ * The assumed speed of a GPU, since none is timed: operations a millisecond (50 TFLOP/s), and the milliseconds in which
+ * PyTorch dispatches a block's pass.
+ */
 const GPU = { operationsPerMs: 50e9, dispatchMs: 1.5 }
 
-/** The head's part of the first stage's work. */
+/** The head's share of the first stage's work. */
 const HEAD_SHARE = 0.2
 
 export interface GpuPipelineInit {
   stages: number
-  /** Of the base. */
+  /** The size of the base model. */
   model: { width: number; blocks: number; weights: number }
   context: number
   batch: number
-  /** Of each example. */
+  /** The number of tokens of each example. */
   tokens: number
-  /** Megabits a second, each way, and milliseconds one way. */
+  /** The bandwidth in megabits a second, each way, and the latency in milliseconds, one way. */
   links: { bandwidth: number; latency: number }
   format: ActivationFormat
   staleness: Staleness
   steps: number
-  /** Narrows the rows that travel to this width, and the links alike. Times stay the same, and less is encoded. @default the model's */
+  /**
+   * A smaller width for the simulated activations. The bandwidth shrinks alike, so times stay the same while less has
+   * to be encoded. @default the model's
+   */
   width?: number
 }
 
-/** A fine-tuning in equal stages under PyTorch, each on one GPU. Every token is trained, and examples share no prefix. */
+/**
+ * Builds the scenario for `simulatePipeline` of fine-tuning in equal stages under PyTorch, each on one GPU. Every token
+ * is trained, and examples share no prefix.
+ */
 export function gpuPipeline({
   stages,
   model,
@@ -57,7 +66,10 @@ export function gpuPipeline({
   }
 }
 
-/** Tokens a second that the links can carry: every stage sends each token's activations one way, and their gradient the other. */
+/**
+ * Returns the tokens a second that the links can carry. Every stage sends each token's activations one way, and their
+ * gradient the other.
+ */
 export function linkLimit({ model, links, format }: Pick<GpuPipelineInit, 'model' | 'links' | 'format'>): number {
   const { activations, gradients } = STAGE_CODECS[format]
   const values = 1024 * model.width

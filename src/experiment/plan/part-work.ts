@@ -4,26 +4,29 @@ import type { Division } from '../../core/part-layout.ts'
 import type { StageTimes } from './simulate-pipeline.ts'
 import type { PartTimes } from './time-parts.ts'
 
-/** Milliseconds that this machine computes for a micro-batch in the whole model. */
+/** Returns the milliseconds that this machine computes for a micro-batch in the whole model. */
 export function wholeWork({ layers }: TransformerInit, { embedding, block, head }: PartTimes): number {
   return embedding.forward + embedding.backward + layers * (block.forward + block.backward) + head
 }
 
-/** In a stage with so many parts. */
+/** Returns the milliseconds for a micro-batch in a stage with so many parts. The first has the embedding and head. */
 export function stageWork(parts: number, isFirst: boolean, { embedding, block, head }: PartTimes): StageTimes {
   const time = (pass: 'forward' | 'backward') =>
     isFirst ? embedding[pass] + (parts - 1) * block[pass] : parts * block[pass]
   return { forward: time('forward'), backward: time('backward'), ...(isFirst && { head }) }
 }
 
-/** In one of several slices. */
+/** Returns the milliseconds for a micro-batch in one of `count` slices. The first also has the embedding and head. */
 export function sliceWork(count: number, isFirst: boolean, { layers }: TransformerInit, times: PartTimes): number {
   const { embedding, block, head } = times
   const own = isFirst ? embedding.forward + embedding.backward + head : 0
   return (layers * (block.forward + block.backward)) / count + own
 }
 
-/** How fast a peer is, where this machine is 1. @param part of the model, whose tokens it counts. @default all of it */
+/**
+ * Returns how fast a peer is, where this machine is 1.
+ * @param part the stage or slice that the peer computes at `tokensPerSecond`. @default the whole model
+ */
 export function relativeSpeed(
   tokensPerSecond: number,
   model: TransformerInit,

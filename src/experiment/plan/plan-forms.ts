@@ -17,44 +17,44 @@ import { type PipelineOutcome, type PipelineScenario, simulatePipeline } from '.
 import type { PartTimes } from './time-parts.ts'
 
 export interface PlannedPeer {
-  /** Where the timed machine is 1. */
+  /** The peer's speed, where the timed machine is 1. */
   speed: number
-  /** Bytes for parameters, gradients, optimizer state and activations. */
+  /** The bytes available for parameters, gradients, optimizer state and activations. */
   memory: number
 }
 
 export interface PlanInit {
-  /** Without experts. */
+  /** The dense model, without experts. */
   model: TransformerInit
-  /** What makes the run's model a mixture, if it is one. */
+  /** The settings that make the run's model a mixture of experts, if it is one. */
   mixture?: ExpertSettings | undefined
   batch: number
   optimizer: OptimizerConfig
-  /** Local steps between two exchanges of a peer. */
+  /** The number of local steps between two exchanges of a peer. */
   every: number
   peers: readonly PlannedPeer[]
-  /** Megabits a second, each way, and milliseconds one way. */
+  /** The bandwidth in megabits a second, each way, and the latency in milliseconds, one way. */
   links: { bandwidth: number; latency: number }
   times: PartTimes
-  /** @default as in a new run */
+  /** The settings of a pipeline. @default those of a new run */
   pipeline?: Pick<PipelineScenario, 'format' | 'staleness'>
 }
 
 /** A way to distribute a model, and what is expected of it. */
 interface PlannedForm {
-  /** `whole`, `experts: 4`, `stages: 2`, `slices: 2`: as in run.yaml. */
+  /** The layout as run.yaml spells it: `whole`, `experts: 4`, `stages: 2` or `slices: 2`. */
   form: string
-  /** Bytes that each peer needs. */
+  /** The bytes that each peer needs. */
   memory: number
-  /** Whether enough peers have them. The others then take no part. */
+  /** Whether enough peers have that much memory. The others then do not train. */
   fits: boolean
-  /** Of all peers together. */
+  /** The throughput of all peers together. */
   tokensPerSecond: number
-  /** What all peers send for each token. */
+  /** The bytes that all peers send for each token. */
   bytesPerToken: number
-  /** Share of their time in which peers wait for others. */
+  /** The share of their time in which peers wait for others. */
   bubble: number
-  /** Of stages under `staleness: auto`. */
+  /** The staleness that a pipeline chooses under `staleness: auto`. */
   choice?: PipelineOutcome['choice']
 }
 
@@ -62,32 +62,35 @@ export interface Plan {
   forms: readonly PlannedForm[]
   /** The `form` that suits best. Null if none fits. */
   chosen: string | null
-  /** Why it does, or why none does. */
+  /** Why that form suits best, or why none fits. */
   reason: string
-  /** What the forms leave out, a line each. */
+  /** What the comparison leaves out, a line each. */
   notes: readonly string[]
 }
 
 /** A form in which no peer waits for another. */
 interface Independent {
   planned: PlannedForm
-  /** Local steps that pass while one exchange travels. */
+  /** The number of local steps that pass while one exchange travels. */
   exchangeSteps: number
 }
 
 /** Parameters travel as int8, with a scale for each block. */
 const BYTES_PER_PARAMETER = 1 + 4 / 256
 
-/** Slices wait for a round trip four times in every block: beyond this many milliseconds they are no choice. */
+/** The longest round trip, in milliseconds, at which slices are considered. They wait for four in every block. */
 const SLICES_ROUND_TRIP = 1
 
-/** Between slices: bytes of a value, and what a pass takes on loopback, in milliseconds and bytes a millisecond. */
+/** The cost of a pass between slices: the bytes of a value, and the milliseconds and rate measured on loopback. */
 const PASS = { bytesPerValue: 2, ms: 1, bytesPerMs: 90_000 }
 
-/** Steps of a simulated pipeline. */
+/** The number of steps for which a pipeline is simulated. */
 const STEPS = 4
 
-/** Compares the forms in which some peers could train a model. */
+/**
+ * Estimates memory, speed and traffic for each way (*form*) in which some peers could train a model, and recommends
+ * one, for `murmur plan`. The forms are whole replicas, pinned experts, pipeline stages and tensor-parallel slices.
+ */
 export async function planForms(init: PlanInit): Promise<Plan> {
   const { peers, model, mixture, links } = init
   const most = Math.min(peers.length, model.layers + 1, 64)
@@ -133,7 +136,10 @@ function choose(
   return { chosen: best.form, reason }
 }
 
-/** A mixture is not timed and cannot be cut, but its memory is known: that of a peer that trains all experts. */
+/**
+ * Returns the note on a mixture of experts. It is not timed and cannot be cut, but its memory is known: that of a peer
+ * that trains all experts.
+ */
 function mixtureNote(init: PlanInit, mixture: ExpertSettings): string {
   const { model, peers, optimizer } = init
   const layout = layoutModel(transformer({ ...model, ...mixture }).parameters, 1)
@@ -143,7 +149,7 @@ function mixtureNote(init: PlanInit, mixture: ExpertSettings): string {
   return `This plan is for the dense model: the mixture cannot be cut, needs about ${prettyBytes(memory)} a peer, and fits ${able} of ${peers.length}`
 }
 
-/** Every peer has all parameters, and averages them with another one now and then. */
+/** Plans the form in which every peer has all parameters, and averages them with another peer now and then. */
 function wholeModel(init: PlanInit): Independent {
   const { model, peers, optimizer } = init
   const layout = layoutParameters(transformer(model).parameters)
@@ -151,7 +157,10 @@ function wholeModel(init: PlanInit): Independent {
   return independent(init, { form: 'whole', ...hostsOf(peers, memory, 1), averaged: layout.length })
 }
 
-/** Each peer has the trunk and an expert of its own: the time of the whole model, and fewer parameters to average. */
+/**
+ * Plans the form in which each peer has the trunk and an expert of its own. A step takes as long as in the whole model,
+ * but fewer parameters are averaged.
+ */
 function withExperts(init: PlanInit): Independent {
   const { model, peers, optimizer } = init
   const path = layoutPath(transformer(model).parameters, 1)
@@ -163,14 +172,14 @@ interface Hosts extends Pick<PlannedForm, 'memory' | 'fits'> {
   speeds: readonly number[]
 }
 
-/** The peers with enough memory, or all if those are too few. */
+/** Returns the speeds of the peers with enough memory, or of all peers if fewer than `least` have enough. */
 function hostsOf(peers: readonly PlannedPeer[], memory: number, least: number): Hosts {
   const able = peers.filter(peer => peer.memory >= memory)
   const fits = able.length >= least
   return { memory, fits, speeds: (fits ? able : peers).map(({ speed }) => speed) }
 }
 
-/** Of a whole batch. */
+/** Returns the bytes of the activations of a whole batch. */
 const activationBytes = ({ times, model, batch }: PlanInit): number =>
   times.keptBytes * model.layers * microBatchesOf(batch)
 
@@ -218,7 +227,10 @@ async function inStages(init: PlanInit, count: number): Promise<PlannedForm> {
   return { form: `stages: ${count}`, memory, fits, ...(await simulatePipeline(scenario)) }
 }
 
-/** Groups of peers, each as fast as its slowest one. While the values of one micro-batch travel, a group computes the other. */
+/**
+ * Plans tensor parallelism in groups of `count` peers, each group as fast as its slowest peer. While the values of one
+ * micro-batch travel, a group computes the other.
+ */
 function inSlices({ model, batch, optimizer, peers, times, links }: PlanInit, count: number): PlannedForm {
   const { layers, width, context } = model
   const slices = cutSlices(transformer(model), count)

@@ -9,19 +9,19 @@ export interface WritingPlanInit extends Pick<PlanInit, 'links'> {
   network: Network
   weights: WeightFormat
   times: WritingTimes
-  /** The one that asks, and the one that lends layers. */
+  /** The peer that generates, and the one that lends layers to it. */
   peers: readonly [PlannedPeer, PlannedPeer]
 }
 
-/** A way to write with a model, and what is expected of it. */
+/** A way to generate text with a model, and what is expected of it. */
 interface WritingForm {
   /** `whole`, or `layers: 15-29` for those that the second peer lends. */
   form: string
-  /** Bytes that each peer needs, without conversations. */
+  /** The bytes that each peer needs, without the KV cache. */
   memory: readonly number[]
   fits: boolean
   msPerToken: number
-  /** What travels for each token, in both directions. */
+  /** The bytes that travel for each token, in both directions together. */
   bytesPerToken: number
 }
 
@@ -31,10 +31,10 @@ export interface WritingPlan {
   chosen: string | null
 }
 
-/** Of the messages around the hidden states of a token. */
+/** The bytes of the messages around the hidden states of a token. */
 const FRAMING = 100
 
-/** Compares a model on one peer with the same on two. */
+/** Compares generating text on one peer with generating on two, of which one lends layers, for `murmur plan`. */
 export function planWriting(init: WritingPlanInit): WritingPlan {
   const forms = [whole(init), split(init)]
   return { forms, chosen: forms.find(({ fits }) => fits)?.form ?? null }
@@ -47,7 +47,7 @@ function whole({ network, weights, times, peers: [own] }: WritingPlanInit): Writ
   return { form: 'whole', memory, fits: memory[0]! <= own.memory, msPerToken, bytesPerToken: 0 }
 }
 
-/** Lends as few layers as the first peer lacks memory for. */
+/** Plans the form with two peers, in which the second computes the last layers. */
 function split(init: WritingPlanInit): WritingForm {
   const { network, times, peers, links } = init
   const { blocks, width } = network
@@ -66,7 +66,10 @@ function split(init: WritingPlanInit): WritingForm {
   }
 }
 
-/** Half of the layers if the model needs no lender; if two peers are not enough, those with which it takes the least. */
+/**
+ * Returns the fewest last layers to lend so that both peers have enough memory. If the model needs no lender, it
+ * returns half of them, and if two peers are not enough, those with which the larger need is least.
+ */
 function rangeToLend(init: WritingPlanInit): BlockRange {
   const { network, peers } = init
   const all = network.blocks.length
@@ -81,7 +84,7 @@ function rangeToLend(init: WritingPlanInit): BlockRange {
 const isEnough = (memory: readonly number[], peers: WritingPlanInit['peers']): boolean =>
   memory.every((bytes, i) => bytes <= peers[i]!.memory)
 
-/** Of the peer that asks, and the one that lends. */
+/** Returns the bytes needed by the peer that generates, and by the one that lends. */
 function memoryWith({ network, weights }: WritingPlanInit, range: BlockRange): number[] {
   const lent = network.blocks.slice(range.first, range.first + range.count)
   return [

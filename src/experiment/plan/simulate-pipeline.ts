@@ -19,40 +19,43 @@ import { StageServer } from '../../exchange/pipeline/stage-server.ts'
 import { createLinks, type LinksInit } from '../../network/simulation/links.ts'
 import { simulatedNetwork } from '../../network/simulation/simulated-network.ts'
 
-/** Milliseconds that a stage computes for one micro-batch, or for a token of packed examples. Only the first one has a head. */
+/**
+ * The milliseconds that a stage computes for one micro-batch, or for a token of packed examples. Only the first stage
+ * has a head.
+ */
 export type StageTimes = Readonly<Record<'forward' | 'backward', number>> & { readonly head?: number }
 
 export interface PipelineScenario {
   stages: readonly StageTimes[]
-  /** Speed of each peer that hosts each stage: at 2, it takes half of the stage's times. */
+  /** For each stage, the speeds of its hosts. At speed 2, a host takes half of the stage's times. */
   hosts: readonly (readonly number[])[]
   links: LinksInit
   work: EqualMicroBatches | PackedExamples
   format: ActivationFormat
   staleness: Staleness
-  /** Of each peer with text. They are measured after the first few, which choose the staleness and fill the pipeline. */
+  /** The measured steps of each peer with text. A few come before, which choose the staleness and fill the pipeline. */
   steps: number
 }
 
-/** A step of a model from scratch. */
+/** The work of one step when a model is trained from scratch. */
 interface EqualMicroBatches {
   microBatches: number
-  /** Of one micro-batch. */
+  /** The number of tokens of one micro-batch. */
   tokens: number
-  /** Values that a micro-batch has between two stages. */
+  /** The number of values that a micro-batch has between two stages. */
   activations: number
 }
 
-/** A step of a fine-tuning under PyTorch. */
+/** The work of one step of fine-tuning under PyTorch. */
 interface PackedExamples {
   batch: number
-  /** Of one example. */
+  /** The number of tokens of one example. */
   tokens: number
   context: number
-  /** Of the rows that travel, and of the model. */
+  /** The width of the simulated activations, which may be less than `modelWidth`. */
   width: number
   modelWidth: number
-  /** A pass of fewer tokens takes as long as one of these. */
+  /** A pass of fewer tokens than this takes as long as one of this many. */
   leastTokens: number
 }
 
@@ -60,15 +63,18 @@ const UNMEASURED_STEPS = 4
 
 export interface PipelineOutcome {
   tokensPerSecond: number
-  /** What all peers send for each token. */
+  /** The bytes that all peers send for each token. */
   bytesPerToken: number
-  /** Share of the peers' time in which they compute nothing: the bubble. */
+  /** The share of the peers' time in which they compute nothing: the pipeline bubble. */
   bubble: number
   /** What a site has chosen under `staleness: auto`. */
   choice: PipelineEvent | undefined
 }
 
-/** Finds out how fast a pipeline is: the same queues, calls and codecs as in a real one, on modelled links in virtual time. */
+/**
+ * Finds out how fast pipeline parallelism would be. It runs the same queues, calls and codecs as a real pipeline, on
+ * modelled links in virtual time, and sleeps instead of computing.
+ */
 export async function simulatePipeline(scenario: PipelineScenario): Promise<PipelineOutcome> {
   const { stages, hosts, steps, work, format, staleness } = scenario
   const time = new VirtualTime()
@@ -109,7 +115,7 @@ export async function simulatePipeline(scenario: PipelineScenario): Promise<Pipe
     await new StageServer({ ...components, next, parameters: { allocate: arena.floats.bind(arena) } }).start()
     return { graph, transport }
   }
-  /** At the end of each step of any peer with text. */
+  /** The running totals at the end of each step of any peer with text. */
   const marks: Record<'ms' | 'busy' | 'sent', number>[] = []
   const sites = hosts[0]!.length
   const train = async () => {
@@ -146,7 +152,7 @@ export async function simulatePipeline(scenario: PipelineScenario): Promise<Pipe
   }
 }
 
-/** Stands for a computation of so many micro-batches or tokens. */
+/** Waits for as long as a computation of so many micro-batches or tokens would take. */
 type Sleep = (kind: Exclude<Computation, 'update'>, units?: number) => Promise<void>
 type Place = { index: number; count: number; arena: Arena }
 type EmptyGraphs = Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { activations: number; microBatches: number }
@@ -165,7 +171,7 @@ const emptyHead = (compute: (batch: Batch) => Promise<void>): StageGraphComponen
   release: nothing,
 })
 
-/** All slots share their memory. */
+/** Builds a stage's stand-ins for equal micro-batches. They only sleep, so all slots share their memory. */
 function equalGraphs(
   { activations, microBatches }: EqualMicroBatches,
   sleep: Sleep,

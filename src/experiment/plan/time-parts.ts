@@ -7,21 +7,24 @@ import { createArena } from '../../core/arena.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { median } from '../../core/median.ts'
 
-/** Milliseconds for one micro-batch on this machine. */
+/** The milliseconds that a model's parts take for one micro-batch on this machine. */
 export interface PartTimes {
-  /** In a micro-batch. */
+  /** The number of sequences in a micro-batch. */
   sequences: number
   embedding: Record<'forward' | 'backward', number>
   block: Record<'forward' | 'backward', number>
   head: number
-  /** Bytes that a block keeps for its backward pass. */
+  /** The bytes that a block saves for its backward pass. */
   keptBytes: number
 }
 
-/** Rounds of which the median counts, after one that warms up. */
+/** The number of timings whose median counts, after one that warms up. */
 const ROUNDS = 5
 
-/** Times an embedding, a block and a head of a model, which all blocks are like. So the model itself may be larger than this machine. */
+/**
+ * Times the training passes of a model's embedding, one block and head. All blocks are alike, so the whole model may be
+ * too large for this machine.
+ */
 export async function timeParts(model: TransformerInit, batch: number, threads: number): Promise<PartTimes> {
   const batchSize = batch / microBatchesOf(batch)
   const [first, second] = cutStages(transformer({ ...model, layers: 1 }), 2)

@@ -6,20 +6,24 @@ import { isIn } from '../../pretrained/blocks/block-parts.ts'
 import type { DivisibleModel } from '../../pretrained/blocks/divisible-model.ts'
 import { loadModel } from '../../pretrained/load-model.ts'
 
-/** Milliseconds for the next token on this machine. */
+/** The milliseconds that generating one token takes on this machine. */
 export interface WritingTimes {
+  /** The time of one block. */
   block: number
-  /** Embedding, last norm and head. */
+  /** The time of the embedding, the last norm and the head. */
   ends: number
 }
 
-/** Bytes of weights that no processor's cache holds: a model is read from memory for every token. */
+/** The fewest bytes of weights to time. No processor's cache holds them, just as a model is read from memory. */
 const LEAST = 64_000_000
 
-/** Longest sequence that is measured. */
+/** The length of the longest sequence that is measured. */
 const CONTEXT = 64
 
-/** Times some blocks of a model, which all others are like, and its ends. So the model itself may be larger than this machine. */
+/**
+ * Times generation with a few blocks of a model, and with its embedding and head. All blocks are alike, so the whole
+ * model may be too large for this machine.
+ */
 export async function timeWriting(
   { described, network }: DivisibleModel,
   weights: WeightFormat,

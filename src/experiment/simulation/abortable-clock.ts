@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 
-/** A clock whose waits never settle once the signal has fired: what a killed peer was doing does not continue. */
+/** Returns a clock whose waits never settle once the signal has fired, so that a killed peer's work does not go on. */
 export function abortableClock(clock: Clock, dead: AbortSignal): Clock {
   return {
     now: () => clock.now(),

@@ -10,7 +10,7 @@ export const usesDrawnDigits = ({ data }: RunSpecification): boolean =>
 const COUNT = 6000
 const SIDE = 10
 
-/** Column, row, width and height of the seven segments, and which of them each digit lights. */
+/** The column, row, width and height of the seven segments. `DIGITS` says which of them each digit lights. */
 const SEGMENTS = {
   a: [0, 0, 4, 1],
   b: [3, 0, 1, 4],
@@ -22,7 +22,7 @@ const SEGMENTS = {
 } as const
 const DIGITS = ['abcdef', 'bc', 'abdeg', 'abcdg', 'bcfg', 'acdfg', 'acdefg', 'abc', 'abcdefg', 'abcdfg']
 
-/** Writes noisy, shifted seven-segment digits, always the same. @returns the IDX files of images and labels */
+/** Writes noisy, shifted seven-segment digits, always the same, and returns the IDX files of images and labels. */
 export async function writeDrawnDigits(folder: string): Promise<string[]> {
   const stream = random('drawn digits')
   const labels = Uint8Array.from({ length: COUNT }, () => stream.integer(DIGITS.length))
@@ -41,6 +41,7 @@ export async function writeDrawnDigits(folder: string): Promise<string[]> {
   return Object.keys(files).map(name => join(folder, name))
 }
 
+/** Encodes bytes in the IDX format of MNIST. */
 export function idx(shape: readonly number[], values: Uint8Array): Buffer {
   const header = Buffer.alloc(4 + 4 * shape.length)
   header.set([0, 0, 8, shape.length])

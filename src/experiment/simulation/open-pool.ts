@@ -6,7 +6,10 @@ import { MurmurError } from '../../core/errors.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-/** What the peers of a simulated run share, with the router that the first of them would make. */
+/**
+ * Opens the trainer pool that the peers of a simulated run share. For pinned experts, it also creates the router, as
+ * the run's first peer would.
+ */
 export async function openPool(
   specification: RunSpecification,
   { peers, privacy, data }: { data?: string[] | undefined; peers: number; privacy?: PrivacyOptions | undefined },

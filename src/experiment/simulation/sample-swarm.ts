@@ -6,28 +6,31 @@ import type { CellSample, SiteScore } from '../cell-record.ts'
 /** Up to this many peers, every local model is evaluated for every sample. */
 const ALL_EVALUATED = 32
 
-/** So many evenly spaced peers stand for a larger swarm before its last sample, and for any swarm where pairs are compared. */
+/**
+ * The number of evenly spaced peers that represent a larger swarm until its last sample, and any swarm when pairs are
+ * compared.
+ */
 const REPRESENTATIVES = 8
 
 /** A live peer's parameters. */
 export interface PeerSample {
   parameters: Float32Array
-  /** The peer's number in its cell. @default its place among the sampled peers */
+  /** The peer's number in its cell, which is one run of an experiment. @default its index among the sampled peers */
   site?: number | undefined
-  /** Its weight in the averaged model. @default 1 */
+  /** The peer's weight in the averaged model. @default 1 */
   weight?: number | undefined
-  /** The expert that they hold beside the trunk. @default 0, as in a model without experts */
+  /** The expert that the parameters hold beside the trunk. @default 0, as in a model without experts */
   expert?: number
-  /** The stage or slice that they are, of a model that is cut. @default 0 */
+  /** The stage or slice that the parameters belong to, if the model is split. @default 0 */
   part?: number
-  /** Names of the shards that it trains; the others are copies. @default all */
+  /** The names of the shards that the peer trains; the others are copies. @default all */
   trains?: readonly string[] | undefined
 }
 
 /**
- * Measures a swarm at this moment: the validation losses of the averaged model and of the peers' own, and the consensus distance.
- * The averaged model has the mean of the trunk over all peers, and of each expert over those that train it.
- * @param peers at least one; their parameters are copied before anything is awaited
+ * Measures a swarm at this moment: the validation losses of the averaged model and of the peers' own, and the consensus
+ * distance. The averaged model has the mean of the trunk over all peers, and of each expert over those that train it.
+ * @param peers at least one peer. Their parameters are copied before anything is awaited.
  */
 export async function sampleSwarm(
   pool: TrainerPool,
@@ -66,13 +69,13 @@ export async function sampleSwarm(
   }
 }
 
-/** The initial model is evaluated once for each expert, and every site begins with those scores. */
+/** Gives each of `length` sites the scores of the initial model, which was evaluated only once for each expert. */
 export function atAllSites<T extends Pick<CellSample, 'sites'>>(initial: T, length: number): T {
   const scores = initial.sites!
   return { ...initial, sites: Array.from({ length }, (_, site) => ({ ...scores[site % scores.length]!, site })) }
 }
 
-/** Peers in lockstep have equal parameters, which are evaluated once. */
+/** Evaluates each peer's model. Neighbours with equal parameters, as in lockstep, are evaluated once. */
 async function scoreSites(
   pool: TrainerPool,
   peers: readonly (PeerSample & { site: number; expert: number })[],
@@ -97,7 +100,7 @@ function weightedMean(peers: readonly PeerSample[], offset: number, length: numb
   return mean
 }
 
-/** Of each shard the mean over the peers that train it, or over all copies where nobody does. */
+/** Averages each shard over the peers that train it, or over all copies where nobody does. */
 function meanOfTrainers(peers: readonly PeerSample[], { shards }: ParameterLayout): Float32Array {
   const mean = weightedMean(peers, 0, peers[0]!.parameters.length)
   for (const { name, offset, length } of shards) {
@@ -111,7 +114,7 @@ function meanOfTrainers(peers: readonly PeerSample[], { shards }: ParameterLayou
 /** The hosts of an expert. */
 interface ExpertGroup {
   vectors: readonly Float32Array[]
-  /** The trunk's mean over all peers, and the expert's over these. */
+  /** The trunk's mean over all peers, followed by the expert's mean over its hosts. */
   mean: Float32Array
 }
 
@@ -130,7 +133,9 @@ function groupsOf(
   return groups
 }
 
-/** The largest distance and the smallest cosine of any two vectors: 0 and 1 if all are equal, or if there is only one. */
+/**
+ * Returns the largest distance and the smallest cosine of any two vectors: 0 and 1 if all are equal, or for just one.
+ */
 export function comparePairs(
   vectors: readonly Float32Array[],
 ): Required<Pick<CellSample, 'largestPairDistance' | 'smallestPairCosine'>> {

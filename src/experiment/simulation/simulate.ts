@@ -34,13 +34,14 @@ import { atAllSites, type PeerSample, sampleSwarm } from './sample-swarm.ts'
 import { VirtualFaults } from './virtual-faults.ts'
 import { VirtualPeer } from './virtual-peer.ts'
 
-/** Everything that determines a cell, without its name. */
+/** Everything that determines a cell, which is one simulated run of an experiment, but its name. */
 export interface Scenario extends Target {
-  /** Peers that begin together. */
+  /** The number of peers that begin together. */
   peers: number
   /**
-   * Of every peer. Peers pace themselves and end as in a real run. Only with `steps` on evenly mixed data, and without `sites`, does
-   * the swarm make `peers` times as many, counted exactly, so that algorithms are compared at equal tokens.
+   * The specification of every peer. Peers pace themselves and end as in a real run. The exception is `steps` on evenly
+   * mixed data without `sites`: then the swarm as a whole makes exactly `peers` times as many steps, so that algorithms
+   * are compared at equal tokens.
    */
   run: RunSpecification
   /** The file of the run's `averaging.module`. */
@@ -52,20 +53,20 @@ export interface Scenario extends Target {
   /** The faults of `murmur chaos`. @default none */
   faults?: FaultsInit
   /**
-   * Some peers harm the others. Everything else is about the honest ones alone: the tokens, the samples and the totals.
+   * How some peers harm the others. The tokens, the samples and the totals then cover only the honest peers.
    * @default all are honest
    */
   attack?: AttackInit
   /** How every peer protects its data. Their budgets are planned, but not enforced. @default they do not */
   privacy?: PrivacyOptions
   seed: number
-  /** Samples, spread evenly over the run's tokens, after one before training. */
+  /** The number of measurements of the swarm, spread evenly over the run's tokens, after one before training. */
   samples: number
-  /** The cell ends at the first sample that reaches the target. @default false: it trains on all its tokens */
+  /** Whether the cell ends at the first sample that reaches the target. @default false: it trains on all its tokens */
   stopAtTarget?: boolean
-  /** Virtual seconds after which the cell ends in any case. */
+  /** The virtual seconds after which the cell ends in any case. */
   timeLimit: number
-  /** Every peer makes exactly `run.steps` steps, as a real one does. @default false: faster peers make more steps */
+  /** Whether every peer makes exactly `run.steps` steps, as a real one does. @default false: faster peers make more */
   ownSteps?: boolean
   /** The peers' names, which determine the order of their data. @default peer-0000, peer-0001 ... */
   names?: readonly string[]
@@ -77,7 +78,7 @@ export interface SimulateInit {
   onProgress?(fraction: number): void
 }
 
-/** If the budget is the swarm's, a peer's own steps have no limit. */
+/** The steps given to each peer when the budget is the whole swarm's, so that no peer ends by itself. */
 const STEPS_WITHOUT_END = 1_000_000_000
 
 /**
@@ -98,7 +99,10 @@ export async function simulate(scenario: Scenario, init: SimulateInit = {}): Pro
   }
 }
 
-/** The experts that a peer trains at first, where peers hold all and share out which to train: together they train each. */
+/**
+ * Returns the experts that a peer trains at first, where peers hold all experts and share out which to train. Together
+ * they train each one.
+ */
 function trainedBy(index: number, peers: number, { model }: RunSpecification): string[] | undefined {
   const { experts = 0, copyEvery = 0 } = mixtureOf(model) ?? {}
   if (copyEvery === 0) return undefined
@@ -109,7 +113,7 @@ function trainedBy(index: number, peers: number, { model }: RunSpecification): s
 
 class Simulation {
   readonly #pool: TrainerPool
-  /** Where the model is cut into stages or slices. */
+  /** The trainers of stages or slices, if the model is split. */
   readonly #parts: PartTrainers | undefined
   readonly #scenario: Scenario
   readonly #init: SimulateInit
@@ -127,10 +131,10 @@ class Simulation {
   /** Whether the last sample is of the models that the peers leave with, after lingering and the final mean. */
   readonly #runsToEnd: boolean
   readonly #over = Promise.withResolvers<Pick<CellRecord, 'status' | 'reason'>>()
-  /** Milliseconds of virtual time at which each life began, by peer. */
+  /** The virtual time in milliseconds at which each running honest peer last started. */
   readonly #upSince = new Map<string, number>()
   #upMs = 0
-  /** Milliseconds of virtual time at which the first peer began to train. */
+  /** The virtual time in milliseconds at which the first peer began to train. */
   #started: number | undefined
   #sampling = false
   #data: CellOutcome['data']
@@ -181,7 +185,8 @@ class Simulation {
               const next = times.steps(id, life)
               return () => next() + links.pausedFor(id)
             },
-            // By the swarm's tokens, however fast this peer is. Rounding up gives peers in lockstep the same position.
+            // The schedule follows the swarm's tokens, however fast this peer is. Rounding up gives peers in lockstep
+            // the same position.
             ...(!endThemselves && { position: () => Math.ceil(this.#ledger.steps / withText) }),
             keepsCheckpoints: scenario.churn !== undefined || scenario.faults !== undefined,
             disguise: i < honest ? undefined : this.#disguise(),
@@ -216,7 +221,7 @@ class Simulation {
     this.#time.schedule(timeLimit * 1000, () => this.#giveUp())
     this.#planChurn()
     const main = (async () => {
-      await null // only what begins while time runs can stop it
+      await null // only work that begins inside `time.run` can hold virtual time up
       await this.#sample()
       for (const peer of this.#peers) await this.#start(peer)
       return await this.#over.promise
@@ -233,7 +238,10 @@ class Simulation {
     }
   }
 
-  /** Where the cell ends before its peers do, the averaged model stands for their final mean, unless they would take none. */
+  /**
+   * Counts the different models that the run ends with. If the cell ends before its peers do, the averaged model stands
+   * for their final mean, unless they would take none.
+   */
   #countModels(): number {
     if (traitsOf(this.#scenario.run.averaging).ending === 'alone')
       return this.#honest.filter(peer => peer.hasText).length
@@ -253,7 +261,7 @@ class Simulation {
     }
   }
 
-  /** The first peer that trains begins the time of the faults. */
+  /** Notes when the first peer begins to train, and schedules the faults from then on. */
   #onTraining(): void {
     if (this.#started !== undefined) return
     this.#started = this.#time.now()
@@ -272,7 +280,7 @@ class Simulation {
     disturbing.plan(faultSchedule(schedule, this.#random.fork('faults')))
   }
 
-  /** Churn and faults each start peers, and one may have been quicker. */
+  /** Starts a peer unless it is up. Churn and faults both start peers, and the other may have been quicker. */
   async #start(peer: VirtualPeer, introducer?: string): Promise<void> {
     if (peer.isUp) return
     if (this.#honest.includes(peer)) this.#upSince.set(peer.id, this.#time.now())
@@ -337,7 +345,7 @@ class Simulation {
     this.#samples.push(await this.#measure(({ sample, last }) => sample ?? last, true))
   }
 
-  /** Takes no virtual time. */
+  /** Takes one sample of the honest peers' models, in no virtual time. */
   async #measure(modelOf: (peer: VirtualPeer) => PeerSample | undefined, isLast: boolean): Promise<CellSample> {
     const isWeighted = this.#scenario.run.sites?.weights === 'examples'
     const live = await this.#completed(
@@ -352,14 +360,14 @@ class Simulation {
     return { ...spent, ...(live.length > 0 ? measured : atAllSites(measured, this.#honest.length)) }
   }
 
-  /** Each with the whole model, where it is cut. */
+  /** Completes each peer's stage or slice to a whole model, if the model is split. */
   async #completed(peers: readonly PeerSample[]): Promise<readonly PeerSample[]> {
     if (!this.#parts) return peers
     const whole = await this.#parts.complete(peers.map(({ part = 0, parameters }) => ({ part, parameters })))
     return whole.map((parameters, i) => ({ parameters, site: peers[i]?.site }))
   }
 
-  /** One for each expert. */
+  /** Returns the untrained model, once for each expert. */
   async #initialPeers(): Promise<PeerSample[]> {
     const first = this.#pool.trainer({ partition: 0, stream: 'initial', clock: this.#time })
     const { parameters } = await this.#time.busy(first)

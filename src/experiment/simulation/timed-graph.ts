@@ -3,9 +3,10 @@ import type { VirtualTime } from '../../core/virtual-time.ts'
 import { outlived } from './abortable-clock.ts'
 
 /**
- * Each gradient takes a step's virtual time, however long the machine computes; other computations take none.
+ * Wraps a training graph so that each gradient takes a step's virtual time, however long the machine computes. Other
+ * computations take none.
  * @param stepTime draws the milliseconds of the next step
- * @param dead once it has fired, results never settle
+ * @param dead fires when the peer is killed, after which results never settle
  */
 export function timedGraph(
   graph: TrainingGraph,

@@ -8,31 +8,34 @@ interface Components {
   time: VirtualTime
   network: SimulatedNetwork
   links: DisturbedLinks
-  /** By their places. */
+  /** All peers, which faults name by their index. */
   peers: readonly VirtualPeer[]
   kill(peer: VirtualPeer): void
-  /** @param introducer invites a new peer to the place of one that was killed; without one, that returns from its checkpoint */
+  /** Starts a peer that was killed. With an `introducer` it joins as a new peer, and otherwise it resumes. */
   start(peer: VirtualPeer, introducer?: VirtualPeer): void
 }
 
 const SLOW_LINK = { latency: 150, limit: 250 }
 const DAY_MS = 86_400_000
 
-/** Milliseconds between two looks at whether a peer sends parameters, and bytes that are more than heartbeats. */
+/** The milliseconds between two checks of whether a peer sends parameters, which `BULK_BYTES` tells from heartbeats. */
 const LOOK_MS = 20
 const BULK_BYTES = 4096
 
-/** The faults of `murmur chaos` in virtual time. The simulated network has no bootstrap node that could be gone. */
+/**
+ * Injects the faults of `murmur chaos` into a simulation, in virtual time. `no-bootstrap` does nothing, since the
+ * simulated network has no bootstrap node.
+ */
 export class VirtualFaults {
   readonly #c: Components
-  /** Until when a fault concerns each peer. */
+  /** The time until which each peer is the target of a fault. */
   readonly #aimed = new Map<VirtualPeer, number>()
 
   constructor(components: Components) {
     this.#c = components
   }
 
-  /** Lets faults happen from now on. */
+  /** Schedules faults, whose times count from this call. */
   plan(faults: readonly Fault[]): void {
     const { time } = this.#c
     const begun = time.now()
@@ -46,7 +49,7 @@ export class VirtualFaults {
     this.#cause(fault, peer)
   }
 
-  /** The peer at the place, or the next one that no fault concerns. */
+  /** Returns the peer at this index, or the next one that is up and not the target of a fault. */
   #freePeer(place: number): VirtualPeer | undefined {
     const { peers, time } = this.#c
     const isFree = (peer: VirtualPeer) => peer.isUp && (this.#aimed.get(peer) ?? 0) <= time.now()
@@ -109,7 +112,7 @@ export class VirtualFaults {
     this.#after(lasts, () => this.#c.start(peer, this.#inviter(peer)))
   }
 
-  /** A new peer takes the place of one, and the peer that invited it dies while it sends the parameters. */
+  /** Replaces a peer with a new one, and kills the peer that invited it while that one sends the parameters. */
   #dieInHandOver(peer: VirtualPeer, lasts: number): void {
     const inviter = this.#inviter(peer)
     if (!inviter) return
@@ -118,14 +121,14 @@ export class VirtualFaults {
     this.#whenSending(inviter, () => this.#restart(inviter, lasts))
   }
 
-  /** `undefined` while no other peer is up. */
+  /** Returns the next peer that is up; undefined if no other is. */
   #inviter(peer: VirtualPeer): VirtualPeer | undefined {
     const { peers } = this.#c
     const place = peers.indexOf(peer)
     return [...peers.slice(place + 1), ...peers.slice(0, place)].find(({ isUp }) => isUp)
   }
 
-  /** The peer stands still for 150 of every 200 ms. */
+  /** Pauses a peer for 150 of every 200 ms. */
   #slowDown({ id }: VirtualPeer, lasts: number): void {
     for (let at = 0; at < lasts; at += 200) this.#after(at, () => this.#c.links.pause(id, 150))
   }

@@ -25,7 +25,7 @@ export interface VirtualPeerComponents {
   time: VirtualTime
   network: SimulatedNetwork
   pool: TrainerPool
-  /** Where the model is cut into stages or slices. */
+  /** The trainers of stages or slices, if the model is split. */
   parts?: PartTrainers | undefined
   random: Random
 }
@@ -35,25 +35,27 @@ export interface VirtualPeerInit {
   specification: RunSpecification
   averager?: AveragerFactory | undefined
   partition: number
-  /** Index of the expert that it hosts, if the model has some. */
+  /** The index of the expert that the peer hosts, if the model has some. */
   expert: number
-  /** Index of the stage or slice that it hosts at first, if the model is cut. */
+  /** The index of the stage or slice that the peer hosts at first, if the model is split. */
   part: number
-  /** Names of the experts that it trains at first, if it holds all. @default all */
+  /** The names of the experts that the peer trains at first, if it holds all. @default all */
   trains?: readonly string[] | undefined
-  /** Peers of one region have fast links to each other. */
+  /** The peer's region. Peers of one region have fast links to each other. */
   region: string
-  /** Peers that start together. */
+  /** The number of peers that start together. */
   quorum: number
-  /** Draws the milliseconds of the steps of the peer's n-th life, one after the other. */
+  /**
+   * Returns a function that draws each step's milliseconds in one life of the peer. Every restart begins a new life.
+   */
   steps(life: number): () => number
-  /** Position on the learning rate's schedule, in steps. @default the peer's own steps */
+  /** Returns the position on the learning rate's schedule, in steps. @default the peer's own steps */
   position?: () => number
-  /** Of a peer that attacks the others. @default it is honest */
+  /** The wrappers that make the peer attack the others. @default it is honest */
   disguise?: Disguise | undefined
-  /** Keeps checkpoints, from which the next life resumes. */
+  /** Whether checkpoints are stored, so that the next life resumes from the last. */
   keepsCheckpoints: boolean
-  /** @default it keeps no best model */
+  /** Where the peer stores its best model. @default it stores none */
   kept?: CheckpointStore['kept']
   onEvent(event: TelemetryEvent): void
   /** Called when the peer ends by itself: its steps are done, or it failed. */
@@ -70,19 +72,19 @@ type SavedState = Parameters<CheckpointStore['write']>[0] & Pick<ParameterLayout
  */
 export class VirtualPeer {
   readonly id: PeerId
-  /** Called when it begins to write a checkpoint. */
+  /** Called when the peer begins to write a checkpoint. */
   beforeCheckpoint: (() => void) | undefined
-  /** Checkpoints cannot be written. */
+  /** Whether writing a checkpoint fails. */
   isDiskFull = false
-  /** Milliseconds by which its date is wrong. */
+  /** The milliseconds by which the peer's date is wrong. */
   clockOffset = 0
-  /** The parameters with which it ended by itself. */
+  /** The parameters with which the peer ended by itself. */
   last: PeerSample | undefined
   /** The parameters that the final mean replaced, if the peer took one. */
   beforeFinalMean: PeerSample | undefined
-  /** The hash of the model with which it ended. */
+  /** The hash of the model with which the peer ended. */
   model: string | undefined
-  /** Its parameters at the last two validations. A final mean is validated before and after. */
+  /** The peer's parameters at the last two validations. A final mean is validated before and after. */
   #validated: PeerSample[] = []
   readonly #c: VirtualPeerComponents
   readonly #init: VirtualPeerInit
@@ -99,7 +101,7 @@ export class VirtualPeer {
     this.#part = init.part
   }
 
-  /** Whether its steps are on its own text, and not on that of others. */
+  /** Whether the peer trains on its own text, unlike the host of a later stage or slice. */
   get hasText(): boolean {
     return !this.#c.parts || this.#part === 0
   }
@@ -108,7 +110,7 @@ export class VirtualPeer {
     return this.#trainer !== undefined
   }
 
-  /** Its parameters as they are now; undefined while it is down. */
+  /** The peer's current parameters; undefined while it is down. */
   get sample(): PeerSample | undefined {
     if (!this.#trainer) return undefined
     const { parameters, trains } = this.#trainer
@@ -117,7 +119,7 @@ export class VirtualPeer {
 
   /**
    * Starts the peer, from its last checkpoint if there is one.
-   * @param introducer invites a new peer, which takes this one's place
+   * @param introducer if given, the peer forgets its checkpoint, and joins as a new one that this peer has invited
    */
   async start(introducer?: PeerId): Promise<void> {
     if (introducer !== undefined) this.#checkpoint = undefined
@@ -127,7 +129,7 @@ export class VirtualPeer {
     await this.#live(transport, introducer)
   }
 
-  /** One life lasts until the peer is killed, or moves to another part of the model. */
+  /** Begins one life, which lasts until the peer ends, is killed, or moves to another stage or slice. */
   async #live(transport: Transport, introducer?: PeerId): Promise<void> {
     const { time, pool, random, parts } = this.#c
     const { id, specification, region, quorum, disguise } = this.#init
@@ -184,7 +186,7 @@ export class VirtualPeer {
     this.#init.onEvent(event)
   }
 
-  /** Its trainer, whose steps take virtual time. */
+  /** Opens the peer's trainer, whose steps take virtual time. */
   async #open(
     { life, clock, trains }: { life: number; clock: Clock; trains: readonly string[] | undefined },
     dead: AbortSignal,
@@ -213,7 +215,7 @@ export class VirtualPeer {
     })
   }
 
-  /** Ends it at once, as SIGKILL would. */
+  /** Ends the peer at once, as SIGKILL would. */
   kill(): void {
     this.#death.abort()
     this.beforeCheckpoint = undefined
@@ -232,7 +234,7 @@ export class VirtualPeer {
     const path = `${this.id}-${state.step}`
     const { signal: dead } = this.#death
     this.beforeCheckpoint?.()
-    if (dead.aborted) return await new Promise(() => {}) // it died with half a checkpoint
+    if (dead.aborted) return await new Promise(() => {}) // the peer died in mid-checkpoint
     if (this.isDiskFull) throw new MurmurError({ code: 'STORAGE_FAILED', message: `Could not write ${path}: full` })
     if (!this.#init.keepsCheckpoints) return { path, bytes: 0 }
     this.#checkpoint = {
@@ -246,7 +248,7 @@ export class VirtualPeer {
   }
 }
 
-/** What a simulation draws must be the same each time. */
+/** Returns a source of secret random numbers that draws from a seeded stream, so that a simulation is repeatable. */
 export function repeatable(stream: Random): SecretRandom {
   return new SecretRandom(words => {
     for (let i = 0; i < words.length; i++) words[i] = stream.integer(2 ** 32)
