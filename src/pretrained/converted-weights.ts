@@ -18,15 +18,15 @@ import { fingerprint } from './fingerprint.ts'
 import type { FetchInit } from './model-progress.ts'
 import { type StreamedModel, tensorReader } from './streamed-model.ts'
 
-/** Part of every file's key. Raise it when `placeWeights`, `quantize` or the reading of a model changes. */
+/** A version in every cached file's key. Raise it when `placeWeights`, `quantize` or the reading of a model changes. */
 const VERSION = 2
 
-/** Each checkpoint that is tried leaves a file, so those used longest ago make room. */
+/** The limit on the cache. Each checkpoint that is tried leaves a file, so those used longest ago make room. */
 const CACHE_BYTES = 16e9
 
 /**
- * The model's weights as the decoder reads them, from the cache. They are converted at the first use, tensor by tensor, and again
- * if they do not match the checksum that follows them.
+ * Returns the cached file with a model's weights in int8 or int4, as the decoder reads them. They are converted at the
+ * first use, tensor by tensor, and again if they do not match the checksum that follows them.
  * @throws MurmurError `STORAGE_FAILED`, `CHECKPOINT_INVALID`; see `madeOnce`
  */
 export async function convertedWeights(
@@ -71,7 +71,7 @@ export async function convertedWeights(
 }
 
 const CHECKSUM_BYTES = 4
-/** Bytes that are checked before other tasks get a turn. */
+/** The bytes that are checked before other tasks get a turn. */
 const SLICE = 2 ** 24
 
 async function checksum({ fd }: FileHandle, total: number, signal: AbortSignal): Promise<Buffer> {
@@ -91,6 +91,7 @@ async function isIntact(path: string, total: number, signal: AbortSignal): Promi
     return bytesRead === CHECKSUM_BYTES && buffer.equals(await checksum(handle, total, signal))
   } catch {
     signal.throwIfAborted()
+    // A file that is missing or unreadable is converted again.
     return false
   }
 }
@@ -127,7 +128,7 @@ async function* convert(
   scratch.release()
 }
 
-/** Another process may be writing a newer file, or be about to open it. */
+/** The age below which no file is evicted: another process may be writing it, or be about to open it. */
 const IN_USE_MS = 60_000
 
 /** Deletes the files used longest ago, until the others fit into `room` bytes. */
@@ -137,6 +138,7 @@ async function evict(folder: string, room: number): Promise<void> {
     paths.map(path =>
       stat(path).then(
         ({ size, mtimeMs }) => [{ path, size, mtimeMs }],
+        // Another process has removed the file meanwhile.
         () => [],
       ),
     ),
@@ -144,6 +146,7 @@ async function evict(folder: string, room: number): Promise<void> {
   let used = 0
   for (const { path, size, mtimeMs } of files.flat().toSorted((a, b) => b.mtimeMs - a.mtimeMs)) {
     used += size
-    if (used > room && mtimeMs < Date.now() - IN_USE_MS) await rm(path).catch(() => {}) // Windows keeps open files
+    // Windows cannot delete an open file, which a later eviction will.
+    if (used > room && mtimeMs < Date.now() - IN_USE_MS) await rm(path).catch(() => {})
   }
 }

@@ -7,15 +7,17 @@ import { type DescribedModel, loadModel } from './load-model.ts'
 import { familyFolder } from './variants/family-file.ts'
 
 /**
- * Opens a model from elsewhere: a GGUF file, or a folder of Hugging Face's transformers, which its weights stand for. Undefined for any other path.
- * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`; `USAGE` if it needs more memory than is free, or for a family of models
+ * Opens a model that murmur did not write as a checkpoint: a GGUF file, or a folder of Hugging Face's transformers,
+ * which may also be named by its weights file. Returns undefined for any other path.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`; `USAGE` if it needs more memory than
+ * is free, or for a folder of pruned variants
  */
 export async function openForeignModel(path: string): Promise<(LanguageModel & { path: string }) | undefined> {
   const described = await describeForeignModel(path)
   return described && (await loadModel(described))
 }
 
-/** What the files of such a model say of it. No parameters are read. */
+/** Describes the model that `openForeignModel` would open, without reading its parameters. */
 export async function describeForeignModel(path: string): Promise<DescribedModel | undefined> {
   if (await isGguf(path)) return await describeGguf(path)
   const family = await familyFolder(path)

@@ -1,4 +1,6 @@
-/** Keys of transformers' generation_config.json with their values. Whole floats are tagged: see config-floats.ts. */
+/**
+ * The keys of transformers' generation_config.json with their values. Whole floats are tagged: see config-floats.ts.
+ */
 export type GenerationSettings = Readonly<Record<string, unknown>>
 
 /** The keys that change what transformers generates, besides the special tokens. The others choose caches, compilers and code. */
@@ -9,7 +11,9 @@ const KEYS = `do_sample temperature top_k top_p min_p top_h typical_p epsilon_cu
   bad_words_ids force_words_ids suppress_tokens begin_suppress_tokens sequence_bias forced_bos_token_id forced_eos_token_id
   renormalize_logits remove_invalid_values token_healing guidance_scale watermarking_config`.split(/\s+/)
 
-/** Those of a file's values that exports hand on, in a fixed order. Empty for a model without any. */
+/**
+ * Picks the generation settings that exports hand on from a file's values, in a fixed order. Empty if there are none.
+ */
 export function generationOf(values: Readonly<Record<string, unknown>>): { generation?: GenerationSettings } {
   const found = KEYS.flatMap(key => ((values[key] ?? undefined) === undefined ? [] : [[key, values[key]]]))
   return found.length > 0 ? { generation: Object.fromEntries(found) } : {}

@@ -1,6 +1,6 @@
 import { MurmurError } from '../core/errors.ts'
 
-/** One line on what is wrong with a model's files. `problem` says what was expected and what was found. */
+/** Returns the error for a model whose files are unusable. `problem` says what was expected and what was found. */
 export function invalidModel(path: string, problem: string, cause?: unknown): MurmurError {
   return new MurmurError({
     code: 'CHECKPOINT_INVALID',

@@ -6,24 +6,27 @@ import type { SoftPrompt } from '../compute/models/soft-prompt.ts'
 import type { ParameterLayout } from '../core/layout.ts'
 import type { GenerationSettings } from './generation-settings.ts'
 
-/** A model that continues text, with all that an answer needs, wherever it came from. */
+/** A model that continues text, with its weights, tokenizer and chat template, in whichever format it was stored. */
 export interface LanguageModel {
-  /** What clients call it. */
+  /** The name by which clients ask for the model. */
   readonly name: string
   readonly settings: ModelConfig
   readonly model: SequenceModel
   readonly memory: { layout: ParameterLayout; parameters: Float32Array<SharedArrayBuffer> }
-  /** Goes in front of every sequence. `memory` is then the untuned base, and `model.context` what is left for text. */
+  /**
+   * The soft prompt that goes in front of every sequence. `memory` is then the untuned base, and `model.context` what
+   * is left for text.
+   */
   readonly softPrompt?: SoftPrompt | undefined
   readonly tokenizer: Tokenizer
   readonly chat: ChatTemplate
-  /** Tokens in front of a text that is no conversation: a chat template writes its own. */
+  /** The tokens in front of a text that is no conversation. A chat template writes its own. */
   readonly begins: readonly number[]
-  /** Tokens after which a text is over. */
+  /** The tokens after which a text is over. */
   readonly ends: readonly number[]
-  /** Exports hand these on. Absent for a model trained from scratch. */
+  /** The special tokens that the model's files name, which exports hand on. Absent for a model trained from scratch. */
   readonly special?: SpecialTokenIds
-  /** How its files ask to be sampled. Exports hand these on too. */
+  /** The sampling settings of the model's files, which exports hand on too. */
   readonly generation?: GenerationSettings | undefined
 }
 

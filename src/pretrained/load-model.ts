@@ -13,31 +13,35 @@ import { readFields } from './read-fields.ts'
 /** A model as its files describe it. */
 export interface DescribedModel extends Omit<LanguageModel, 'settings' | 'model' | 'memory'> {
   path: string
-  /** Of a kind of model here; not validated. */
+  /** The settings of one of murmur's kinds of model, not validated yet. */
   settings: Readonly<Record<string, unknown>>
-  /** Tokens with an embedding: often more than the tokenizer has. */
+  /** The number of tokens with an embedding, which is often more than the tokenizer has. */
   vocabulary: number
-  /** Set if the engine lacks its architecture. `settings` then has only the context, and `read` refuses. */
+  /**
+   * What transformers says of an architecture that the built-in engine lacks; absent otherwise. `settings` then has
+   * only the context, and `read` refuses.
+   */
   outlined?: { outline: ModelOutline; model: TransformersModel } | undefined
-  /** The format nearest to that of most of its weights. */
+  /** The format nearest to that of most of the stored weights. */
   precision: GgufWeightFormat
   /**
    * Fills `into` with the layout's tensors.
-   * @param whole of all that the files must hold
-   * @param skip values to pass over, where the layout is some rows of a token table. @default 0
-   * @throws MurmurError if they do not fit
+   * @param whole the layout of all tensors that the files must hold
+   * @param skip the number of values to pass over, where the layout is some rows of a token table. @default 0
+   * @throws MurmurError if the files' tensors do not fit
    */
   read(layout: ParameterLayout, into: Float32Array, whole: ParameterLayout, skip?: number): Promise<void>
 }
 
-/** For a model that does not fit. */
+/** The advice that ends the message about a model that does not fit into memory. */
 export const REMEDY = ': `murmur lend` lets another machine compute some of its layers'
 
 /**
- * Makes a model and reads its parameters.
- * @param isNeeded tells which: the memory holds no others. @default all
- * @param spare is overwritten with them, if it is large enough. @default new memory
- * @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible or its tensors do not fit; `USAGE` if it needs more memory than is free
+ * Builds a described model, and reads its parameters as float32.
+ * @param isNeeded selects the tensors to read. The memory holds no others. @default all
+ * @param spare memory to reuse for them, if it is large enough. @default new memory
+ * @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible or its tensors do not fit; `USAGE` if it needs
+ * more memory than is free
  */
 export async function loadModel(
   described: DescribedModel,
@@ -56,7 +60,10 @@ export async function loadModel(
   return { ...rest, settings, model, memory: { layout, parameters } }
 }
 
-/** The model alone, without parameters. @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible */
+/**
+ * Builds a described model without reading its parameters.
+ * @throws MurmurError `CHECKPOINT_INVALID` if its sizes are impossible
+ */
 export async function createDescribed({ path, settings: values, vocabulary, tokenizer, outlined }: DescribedModel) {
   if (tokenizer.vocabulary > vocabulary) {
     throw invalidModel(path, `expected embeddings of all ${tokenizer.vocabulary} tokens, found ${vocabulary}`)

@@ -6,18 +6,19 @@ import { formatHubName, type HubName, hasHubPrefix, parseHubName } from './hub/h
 import type { FetchInit } from './model-progress.ts'
 
 export interface LocatedModel {
-  /** On this machine. Whoever opens it reports if nothing is there. */
+  /** The model's path on this machine. Whoever opens it reports if nothing is there. */
   path: string
-  /** Finds the model again from any folder: an absolute path, or a Hub name with its commit. */
+  /** A name that finds the model again from any folder: an absolute path, or a Hub name with its commit. */
   source: string
 }
 
-/** Paths by their looks: murmur's own folders, and names of files. */
+/** Matches what looks like a path and not like a Hub name: murmur's own folders, and names of files. */
 const LOCAL = /^runs\/|^rounds\/[\d-]+$|\.(gguf|safetensors|json|ya?ml|onnx|bin|pt|txt)$/i
 
 /**
- * Tells a Hub name from a path. Both look like `a/b`, so it is a path if `a` exists: a typing error must not reach the network.
- * @param directory what a path is relative to
+ * Returns the Hugging Face Hub name that `model` spells, or undefined for a path. Both look like `a/b`, so it is a path
+ * if `a` exists: a typing error must not reach the network.
+ * @param directory the folder that a path is relative to
  * @throws MurmurError `USAGE` for a malformed name that begins with `hf://`
  */
 export function hubNameOf(model: string, directory = '.'): HubName | undefined {
@@ -33,18 +34,19 @@ export function hubNameOf(model: string, directory = '.'): HubName | undefined {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-/** What to call a model in a command for another machine. */
+/** Returns what to call a model in a command for another machine. */
 export const portableName = (model: string): string => (hubNameOf(model) ? model : basename(model))
 
-/** The end of a message about a missing path that a local folder kept from being read as a Hub name. */
+/** Returns a hint to append to a message about a missing path, if the path could also be meant as a Hub name. */
 export function hubHint(path: string): string {
   const name = parseHubName(path)
   return name && !LOCAL.test(name.repository) ? `; for the model on the Hugging Face Hub, write hf://${path}` : ''
 }
 
 /**
- * Turns a path or a Hub name into a path. Only for names that this machine's user gave, never for those from a peer.
- * @param directory what a path is relative to. @default it stays as it was given
+ * Turns a path or a Hub name into a path, and downloads the model if need be. Call it only with names that this
+ * machine's user gave, never with those from a peer.
+ * @param directory the folder that a path is relative to. @default the path stays as it was given
  * @throws MurmurError see `downloadModel`
  */
 export async function locateModel(model: string, init: FetchInit, directory?: string): Promise<LocatedModel> {

@@ -1,17 +1,17 @@
-/** A slow step on the way to a model. */
+/** The progress of a slow step in opening a model, such as a download or a conversion. */
 export interface ModelProgress {
-  /** Such as "downloading owner/name: model.safetensors". */
+  /** What is being done, such as "downloading owner/name: model.safetensors". */
   task: string
-  /** Absent while the amount of work is unknown. */
+  /** The bytes done and in all. Absent while the amount of work is unknown. */
   bytes?: { done: number; total: number }
 }
 
-/** Options of whatever may download or convert a model. */
+/** The options of any function that may download or convert a model. */
 export interface FetchInit {
   signal: AbortSignal
   onProgress?: ((progress: ModelProgress) => void) | undefined
   /** Called for a problem that was worked around, such as a Hub that cannot be reached. */
   onWarning?: ((message: string) => void) | undefined
-  /** Holds HF_TOKEN, HF_ENDPOINT, HF_HOME, HF_HUB_CACHE and HF_HUB_OFFLINE. @default process.env */
+  /** The environment with HF_TOKEN, HF_ENDPOINT, HF_HOME, HF_HUB_CACHE and HF_HUB_OFFLINE. @default process.env */
   env?: NodeJS.ProcessEnv | undefined
 }

@@ -27,7 +27,7 @@ export interface GeneratingModel {
   generator: TokenGenerator
 }
 
-/** Finds other peers to compute some layers; undefined to compute all of them here. */
+/** Finds other peers to compute some layers. It resolves to undefined if all are to be computed here. */
 export type Offload = (
   model: DivisibleModel,
   sizes: { weights: WeightFormat; sequences: number; context: number },
@@ -36,7 +36,7 @@ export type Offload = (
 export interface GeneratorInit extends OpenGeneratorInit, FetchInit {
   signal: AbortSignal
   offload?: Offload | undefined
-  /** The values of the model's LoRA adapter are shared, and change before each call of `forget`. @default false */
+  /** Whether the model's LoRA values are shared, and change before each call of `forget`. @default false */
   isLive?: boolean
 }
 
@@ -77,7 +77,7 @@ async function builtInGenerator(model: StreamedModel, init: GeneratorInit): Prom
   return await WorkerGenerator.openParts(decoderParts(divisible, sizes, lent), context, signal)
 }
 
-/** A base that was fine-tuned in 4 bits must also generate on the same machine. */
+/** Chooses int8, or int4 if a 4-bit base would not fit in int8: where it was fine-tuned, it must also generate. */
 function fittingWeights(
   { base }: StreamedModel,
   network: Network,
@@ -88,7 +88,7 @@ function fittingWeights(
   return 'int4'
 }
 
-/** Undefined if the cache cannot be written. */
+/** Prepares a decoder that reads quantized weights from the cache. Returns undefined if that cannot be written. */
 async function convertedDecoder(
   model: StreamedModel,
   network: Network,

@@ -1,15 +1,18 @@
 import type * as z from 'zod'
 import { invalidModel } from './invalid-model.ts'
 
-/** What a model's file says in fields, such as its config.json, and where they are, for messages. */
+/** The fields of one of a model's files, such as its config.json, and where they come from, for messages. */
 export interface Fields {
   path: string
-  /** In front of each name. @default '' */
+  /** The text that messages put in front of a field's name. @default '' */
   prefix?: string
   values: Readonly<Record<string, unknown>>
 }
 
-/** Checks the fields that are used. @throws MurmurError `CHECKPOINT_INVALID` with the first that is wrong, and its value */
+/**
+ * Parses the fields that a schema names.
+ * @throws MurmurError `CHECKPOINT_INVALID` naming the first field that is wrong, and its value
+ */
 export function readFields<Schema extends z.ZodType>(
   schema: Schema,
   { path, prefix = '', values }: Fields,
@@ -33,5 +36,5 @@ export function refuseUnknown({ path, prefix = '', values }: Fields, isKnown: (f
   )
 }
 
-/** At most as long as a line. */
+/** Formats a value for a message, in at most 60 characters. */
 const shown = (value: unknown): string => (value === undefined ? 'nothing' : JSON.stringify(value).slice(0, 60))

@@ -1,14 +1,14 @@
 import { MurmurError } from '../core/errors.ts'
 import type { LanguageModel } from './language-model.ts'
 
-/** For a use of a model's weights alone, which would silently be the untuned base. */
+/** Returns the error for using a prompt-tuned model's weights alone, which would silently be the untuned base. */
 export const softPromptRefusal = (use: string): MurmurError =>
   new MurmurError({
     code: 'USAGE',
     message: `${use} does not work with prompt tuning, as a soft prompt cannot be merged into weights: use \`murmur serve\` or \`murmur export --peft\``,
   })
 
-/** @throws MurmurError `USAGE` */
+/** Refuses a use of the weights alone if the model has a soft prompt. @throws MurmurError `USAGE` */
 export function refuseSoftPrompt({ softPrompt }: Pick<LanguageModel, 'softPrompt'>, use: string): void {
   if (softPrompt) throw softPromptRefusal(use)
 }

@@ -6,7 +6,10 @@ import { renameFile } from '../core/rename-file.ts'
 import { temporaryPath } from '../core/replace-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../core/storage.ts'
 
-/** Files that belong together. Each is written beside its place, and none replaces its predecessor until all are whole. */
+/**
+ * Writes files that belong together, all or none. Each goes to a temporary file beside its place, and none replaces its
+ * predecessor until all are complete.
+ */
 export class StagedFiles {
   /** The temporary file for each path; `null` where the path is to be removed. */
   readonly #files = new Map<string, string | null>()
@@ -15,7 +18,7 @@ export class StagedFiles {
 
   /**
    * Runs a task that writes files, and puts them in place if it succeeds.
-   * @param outer of a larger task, which then does that
+   * @param outer the files of a larger task, which then puts these in place with its own
    * @throws MurmurError `STORAGE_FAILED`; whatever the task throws
    */
   static async during<T>(task: (staged: StagedFiles) => Promise<T>, outer?: StagedFiles): Promise<T> {
@@ -49,12 +52,14 @@ export class StagedFiles {
     if (!this.#files.has(resolve(path))) this.#files.set(resolve(path), null)
   }
 
-  /** For a check that reads the files from their places. */
+  /** Registers a check that runs once all files are in their places. */
   afterwards(check: () => Promise<void>): void {
     this.#checks.push(check)
   }
 
-  /** A rename can fail too, so the former files are only set aside until the last has succeeded. */
+  /**
+   * Puts the files in place. A rename can fail too, so former files are only set aside until the last has succeeded.
+   */
   async #commit(): Promise<void> {
     const moves: [from: string, to: string][] = []
     const former: string[] = []
@@ -72,11 +77,13 @@ export class StagedFiles {
         }
         if (temporary) await move(temporary, path)
       } catch (error) {
+        // If undoing fails too, the first error is still the one to report.
         for (const [from, to] of moves.toReversed()) await renameFile(to, from).catch(discard('restoring a file'))
         throw storageError('write', path, error)
       }
     }
     this.#newFolders.length = 0
+    // The new files are in place, so a leftover old one only takes space.
     for (const path of former) await rm(path, { recursive: true }).catch(discard('removing a replaced file'))
     for (const folder of new Set(Array.from(this.#files.keys(), path => dirname(path))))
       await syncDirectory(folder).catch((error: unknown) => {
@@ -84,6 +91,7 @@ export class StagedFiles {
       })
   }
 
+  /** Removes what a failed task has created, as far as possible. The task's own error is the one to report. */
   async #abandon(): Promise<void> {
     for (const temporary of this.#files.values())
       if (temporary) await rm(temporary, { force: true }).catch(discard('removing a temporary file'))
@@ -92,6 +100,7 @@ export class StagedFiles {
   }
 }
 
+/** Whether a path exists. One that cannot be examined counts as missing, and creating it reports why. */
 const exists = (path: string): Promise<boolean> =>
   lstat(path).then(
     () => true,

@@ -18,7 +18,7 @@ export type AnyModel = LanguageModel | StreamedModel
 
 export const isStreamed = (model: AnyModel): model is StreamedModel => 'base' in model
 
-/** Reads no weights. @throws MurmurError see `createDescribed` */
+/** Turns a described model into a streamed one, without reading weights. @throws MurmurError see `createDescribed` */
 export async function streamModel(base: DescribedModel): Promise<StreamedModel> {
   const { vocabulary, precision, read, ...rest } = base
   const { settings, model } = await createDescribed(base)
@@ -28,7 +28,7 @@ export async function streamModel(base: DescribedModel): Promise<StreamedModel> 
   return { ...rest, base, settings, model, memory: { layout: layoutParameters(tensors) } }
 }
 
-/** The base, with LoRA merged into each tensor as it is read. */
+/** Returns the base, with LoRA merged into each tensor as it is read. */
 export function merged({ base, lora }: Pick<StreamedModel, 'base' | 'lora'>): DescribedModel {
   return {
     ...base,
@@ -47,7 +47,7 @@ export async function loadWhole({ base, lora, ...rest }: StreamedModel): Promise
   return { ...rest, memory: (await loadModel(merged({ base, lora }))).memory }
 }
 
-/** Values of a token table that are read at a time. The whole table of Llama 3 8B takes 2 GB as float32. */
+/** The number of values of a token table that are read at a time. Llama 3 8B's whole table takes 2 GB as float32. */
 const PIECE = 1 << 22
 
 /** Yields a tensor in pieces of whole rows, each valid until the next. Only token tables have several. */

@@ -5,15 +5,16 @@ import { MurmurError } from '../core/errors.ts'
 import { layoutParameters } from '../core/layout.ts'
 import { createDescribed, type DescribedModel } from './load-model.ts'
 
-/** Rows on each side of a token's that are compared with it: unused special tokens lie together. */
+/** The rows on each side of a token's row that are compared with it. Unused special tokens lie together. */
 const NEIGHBOURS = 8
 
 /** Rows count as equal within this share of their length. */
 const SAME = 0.02
 
 /**
- * A base's format, with the end tokens that no adapter can teach it. Tokens that pretraining never saw share one row of the head, which
- * stays frozen, so none of them can become more probable than the others.
+ * Returns a base's text format for fine-tuning, and marks the end tokens that no adapter can teach it. Tokens that
+ * pretraining never saw have equal rows in the head, which stays frozen, so none of them can become more probable than
+ * the others.
  */
 export async function tuningFormat(base: DescribedModel): Promise<TextFormat> {
   const format = formatOfModel(base)
@@ -32,6 +33,7 @@ export async function tuningFormat(base: DescribedModel): Promise<TextFormat> {
   return isUsed && unlearned.length < ends.length ? { ...format, unlearned } : format
 }
 
+/** Whether a nearby token has the same row in the head as this one. */
 async function hasTwin(base: DescribedModel, token: number): Promise<boolean> {
   if (token < 0 || token >= base.vocabulary) return false
   const first = Math.max(0, token - NEIGHBOURS)
@@ -45,7 +47,7 @@ async function hasTwin(base: DescribedModel, token: number): Promise<boolean> {
   return rows.some(row => row !== own && square(row.map((value, i) => value - own[i]!)) <= SAME ** 2 * square(own))
 }
 
-/** Undefined if the head has an unknown name or format. */
+/** Reads some rows of the head. Returns undefined if the head has an unknown name or format. */
 async function headRows(base: DescribedModel, first: number, count: number): Promise<Float32Array | undefined> {
   if (base.outlined) {
     const tensors = Object.entries(base.outlined.model.tensors).map(([name, tensor]) => ({ ...tensor, name }))

@@ -3,7 +3,10 @@ import { createDescribed, type DescribedModel, loadModel } from './load-model.ts
 /** The `initializer_range` of most models in transformers. */
 const USUAL_SCALE = 0.02
 
-/** The root mean square of a matrix in the middle of a model, to two digits. A guess for a model that only PyTorch can read. */
+/**
+ * Returns the typical size of a model's weights: the root mean square of a matrix in its middle, to two digits. For a
+ * model that only PyTorch can read, it is a guess.
+ */
 export async function weightScale(described: DescribedModel): Promise<number> {
   if (described.outlined) return USUAL_SCALE
   const { model } = await createDescribed(described)

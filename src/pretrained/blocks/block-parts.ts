@@ -8,9 +8,9 @@ import { loadModel } from '../load-model.ts'
 import type { DivisibleModel } from './divisible-model.ts'
 import { PART, parametersOf } from './needed-memory.ts'
 
-/** What is needed of a model to read it part by part. */
+/** What is needed of a model to read it a few blocks at a time. */
 export interface ReadModel extends Pick<DivisibleModel, 'described' | 'network'> {
-  /** LoRA that stays beside the weights. @default none */
+  /** LoRA matrices that stay beside the weights, and are not merged into them. @default none */
   lora?: AdapterChanges | undefined
 }
 
@@ -20,7 +20,11 @@ interface OpenPart {
 
 export type PartsInit = Pick<BlockSessionInit, 'weights' | 'threads' | 'sequences' | 'context'>
 
-/** Reads some blocks of a model part by part, each when the one before has become integers. @param spare memory for their floats */
+/**
+ * Reads a range of a model's blocks for the decoder, in groups. Each group is read once the one before has been
+ * quantized, so that the range is never in memory as float32 all at once.
+ * @param spare memory to reuse for the floats
+ */
 export async function* blockParts(
   model: ReadModel,
   range: BlockRange,
@@ -41,18 +45,21 @@ export async function* blockParts(
   }
 }
 
-/** Quantizing copies a part, so the next one can have its memory. New memory would cost page faults and a garbage collection. */
+/**
+ * Returns a group's float memory if the next group can reuse it, which it can once quantizing has copied the weights.
+ * New memory would cost page faults and a garbage collection.
+ */
 export const spareOf = ({ parameters }: ModelMemory, { weights }: PartsInit): SharedArrayBuffer | undefined =>
   weights === 'float32' ? undefined : parameters.buffer
 
-/** Embedding, last norm and head. */
+/** Reads what the decoder needs beside the blocks: the embedding, the last norm and the head. */
 export async function decoderPart({ described, network }: ReadModel, init: PartsInit): Promise<OpenPart> {
   const { memory } = await loadModel(described, ({ part }) => !part.startsWith('blocks-'))
   const symbols = described.tokenizer.vocabulary
   return { open: { decoder: { ...init, network: { ...network, blocks: [] }, memory }, symbols } }
 }
 
-/** Blocks side by side whose parameters are in transit together. */
+/** Cuts a range of blocks into the groups that are read together, of about `PART` parameters each. */
 function cut({ network }: ReadModel, { first, count }: BlockRange): BlockRange[] {
   const each = Math.max(1, Math.floor((PART * network.blocks.length) / parametersOf(network.blocks)))
   return Array.from({ length: Math.ceil(count / each) }, (_, i) => ({
@@ -61,7 +68,7 @@ function cut({ network }: ReadModel, { first, count }: BlockRange): BlockRange[]
   }))
 }
 
-/** Whether a tensor belongs to some blocks. */
+/** Whether a tensor belongs to a block in this range. */
 export function isIn({ first, count }: BlockRange, { part }: Pick<TensorSpec, 'part'>): boolean {
   const [, number] = /^blocks-(\d+)$/.exec(part) ?? []
   return number !== undefined && Number(number) >= first && Number(number) < first + count

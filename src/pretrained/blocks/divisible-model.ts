@@ -7,7 +7,7 @@ import type { LanguageModel } from '../language-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { streamModel } from '../streamed-model.ts'
 
-/** What its file says of a model whose blocks can be read, and computed, apart from each other. */
+/** A model whose blocks can be read and computed apart from each other, so that peers can lend them. */
 export interface DivisibleModel {
   path: string
   described: DescribedModel
@@ -15,7 +15,7 @@ export interface DivisibleModel {
   opened: WritingLanguageModel
 }
 
-/** All that an answer needs besides a generator. */
+/** A language model without its weights: all that generating text needs besides a generator. */
 export type WritingLanguageModel = Omit<LanguageModel, 'memory'> & {
   path: string
   step?: number
@@ -23,8 +23,8 @@ export type WritingLanguageModel = Omit<LanguageModel, 'memory'> & {
 }
 
 /**
- * Reads no parameters.
- * @returns undefined for what is no GGUF file or transformers folder, and for a model whose keys and values cannot be kept
+ * Describes a model whose blocks can be computed apart, without reading its parameters.
+ * @returns undefined for what is no GGUF file or transformers folder, and for a model without a KV-cached decoder
  * @throws MurmurError see `describeForeignModel`
  */
 export async function describeDivisible(path: string): Promise<DivisibleModel | undefined> {
@@ -35,7 +35,10 @@ export async function describeDivisible(path: string): Promise<DivisibleModel | 
   return network && { path: described.path, described, network, opened }
 }
 
-/** A model whose blocks several peers can compute. @throws MurmurError `CHECKPOINT_INVALID` for another one; see `describeForeignModel` */
+/**
+ * Describes a model whose blocks several peers can compute.
+ * @throws MurmurError `CHECKPOINT_INVALID` for any other model; see `describeForeignModel`
+ */
 export async function requireDivisible(path: string): Promise<DivisibleModel> {
   const model = await describeDivisible(path)
   if (model && model.network.blocks.length > 1) return model

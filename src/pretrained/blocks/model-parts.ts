@@ -3,7 +3,10 @@ import { portTo } from '../../compute/lending/block-calls.ts'
 import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
 import { blockParts, decoderPart, type PartsInit, type ReadModel, spareOf } from './block-parts.ts'
 
-/** Reads a model for a decoder. @param lent blocks that it does not compute itself. @default none */
+/**
+ * Reads a model for a decoder piece by piece: the embedding and head first, and then the blocks in order.
+ * @param lent the blocks that another peer computes. @default none
+ */
 export async function* decoderParts(
   model: ReadModel,
   init: PartsInit,

@@ -2,23 +2,29 @@ import { type Network, weightBytes } from '../../compute/decoder/network.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
 
-/** Of onnxruntime and its thread. */
+/** The bytes that ONNX Runtime and its thread need. */
 const RUNTIME = 80_000_000
 
-/** Parameters of the blocks that are read together. Smaller parts need less memory, and each takes a little time for every token. */
+/**
+ * The number of parameters of the blocks that are read together. Smaller groups need less memory, but each group takes
+ * a little time for every token.
+ */
 export const PART = 24_000_000
 
-/** Bytes of a parameter on its way into the runtime: four copies of one byte, its float, and that of the part before, which is not free yet. */
+/**
+ * The bytes of a parameter on its way into the runtime: four copies of one byte, its float, and the float of the group
+ * before, which is not free yet.
+ */
 const IN_TRANSIT = 12
 
-/** Of the model that a peer computes. */
+/** The share of a model that one peer computes. */
 export interface OwnPart {
   blocks: Network['blocks']
-  /** Whether it has the embedding and the head. */
+  /** Whether the peer has the embedding and the head. */
   hasEnds: boolean
 }
 
-/** Bytes that a peer needs to read a part of a model and to write with it; conversations take more as they grow. */
+/** Returns the bytes that a peer needs to load its share of a model and generate with it. The KV cache comes on top. */
 export function neededMemory(network: Network, weights: WeightFormat, { blocks, hasEnds }: OwnPart): number {
   const { width, vocabulary } = network
   const ends = { ...network, blocks: [] }
@@ -28,16 +34,19 @@ export function neededMemory(network: Network, weights: WeightFormat, { blocks, 
   return RUNTIME + held + embedding + IN_TRANSIT * Math.max(largest, hasEnds ? width * vocabulary : 0)
 }
 
-/** The same for a whole model from `convertedWeights`. The runtime keeps a second float beside the scale of each block of 32 weights. */
+/**
+ * Returns the bytes that a whole model from `convertedWeights` needs. The runtime holds a second float beside the scale
+ * of each block of 32 weights.
+ */
 export const convertedMemory = (network: Network, weights: WeightFormat): number =>
   RUNTIME + weightBytes(network, weights) + weightBytes(network, 'float32') / 32
 
-/** Of their matrices. */
+/** Counts the parameters of these blocks' matrices. */
 export function parametersOf(blocks: Network['blocks']): number {
   const matrices = blocks.flatMap(({ attention, feedForward }) => [...attention, ...feedForward])
   return matrices.reduce((sum, { inputs, outputs }) => sum + inputs * outputs, 0)
 }
 
-/** The blocks of a peer that borrows some. */
+/** Returns the blocks that a peer computes itself when it borrows this range. */
 export const withoutLent = ({ blocks }: Network, { first, count }: BlockRange): Network['blocks'] =>
   blocks.filter((_, i) => i < first || i >= first + count)

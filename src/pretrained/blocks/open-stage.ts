@@ -49,7 +49,7 @@ export async function openStageBlocks(
 
 /**
  * Opens the first stage as a generator, whose context is at most that of the later stages.
- * @returns also the format in which the stage's weights are held
+ * @returns the generator, and the format in which the stage's weights are held
  * @throws MurmurError see `openStageBlocks`
  */
 export async function openFirstStage(

@@ -3,12 +3,15 @@ import type { AnyModel, StreamedModel } from '../streamed-model.ts'
 
 /** One pipeline stage of a trained model. */
 export interface ModelStage {
-  /** The name of its shard, such as `stage-1`. */
+  /** The name of the stage's shard, such as `stage-1`. */
   name: string
   range: BlockRange
   /** A SHA-256 that names this stage of this run between lender and borrower. */
   id: string
-  /** The SHA-256 of its trained parameters. For another host's stage it comes from the run's result, which an unfinished run lacks. */
+  /**
+   * The SHA-256 of the stage's trained parameters. For another host's stage it comes from the run's result, which an
+   * unfinished run lacks.
+   */
   trained: string | undefined
 }
 
@@ -19,7 +22,7 @@ export interface StagedModel extends StreamedModel {
   own: ModelStage
   /** The number of values of a hidden state. */
   width: number
-  /** False for a model that was trained from scratch. */
+  /** Whether the model was fine-tuned from a base, and not trained from scratch. */
   hasBase: boolean
   step: number
 }

@@ -10,16 +10,18 @@ import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
 import type { StoredModel, StoredSettings, Vectors } from './stored-model.ts'
 import { prunedSizes, storedPruned } from './stored-pruned.ts'
 
-/** llama.cpp calls a Llama `deci` whose blocks differ. It has no such GPT-2. */
+/**
+ * The GGUF architectures of pruned models. llama.cpp calls a Llama whose blocks differ `deci`, and has no such GPT-2.
+ */
 const PRUNED = { llama: 'deci', gpt: 'gpt2-pruned' }
 
-/** JSON with the settings that llama.cpp's keys do not give; `null` removes one. */
+/** The key of a JSON object with the settings that llama.cpp's keys do not give. `null` in it removes a setting. */
 const OVERRIDES = 'murmur.settings'
 
 /**
- * What a header says of a model.
- * @param has whether the file has a tensor
- * @param vectors its `ROPE_TENSORS`
+ * Translates a GGUF header's architecture and sizes into murmur's settings and tensor names.
+ * @param has tells whether the file has a tensor
+ * @param vectors the values of the file's `ROPE_TENSORS`
  * @throws MurmurError `CHECKPOINT_INVALID` naming an architecture or a setting that is not supported
  */
 export function storedModel(
@@ -43,7 +45,7 @@ export function storedModel(
   return { ...stored, settings: Object.fromEntries(settings.filter(([, value]) => value !== null)) }
 }
 
-/** Files come from peers too: they can override nothing but these settings, least of all the kind of model. */
+/** Whether a file may override a setting. Files come from peers too, so they must not change the kind of model. */
 const isOverridable = (key: string): boolean => key === 'context' || Object.hasOwn(llamaVariations, key)
 
 function overridesIn(metadata: GgufHeader['metadata'], path: string): Config {
@@ -58,13 +60,16 @@ function overridesIn(metadata: GgufHeader['metadata'], path: string): Config {
 }
 
 export interface StoredArchitecture extends StoredSettings {
-  /** Names and orders, as the file will be read. */
+  /** The tensors' names and row orders, as a reader of the file will see them. */
   stored: StoredModel
-  /** Where llama.cpp will compute something else. */
+  /** Warnings of where llama.cpp will compute something else. */
   warnings: string[]
 }
 
-/** What a file says of a model with these settings. @throws MurmurError `USAGE` for one that GGUF has no architecture for */
+/**
+ * Translates a model's settings into GGUF metadata.
+ * @throws MurmurError `USAGE` for a model that GGUF has no architecture for
+ */
 export function storeArchitecture(model: ModelConfig): StoredArchitecture {
   const settings = transformerOf(model)
   if (!settings || (settings.kind === 'gpt' && settings.experts !== undefined)) {

@@ -8,7 +8,10 @@ const schema = z.object({
   'ggml.merges': z.array(z.string()),
 })
 
-/** A byte-pair encoding of bytes, as GPT-2 and Llama 3 have it. @throws MurmurError `CHECKPOINT_INVALID` */
+/**
+ * Reads a byte-level BPE tokenizer, as GPT-2 and Llama 3 have, from GGUF metadata.
+ * @throws MurmurError `CHECKPOINT_INVALID`
+ */
 export function byteLevel(fields: Fields): Encoding {
   const { 'ggml.pre': pre, 'ggml.merges': merges } = readFields(schema, fields)
   const { preTokenizer, ignoreMerges, begins } = wordSplits[pre]

@@ -13,13 +13,16 @@ import type { StoredModel } from './stored-model.ts'
 /** Where a GGUF file is read from. */
 export interface GgufSource {
   name: string
-  /** For messages. */
+  /** The file's path, for messages. */
   path: string
   /** Lets a task read the file, which is open until it ends. */
   use<T>(task: (file: ReadableFile) => Promise<T>): Promise<T>
 }
 
-/** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws */
+/**
+ * Describes the model in a GGUF file from its header. The weights are read only when `read` is called.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; what `use` throws
+ */
 export async function describeGgufSource({ name, path, use }: GgufSource): Promise<DescribedModel> {
   const { metadata, ...weights } = await use(async file => {
     const header = await readGgufHeader(file, path)
@@ -42,7 +45,7 @@ export async function describeGgufSource({ name, path, use }: GgufSource): Promi
   }
 }
 
-/** The header, and how its tensors map to a model. @throws MurmurError `CHECKPOINT_INVALID` */
+/** Reads the header, and works out how its tensors map to a model. @throws MurmurError `CHECKPOINT_INVALID` */
 export async function readStored(
   file: ReadableFile,
   path: string,

@@ -1,7 +1,9 @@
-/** What one kind of encoding adds to a Hugging Face tokenizer.json. */
+/** What one kind of GGUF tokenizer contributes to the Hugging Face tokenizer.json that is derived from it. */
 export interface Encoding {
+  /** The top-level keys, such as `pre_tokenizer` and `decoder`. */
   json: object
+  /** The keys under `model`, such as `merges`. */
   model: object
-  /** Texts begin with the token for the beginning, unless the file says otherwise. */
+  /** Whether texts begin with the BOS token, unless the file says otherwise. */
   begins: boolean
 }

@@ -21,10 +21,10 @@ export async function folderToGguf(
   isEarlier = false,
 ): Promise<void> {
   await convert(folder, path, signal, isEarlier)
-  collectGarbage() // else the buffer would count against the training that follows
+  collectGarbage() // or the buffer would count against the memory of the training that follows
 }
 
-/** Holds one tensor at a time. */
+/** Converts the folder with only one tensor in memory at a time. */
 async function convert(folder: string, path: string, signal: AbortSignal, isEarlier: boolean): Promise<void> {
   const described = await describeModelFolder(folder, signal, isEarlier)
   const model = await streamModel(described)

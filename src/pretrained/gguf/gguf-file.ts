@@ -24,7 +24,7 @@ import { isSplit, mergedGguf } from './split-gguf.ts'
 const CHUNK = 1 << 20
 
 /**
- * Lets a task read a GGUF file. Any part of a split model stands for the whole, and so does an index of shards.
+ * Lets a task read a GGUF model as one file. `path` may also be any file of a split model, or an index of shards.
  * @throws MurmurError `STORAGE_FAILED`, `CHECKPOINT_INVALID`
  */
 export async function withGgufFile<T>(path: string, task: (file: GgufFile) => Promise<T>): Promise<T> {
@@ -49,7 +49,10 @@ export const readIndex = async (path: string): Promise<GgufShard[]> => parseInde
 export const shardPath = (index: string, { sha256 }: GgufShard): string =>
   join(dirname(index), sha256 + SHARD_EXTENSION)
 
-/** The same tensors in the files of their shards, if `path` is an index. @throws MurmurError `CHECKPOINT_INVALID` */
+/**
+ * Relocates tensors from the whole file to the files of their shards, if `path` is an index of shards.
+ * @throws MurmurError `CHECKPOINT_INVALID`
+ */
 export async function inShards(
   path: string,
   tensors: Readonly<Record<string, StoredTensor>>,
@@ -74,7 +77,7 @@ export async function* fileChunks(file: ReadableFile, path: string, signal?: Abo
   }
 }
 
-/** The hash and size by which runs and peers know a GGUF model. */
+/** Returns the hash and size by which runs and peers know a GGUF model. */
 export async function hashGguf(path: string, signal?: AbortSignal): Promise<{ sha256: string; bytes: number }> {
   const isOneFile = !isSplit(path) && !path.endsWith(INDEX_EXTENSION)
   return await withGgufFile(path, async file => ({
@@ -83,7 +86,7 @@ export async function hashGguf(path: string, signal?: AbortSignal): Promise<{ sh
   }))
 }
 
-/** The shards of a whole GGUF file, and the content of their index. */
+/** Cuts a whole GGUF file into shards and hashes them. Returns the shards, and the content of their index. */
 export async function indexGguf(
   path: string,
   signal: AbortSignal,

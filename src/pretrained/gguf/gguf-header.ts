@@ -9,41 +9,44 @@ import { Cursor, type GgufValue, HeaderIncomplete, readValue } from './header-cu
 export interface GgufHeader {
   metadata: ReadonlyMap<string, GgufValue>
   tensors: ReadonlyMap<string, GgufTensor>
-  /** The entries of both as the file has them. */
+  /** The entries of `metadata` and `tensors` as the file encodes them. */
   encoded: Record<'metadata' | 'tensors', ReadonlyMap<string, Uint8Array>>
   alignment: number
   /** Where the tensors' data begins. */
   start: number
-  /** Bytes of the whole file, at least. */
+  /** The least size in bytes that the whole file must have. */
   bytes: number
 }
 
 export interface GgufFile extends ReadableFile {
-  /** The header ends within so many bytes, and what follows may be absent. @default unknown */
+  /** A limit on the header's bytes, beyond which the file's content may be absent. @default unknown */
   headerBytes?: number
 }
 
 export interface GgufTensor {
-  /** Rows first, as elsewhere in this project; the file has it the other way round. */
+  /** The shape with rows first, as elsewhere in this project. The file has it the other way round. */
   shape: readonly number[]
   format: BlockFormat
-  /** First byte in the file. */
+  /** The position of the tensor's first byte in the file. */
   begin: number
 }
 
 /** The first bytes of a file. */
 export const MAGIC = 'GGUF'
-/** Version 1 had other lengths, and files of 2023. */
+/** The versions that are read. Version 1, which only files of 2023 have, encoded lengths differently. */
 const VERSIONS = [2, 3]
 const MOST_AXES = 4
 const ALIGNMENT = 32
 
-/** Bytes that are read at first; as long as the header is longer, four times as many. */
+/** The bytes that are read at first. As long as the header is longer, four times as many are read. */
 const FIRST_READ = 4 * 1024 * 1024
-/** A vocabulary of a quarter of a million tokens has some 15 MB. */
+/** The limit on a header's bytes. A vocabulary of a quarter of a million tokens has some 15 MB. */
 const LARGEST_HEADER = 64 * 1024 * 1024
 
-/** @throws MurmurError `CHECKPOINT_INVALID` if the file is truncated, altered or no GGUF file */
+/**
+ * Reads and checks the header of a GGUF file.
+ * @throws MurmurError `CHECKPOINT_INVALID` if the file is truncated, altered or no GGUF file
+ */
 export async function readGgufHeader(file: GgufFile, path: string): Promise<GgufHeader> {
   const { size } = await file.stat()
   const truncated = (expected: string) =>
@@ -105,7 +108,7 @@ function readEntries<T>(
 }
 
 interface Described extends Omit<GgufTensor, 'begin'> {
-  /** After the header. */
+  /** The tensor's position, counted from the start of the tensors' data. */
   offset: number
 }
 
@@ -117,10 +120,10 @@ function readTensor(from: Cursor): Described {
   return { shape, format: blockFormats[type] ?? unknownFormat(type), offset: from.uint64() }
 }
 
-/** A file may hold such a tensor; reading it is an error. */
+/** Returns a stand-in for an unknown format. A file may hold such a tensor, but reading it is an error. */
 const unknownFormat = (type: number): BlockFormat => ({ name: formatName(type), values: 1, bytes: 0 })
 
-/** Tensors begin behind the header, at a multiple of the alignment. */
+/** Computes the tensors' positions in the file. Their data begins behind the header, at a multiple of the alignment. */
 function placed(
   from: Cursor,
   described: ReadonlyMap<string, Described>,

@@ -13,21 +13,21 @@ import type { GgufFile, GgufHeader } from './gguf-header.ts'
 export const INDEX_EXTENSION = '.gguf-index'
 export const SHARD_EXTENSION = '.gguf-shard'
 
-/** Describes the model. It includes the vectors outside the blocks, some of which are settings. */
+/** The shard that describes the model. It includes the vectors outside the blocks, some of which are settings. */
 export const HEADER_SHARD = 'header'
-/** The embeddings and the head. */
+/** The shard with the embeddings and the head. */
 const ENDS_SHARD = 'ends'
 
 const shardSchema = z.object({
   name: z.string().regex(/^[\w-]{1,32}$/),
   sha256: z.hash('sha256'),
-  /** Of the GGUF file. The shard is their concatenation. */
+  /** The byte ranges of the GGUF file whose concatenation is the shard. */
   ranges: z.array(z.object({ begin: z.int().min(0), length: z.int().min(0) })).min(1),
 })
 
 export type GgufShard = z.output<typeof shardSchema>
 
-/** The shard with the weights of a part of a model. */
+/** Returns the name of the shard with the weights of a model's part, such as one block. */
 export const shardOfPart = (part: string): string => (part.startsWith('blocks-') ? part : ENDS_SHARD)
 
 export const shardBytes = ({ ranges }: GgufShard): number => ranges.reduce((sum, { length }) => sum + length, 0)
@@ -74,7 +74,7 @@ export function cutShards(header: GgufHeader, size: number, packed?: Packed): Om
   )
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID` */
+/** Parses an index of shards. @throws MurmurError `CHECKPOINT_INVALID` */
 export function parseIndex(text: string, path: string): GgufShard[] {
   try {
     return z.array(shardSchema).min(1).parse(JSON.parse(text))
@@ -101,7 +101,7 @@ export function shardedGguf(shards: readonly GgufShard[], open: (shard: GgufShar
   return { ...joinedFile(segments), headerBytes: segments[0]!.length }
 }
 
-/** Where a byte of the whole file is. */
+/** Finds the shard that holds a byte of the whole file, and the byte's offset in it. */
 export function placeInShards(
   shards: readonly GgufShard[],
   position: number,

@@ -4,7 +4,7 @@ import { readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 
 /**
- * The tokenizer of a GGUF file, as the content of a Hugging Face tokenizer.json. No parameters are read.
+ * Returns the tokenizer of a GGUF file, as the content of a Hugging Face tokenizer.json. No parameters are read.
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function ggufTokenizerJson(path: string): Promise<Uint8Array> {

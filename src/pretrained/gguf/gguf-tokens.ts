@@ -11,10 +11,10 @@ import { sentencePieces } from './sentence-pieces.ts'
 import { ggufGeneration } from './stored-sampling.ts'
 import { stripsSpaces } from './stripped-spaces.ts'
 
-/** Of what a header says of tokens and template. */
+/** The prefix of the header's keys for the tokenizer and the chat template. */
 export const PREFIX = 'tokenizer.'
 
-/** By the values of `tokenizer.ggml.model`. */
+/** The readers of tokenizers, by the value of `tokenizer.ggml.model`. */
 const encodings = { gpt2: byteLevel, llama: sentencePieces }
 
 const encodingSchema = z.object({ 'ggml.model': z.enum(['gpt2', 'llama']) })
@@ -29,7 +29,8 @@ const schema = z.object({
   'ggml.eos_token_ids': z.array(z.int()).default([]),
   'ggml.padding_token_id': z.int().optional(),
   'ggml.unknown_token_id': z.int().optional(),
-  // Not the standard `huggingface.json`: stored runs pin the tokenizer that is derived from files which have that key.
+  // This is not the standard key `huggingface.json`, because stored runs pin the tokenizer that is derived from files
+  // which have that key.
   'murmur.json': z.string().default(''),
   'murmur.begin_token_ids': z.array(z.int()).default([]),
   'ggml.add_bos_token': z.boolean().optional(),
@@ -38,7 +39,10 @@ const schema = z.object({
 
 type TokenFields = z.output<typeof schema>
 
-/** How a GGUF file's model reads and writes text. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID` */
+/**
+ * Reads the tokenizer, chat template and special tokens from a GGUF header.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`
+ */
 export async function ggufTokens(metadata: GgufHeader['metadata'], path: string): Promise<ModelTokens> {
   const own = metadata.entries().filter(([key]) => key.startsWith(PREFIX))
   const values = Object.fromEntries(own.map(([key, value]) => [key.slice(PREFIX.length), value]))
@@ -61,12 +65,13 @@ export async function ggufTokens(metadata: GgufHeader['metadata'], path: string)
 
 type StoredTokenizer = Pick<ModelTokens, 'begins' | 'ends'> & { json: string }
 
+/** Takes the tokenizer.json that murmur has embedded in the header. */
 function embedded(fields: TokenFields): StoredTokenizer {
   const { 'murmur.json': json, 'murmur.begin_token_ids': begins, 'ggml.eos_token_ids': ends } = fields
   return { json, begins, ends }
 }
 
-/** From llama.cpp's keys. */
+/** Derives a tokenizer.json from llama.cpp's keys. */
 function derived(fields: TokenFields, encoding: Encoding, metadata: GgufHeader['metadata']): StoredTokenizer {
   const special = specialTokens(fields).map(token =>
     stripsSpaces(metadata, token.content) ? { ...token, rstrip: true } : token,
@@ -84,7 +89,7 @@ function derived(fields: TokenFields, encoding: Encoding, metadata: GgufHeader['
   }
 }
 
-/** What kind of token each is, by llama.cpp's numbers. */
+/** llama.cpp's numbers for the kinds of token. */
 export const tokenKinds = { normal: 1, unknown: 2, control: 3, userDefined: 4, unused: 5, byte: 6 }
 
 const specialTokens = ({ 'ggml.tokens': tokens, 'ggml.token_type': types }: TokenFields): SpecialToken[] =>
@@ -92,7 +97,7 @@ const specialTokens = ({ 'ggml.tokens': tokens, 'ggml.token_type': types }: Toke
     types[id] === tokenKinds.control || types[id] === tokenKinds.userDefined ? [{ id, content }] : [],
   )
 
-/** The content of a Hugging Face tokenizer.json. Stored runs pin its hash: not a byte may change. */
+/** Builds the content of a Hugging Face tokenizer.json. Stored runs pin its hash, so not a byte may change. */
 function tokenizerJson(
   { 'ggml.tokens': tokens }: TokenFields,
   special: readonly SpecialToken[],

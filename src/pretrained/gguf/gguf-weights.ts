@@ -7,7 +7,7 @@ import { invalidModel } from '../invalid-model.ts'
 import type { GgufHeader, GgufTensor } from './gguf-header.ts'
 import { ROPE_TENSORS, type StoredModel } from './stored-model.ts'
 
-/** Values converted at a time, about. */
+/** The approximate number of values that are converted at a time. */
 const CHUNK = 1 << 20
 
 /** The tensors of an open GGUF file, for a model of this project. */
@@ -18,7 +18,7 @@ export interface GgufWeights {
   stored: StoredModel
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID` naming the first tensor that does not fit the model */
+/** Checks a file's tensors against a model's. @throws MurmurError `CHECKPOINT_INVALID` naming the first misfit */
 export function requireTensors({ path, tensors, stored }: Omit<GgufWeights, 'file'>, layout: ParameterLayout): void {
   const wanted = new Set([stored.repeated, ...Object.values(ROPE_TENSORS)])
   for (const { name, shape } of layout.tensors) {
@@ -54,11 +54,11 @@ export async function readGgufTensors(
   }
 }
 
-/** Values; every format's blocks divide it. */
+/** The number of values in the longest quantization block. Every format's block length divides it. */
 const LONGEST_BLOCK = 256
 let dequantizer: Dequantizer | undefined
 
-/** Some whole rows at a time, in memory that is used again. */
+/** Yields a tensor as float32, some whole rows at a time. Each chunk is overwritten by the next. */
 async function* chunksOf(
   { file, path }: GgufWeights,
   { format, begin }: GgufTensor,

@@ -6,22 +6,22 @@ interface TypedValue {
   value: GgufValue
 }
 
-/** By their keys. */
+/** Metadata to write into a GGUF header, by key. */
 export type StoredValues = Readonly<Record<string, TypedValue>>
 
 export const prefixed = (prefix: string, values: StoredValues): StoredValues =>
   Object.fromEntries(Object.entries(values).map(([key, value]) => [prefix + key, value]))
 
-/** The same without types, as a header is read. */
+/** Drops the types from metadata, which gives it the form in which a header is read. */
 export const valuesOf = (values: StoredValues): ReadonlyMap<string, GgufValue> =>
   new Map(Object.entries(values).map(([key, { value }]) => [key, value]))
 
-/** A tensor behind the header. */
+/** A tensor as a GGUF header lists it. */
 export interface DescribedTensor {
   name: string
-  /** Rows first. */
+  /** The shape, with rows first. */
   shape: readonly number[]
-  /** Number of its format. */
+  /** The GGUF number of the tensor's format. */
   type: number
   bytes: number
 }
@@ -44,7 +44,7 @@ function text(value: string): Uint8Array {
   return bytes
 }
 
-/** The numbers of the types, and their bytes. */
+/** For each type of value, its GGUF number and the function that encodes it. */
 const types = {
   uint32: { number: 4, bytes: uint32 },
   int32: { number: 5, bytes: (value: number) => fixed(4, view => view.setInt32(0, value, true)) },
@@ -61,10 +61,10 @@ function valueBytes({ type, value }: TypedValue): Uint8Array[] {
 
 const ALIGNMENT = 32
 
-/** Zeros behind so many bytes, up to where the next tensor may begin. */
+/** Returns the zeros that follow so many bytes, up to where the next tensor may begin. */
 export const padding = (bytes: number): Uint8Array => new Uint8Array(-bytes & (ALIGNMENT - 1))
 
-/** The beginning of a GGUF file, for tensors that follow each other with `padding`. */
+/** Encodes the header of a GGUF file, for tensors that follow each other with `padding`. */
 export function encodeGgufHeader(metadata: StoredValues, tensors: readonly DescribedTensor[]): Uint8Array {
   const values = Object.entries(metadata)
   let offset = 0

@@ -3,12 +3,12 @@ import { invalidModel } from '../invalid-model.ts'
 
 export type GgufValue = number | boolean | string | readonly (number | boolean | string)[]
 
-/** The bytes end before the header does. */
+/** Thrown when the bytes read so far end before the header does. */
 export class HeaderIncomplete extends Error {}
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** Reads what the header consists of, in the order of the bytes. */
+/** Reads the numbers and strings of a GGUF header, one after the other. */
 export class Cursor {
   readonly #bytes: Uint8Array
   readonly #path: string
@@ -21,7 +21,7 @@ export class Cursor {
     this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   }
 
-  /** Passes over `length` bytes. @returns where they begin */
+  /** Passes over `length` bytes, and returns where they begin. */
   take(length: number): number {
     const begin = this.position
     if (length > this.#bytes.length - begin) throw new HeaderIncomplete()
@@ -29,7 +29,7 @@ export class Cursor {
     return begin
   }
 
-  /** The bytes that were read from `begin` on. */
+  /** Returns the bytes that were read from `begin` on. */
   since(begin: number): Uint8Array {
     return this.#bytes.subarray(begin, this.position)
   }
@@ -58,7 +58,7 @@ export class Cursor {
 
 const ARRAY = 9
 
-/** By the numbers of their types. */
+/** The readers of single values, by the GGUF numbers of their types. */
 const readers: Readonly<Record<number, (from: Cursor) => number | boolean | string>> = {
   0: from => from.view.getUint8(from.take(1)),
   1: from => from.view.getInt8(from.take(1)),

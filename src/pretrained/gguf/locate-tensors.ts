@@ -12,8 +12,8 @@ import { requireTensors } from './gguf-weights.ts'
 import { describeGguf } from './open-gguf.ts'
 
 /**
- * A base model without its weights, for a thread that reads them itself.
- * @param path a single GGUF file or an index of shards, as the model cache keeps them
+ * Describes a base model and where its weights are, for a thread that reads them itself.
+ * @param path a single GGUF file or an index of shards, as the model cache stores them
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function storedBase(path: string): Promise<StoredBase> {

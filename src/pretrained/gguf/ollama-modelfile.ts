@@ -5,25 +5,25 @@ import { sharedSampling } from './stored-sampling.ts'
 const MARK = 'MURMURMESSAGE'
 const SYSTEM = 'MURMURSYSTEM'
 
-/** The texts around messages. */
+/** The texts that a chat template puts around messages. */
 interface Frame {
   start: string
   beforeAnswer: string
   afterAnswer: string
-  /** In front of the last question. Mistral's templates put the system message there. */
+  /** The text in front of the last question. Mistral's templates put the system message there. */
   beforeLast: string
   end: string
 }
 
 export interface Modelfile {
   content: string
-  /** The prompts that its template gives. */
+  /** Renders the prompts that the Modelfile's template gives. */
   chat: ChatTemplate
 }
 
 /**
- * A Modelfile for a GGUF file beside it. Ollama may not run the file's Jinja template, but a similar one of its own, or none. So the
- * texts that the template puts around messages become a Go template.
+ * Builds an Ollama Modelfile for a GGUF file beside it. Ollama may not run the file's Jinja template, but a similar one
+ * of its own, or none. So the texts that the template puts around messages become a Go template.
  * @returns undefined if the template does more than that, or the name does not fit on a line
  */
 export function ollamaModelfile(
@@ -58,7 +58,7 @@ export function ollamaModelfile(
   }
 }
 
-/** Does what the Go template does. */
+/** Returns a chat template that renders what the Go template does. */
 const framed =
   (plain: Frame, withSystem: Frame): ChatTemplate =>
   messages => {
@@ -72,7 +72,10 @@ const framed =
     return filled(start) + turns.join('') + end
   }
 
-/** Three questions tell the first from the last, and both from the others. Undefined if the template refuses, drops or repeats a message. */
+/**
+ * Finds a template's frame by rendering marked messages. Three questions tell the first from the last, and both from
+ * the others. Returns undefined if the template refuses, drops or repeats a message.
+ */
 function frameOf(chat: ChatTemplate, first: readonly ChatMessage[]): Frame | undefined {
   const roles = ['user', 'assistant', 'user', 'assistant', 'user'] as const
   try {
@@ -86,7 +89,9 @@ function frameOf(chat: ChatTemplate, first: readonly ChatMessage[]): Frame | und
   }
 }
 
-/** As a Go string, so that a system message can neither end the Modelfile's quotes nor act as a template. */
+/**
+ * Quotes text as a Go string, so that a system message can neither end the Modelfile's quotes nor act as a template.
+ */
 function literal(text: string): string {
   const escaped = text.replaceAll(/(?! )["\\\p{C}\p{Z}]/gu, character =>
     character === '\n' ? '\\n' : `\\U${character.codePointAt(0)!.toString(16).padStart(8, '0')}`,

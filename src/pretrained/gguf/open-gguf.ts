@@ -15,7 +15,10 @@ export async function openGguf(path: string): Promise<LanguageModel & { path: st
   return await loadModel(await describeGguf(path))
 }
 
-/** What a GGUF file says of its model. @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED` */
+/**
+ * Describes the model in a GGUF file, without reading its weights.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
+ */
 export async function describeGguf(path: string): Promise<DescribedModel> {
   const described = await describeGgufSource({
     name: basename(unsplitPath(path), '.gguf'),
@@ -28,7 +31,7 @@ export async function describeGguf(path: string): Promise<DescribedModel> {
 }
 
 /**
- * Reads the parameters of a GGUF file to where those of the same model are.
+ * Reads the parameters of a GGUF file into the memory of a model with the same layout.
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
 export async function readGgufParameters(path: string, { layout, parameters }: LanguageModel['memory']): Promise<void> {
@@ -38,7 +41,7 @@ export async function readGgufParameters(path: string, { layout, parameters }: L
   })
 }
 
-/** What a GGUF file says of itself. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+/** Reads the metadata of a GGUF file. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
 export async function ggufMetadata(path: string): Promise<GgufHeader['metadata']> {
   return await withGgufFile(path, async file => (await readGgufHeader(file, path)).metadata)
 }

@@ -17,23 +17,23 @@ import { exactTokenMetadata, type TokenMetadata, tokenMetadata } from './token-m
 export interface PlannedGguf {
   header: Uint8Array
   tensors: readonly PlannedTensor[]
-  /** Of the tensors. */
+  /** The bytes of all tensors, without the header. */
   bytes: number
   warnings: TokenMetadata['warnings']
 }
 
 interface PlannedTensor extends DescribedTensor {
   format: BlockFormat
-  /** Its rows in order. Tensors may take turns in one buffer. */
+  /** Yields the tensor's rows in order. Tensors may share one buffer, so finish one before reading the next. */
   pieces(): AsyncIterable<StoredRows> | Iterable<StoredRows>
 }
 
-/** The file's number for a model that has mostly such matrices. */
+/** The values of `general.file_type`, by the format of most of the matrices. */
 const fileTypes = { float32: 0, float16: 1, bfloat16: 32, int8: 7, int4: 2 } as const
 
 /**
- * Plans a GGUF file, which llama.cpp reads as well. Integers are for matrices, in blocks of 32, and have at least 8 bits in the embedding of
- * the tokens and the head; everything else is float32.
+ * Plans a GGUF file that llama.cpp reads as well, for `writeGguf`. Only matrices are quantized, in blocks of 32, and
+ * the token embedding and the head get at least 8 bits. Everything else is float32.
  * @param more metadata that only murmur reads
  * @throws MurmurError `USAGE` for a model that is no GPT or Llama; `TOKENIZER_INVALID`
  */
@@ -68,7 +68,10 @@ export function planLosslessGguf(model: LanguageModel): PlannedGguf {
   return planned(model, ...losslessHeader(model), name => losslessFormat(tensorOf(model.memory, name)))
 }
 
-/** The same file for a model that need not fit into memory. It reads all weights once, to find the format of each tensor. */
+/**
+ * Plans the same file as `planLosslessGguf`, for a model that need not fit into memory. It reads all weights
+ * beforehand, to find the format of each tensor.
+ */
 export async function planStreamedGguf(model: StreamedModel, signal: AbortSignal): Promise<PlannedGguf> {
   const { BF16, F16, F32 } = formatNumbers
   const read = tensorReader(model)
@@ -94,7 +97,7 @@ function losslessHeader(model: Omit<LanguageModel, 'memory'>): [StoredArchitectu
   return [architecture, metadata]
 }
 
-/** The number of a parameter's format. */
+/** Returns the GGUF number of the format in which a parameter is written. */
 type TypeOf = (parameter: string) => number
 
 function planned(

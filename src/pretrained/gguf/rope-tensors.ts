@@ -6,7 +6,7 @@ import { ROPE_TENSORS, type Vectors } from './stored-model.ts'
 
 const MOST_FACTORS = 2048
 
-/** The `ROPE_TENSORS` that a file has. @throws MurmurError `CHECKPOINT_INVALID` */
+/** Reads those of the `ROPE_TENSORS` that a file has. @throws MurmurError `CHECKPOINT_INVALID` */
 export async function readRopeTensors(
   file: ReadableFile,
   tensors: GgufHeader['tensors'],

@@ -4,18 +4,21 @@ import { type Fields, readFields } from '../read-fields.ts'
 import type { Encoding } from './encoding.ts'
 import type { StoredValues } from './header-bytes.ts'
 
-/** Stands for a space in SentencePiece's tokens. */
+/** The character that stands for a space in SentencePiece's tokens. */
 const SPACE = '▁'
 
 const schema = z.object({
   'ggml.tokens': z.array(z.string()),
-  /** Of all pairs that could be merged, the one whose whole has the highest score is. */
+  /** Each token's score. Among the pairs that could be merged, the one whose result scores highest comes first. */
   'ggml.scores': z.array(z.number()),
   'ggml.unknown_token_id': z.int().default(0),
   'ggml.add_space_prefix': z.boolean().default(true),
 })
 
-/** A byte-pair encoding of SentencePiece, as Llama 2 and its relatives have it. @throws MurmurError `CHECKPOINT_INVALID` */
+/**
+ * Reads a SentencePiece BPE tokenizer, as Llama 2 and its relatives have, from GGUF metadata.
+ * @throws MurmurError `CHECKPOINT_INVALID`
+ */
 export function sentencePieces(fields: Fields): Encoding {
   const read = readFields(schema, fields)
   const { 'ggml.tokens': tokens, 'ggml.add_space_prefix': hasPrefix } = read
@@ -44,7 +47,7 @@ export function sentencePieces(fields: Fields): Encoding {
   }
 }
 
-/** All pairs of tokens that form another one, those of the best ones first. */
+/** Derives BPE merges from scores: all pairs of tokens that form another token, those of the highest scores first. */
 function mergesOf(tokens: readonly string[], scores: readonly number[]): [string, string][] {
   const known = new Set(tokens)
   const merges = tokens.flatMap((token, id) =>
@@ -55,7 +58,10 @@ function mergesOf(tokens: readonly string[], scores: readonly number[]): [string
   return merges.sort((a, b) => b.score - a.score).map(({ parts: [left, right] }) => [left, right])
 }
 
-/** What a file may say of such an encoding, with and without a space in front of each text. The first merges get the highest scores. */
+/**
+ * Returns the candidates for such a tokenizer's GGUF metadata: with and without a space in front of each text. The
+ * first merges get the highest scores.
+ */
 export function storedSentencePieces(
   { merges = [], unk_token }: NonNullable<TokenizerJson['model']>,
   tokens: readonly string[],

@@ -5,10 +5,10 @@ import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 
 const SPLIT_NAME = /-\d{5}-of-(?!00000)(\d{5})\.gguf$/
 
-/** Bytes of the magic and the version, which precede the counts. */
+/** The bytes of the magic and the version, which precede the counts. */
 const SIGNATURE = 8
 
-/** All files of the model that `path` belongs to, in order, as `llama-gguf-split` names them. */
+/** Returns all files of the model that `path` belongs to, in order, as `llama-gguf-split` names them. */
 export function splitPaths(path: string): string[] {
   const [, count] = SPLIT_NAME.exec(path) ?? []
   if (count === undefined) return [path]

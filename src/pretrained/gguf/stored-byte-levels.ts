@@ -3,7 +3,10 @@ import type { TokenizerJson } from '../../compute/data/tokenizer-json.ts'
 import type { StoredValues } from './header-bytes.ts'
 import { wordSplits } from './word-splits.ts'
 
-/** What a file may say of a byte-pair encoding of bytes: once for each way to split words, the tokenizer's own first if it has a name. */
+/**
+ * Returns the candidates for a byte-level BPE tokenizer's GGUF metadata, one for each way to split words that GGUF can
+ * name. Those that match the tokenizer's own come first.
+ */
 export function storedByteLevels({ model = {}, pre_tokenizer: own }: TokenizerJson): StoredValues[] {
   const { merges = [], ignore_merges = false } = model
   const pairs = merges.map(pair => (typeof pair === 'string' ? pair : pair.join(' ')))
@@ -18,7 +21,7 @@ export function storedByteLevels({ model = {}, pre_tokenizer: own }: TokenizerJs
   }))
 }
 
-/** Files spell the same split with different flags, such as `invert`, so equal patterns count too. */
+/** Whether two pre-tokenizers split alike. Files differ in flags such as `invert`, so equal patterns count too. */
 function isSameSplit(known: object, own: TokenizerJson['pre_tokenizer']): boolean {
   const patternsOf = (split: unknown) => JSON.stringify(split ?? null).match(/"Regex":"(\\.|[^"\\])*"/g) ?? split
   return isDeepStrictEqual(patternsOf(known), patternsOf(own))

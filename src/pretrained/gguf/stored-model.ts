@@ -4,12 +4,12 @@ import type { StoredValues } from './header-bytes.ts'
 
 /** A model of this project as a GGUF file holds it. */
 export interface StoredModel {
-  /** Its settings, not validated. */
+  /** The model's settings, not validated yet. */
   settings: Readonly<Record<string, unknown>>
-  /** The file's name for a parameter. */
+  /** Returns the file's name for a parameter. */
   nameOf(parameter: string): string
   orderOf(parameter: string): RowOrder
-  /** A tensor that repeats another one. */
+  /** The name of a tensor that only repeats another one, and is ignored. */
   repeated?: string
 }
 
@@ -20,7 +20,7 @@ export const ROPE_TENSORS = {
   long: 'rope_factors_long.weight',
 } as const
 
-/** Values of such tensors, by name. */
+/** The values of `ROPE_TENSORS`, by name. */
 export type Vectors = Readonly<Record<string, number[]>>
 
 /** How a file holds a model's settings. */
@@ -29,12 +29,21 @@ export interface StoredSettings {
   vectors?: Vectors
 }
 
-/** Reads the sizes of a model. @param has whether the file has a tensor @throws MurmurError `CHECKPOINT_INVALID` */
+/**
+ * Reads a model's settings and tensor names from the sizes in a GGUF header.
+ * @param has tells whether the file has a tensor
+ * @throws MurmurError `CHECKPOINT_INVALID`
+ */
 export type ReadStoredModel = (sizes: Fields, has: (tensor: string) => boolean, vectors: Vectors) => StoredModel
 
 type LayerNames = Readonly<Record<string, string>>
 
-/** Translates the names of weights and biases by those of their layers. @param blocks what stands before a block's number */
+/**
+ * Returns a function that translates the name of a weight or bias into GGUF's.
+ * @param outer the GGUF names of the layers outside the blocks
+ * @param blocks what stands before a block's number in murmur's names
+ * @param inner the GGUF names of the layers within a block
+ */
 export function translated(outer: LayerNames, blocks: string, inner: LayerNames): StoredModel['nameOf'] {
   const pattern = new RegExp(`^(?:${blocks}\\.(\\d+)\\.)?(.+)\\.(weight|bias)$`)
   return parameter => {

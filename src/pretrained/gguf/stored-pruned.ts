@@ -5,7 +5,7 @@ import { readFields } from '../read-fields.ts'
 import type { StoredValues } from './header-bytes.ts'
 import type { ReadStoredModel } from './stored-model.ts'
 
-/** Lists have a number for each block. */
+/** The sizes of a pruned model in a GGUF header. Each list has a number for each block. */
 const schema = z.object({
   embedding_length: z.int(),
   feed_forward_length: z.array(z.int()).min(1),
@@ -14,7 +14,7 @@ const schema = z.object({
   'attention.key_length': z.int(),
 })
 
-/** What a file says of the blocks of a pruned model. */
+/** Returns the GGUF metadata for the sizes of a pruned model's blocks. */
 export function prunedSizes(model: TransformerConfig): StoredValues {
   const blocks = blocksOf(model)
   const size = { type: 'uint32', value: model.width / model.heads } as const
@@ -27,7 +27,10 @@ export function prunedSizes(model: TransformerConfig): StoredValues {
   }
 }
 
-/** A model of another architecture from which heads and units were removed. The whole one has at least the units of the largest block. */
+/**
+ * Adapts an architecture's reader to models from which heads and feed-forward units were pruned. The unpruned model is
+ * taken to have as many units as the largest block.
+ */
 export const storedPruned =
   (whole: ReadStoredModel): ReadStoredModel =>
   (sizes, has, vectors) => {

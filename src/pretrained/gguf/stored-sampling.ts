@@ -5,7 +5,7 @@ import type { ModelTokens } from '../language-model.ts'
 import type { GgufHeader } from './gguf-header.ts'
 import type { StoredValues } from './header-bytes.ts'
 
-/** Holds all generation settings, for murmur alone. */
+/** The GGUF key that holds all generation settings, which only murmur reads. */
 const EXACT = 'murmur.generation_config'
 
 const SHARED = [
@@ -16,7 +16,7 @@ const SHARED = [
   { key: 'repetition_penalty', gguf: 'penalty_repeat', ollama: 'repeat_penalty' },
 ]
 
-/** The settings that llama.cpp and Ollama know too, with their names there. */
+/** Returns the sampling settings that llama.cpp and Ollama know too, with their names there. */
 export function sharedSampling(generation: GenerationSettings = {}): ((typeof SHARED)[number] & { value: number })[] {
   const plain = withPlainNumbers(generation)
   return SHARED.flatMap(names => {
@@ -28,7 +28,7 @@ export function sharedSampling(generation: GenerationSettings = {}): ((typeof SH
 export const exactGeneration = ({ generation }: ModelTokens): StoredValues =>
   generation ? { [EXACT]: { type: 'string', value: JSON.stringify(generation) } } : {}
 
-/** The same with llama.cpp's keys beside it. */
+/** Returns a model's generation settings as GGUF metadata: under llama.cpp's keys, and in full under murmur's. */
 export function samplingMetadata(model: ModelTokens): StoredValues {
   const shared = sharedSampling(model.generation).map(({ gguf, value }) => [
     `general.sampling.${gguf}`,
@@ -37,7 +37,7 @@ export function samplingMetadata(model: ModelTokens): StoredValues {
   return { ...Object.fromEntries(shared), ...exactGeneration(model) }
 }
 
-/** The generation settings of a GGUF file, which may be a peer's. @throws MurmurError `CHECKPOINT_INVALID` */
+/** Reads the generation settings of a GGUF file, which may be a peer's. @throws MurmurError `CHECKPOINT_INVALID` */
 export function ggufGeneration(metadata: GgufHeader['metadata'], path: string): Pick<ModelTokens, 'generation'> {
   try {
     if (metadata.has(EXACT)) return generationOf(JSON.parse(String(metadata.get(EXACT))))

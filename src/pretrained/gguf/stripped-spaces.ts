@@ -11,7 +11,7 @@ export function stripsSpaces(metadata: GgufHeader['metadata'], token: string): b
   return isPhi3 && !EXCEPTIONS.includes(token)
 }
 
-/** The `general.name` under which llama.cpp tokenizes a model's chats as they were trained. */
+/** Returns the `general.name` under which llama.cpp tokenizes a model's chats as they were trained. */
 export function nameForLlamaCpp(
   { name, tokenizer }: Pick<LanguageModel, 'name' | 'tokenizer'>,
   architecture: unknown,

@@ -17,22 +17,23 @@ interface Token {
   kind: number
 }
 
-/** Its tokens depend on how words are split: by case, digits, punctuation and spaces. */
+/** A text whose tokens depend on how words are split: by case, digits, punctuation and spaces. */
 const SAMPLE = `The whale's 1851 edition had 135 chapters; I'VE read "them"... (all!)\n\n\tno  more than   3,000,000 words?\r\n
   for (let i = 0; i < 10; i++) { sum += x_1[i] }   Où est l'été? Ich weiß nicht. 鯨は大きい。 Кит — 🐳🐳 ½ ²\n`
 
 export interface TokenMetadata {
   metadata: StoredValues
-  /** Where llama.cpp will treat the file differently from murmur. */
+  /** Warnings of where llama.cpp will treat the file differently from murmur. */
   warnings: string[]
 }
 
-/** llama.cpp has keys for so many end tokens. */
+/** The number of end tokens that llama.cpp has keys for. */
 const MOST_ENDS = 3
 
 /**
- * The part of a GGUF header from which murmur and llama.cpp read a model's tokenizer and template.
- * @param size tokens with an embedding, often more than the tokenizer has
+ * Builds the GGUF metadata from which murmur and llama.cpp read a model's tokenizer and template. It tries each
+ * encoding that GGUF can name, until one gives a sample text the same tokens.
+ * @param size the number of tokens with an embedding, often more than the tokenizer has
  * @param general the rest of the header
  * @throws MurmurError `TOKENIZER_INVALID` if GGUF has no name for how the tokenizer splits text
  */
@@ -62,7 +63,10 @@ export async function tokenMetadata(
   throw invalidTokenizer(model.name, 'expected one that splits text in a way that GGUF files can name')
 }
 
-/** The same for murmur alone: it holds any tokenizer, and does not change when llama.cpp's names for them do. */
+/**
+ * Builds tokenizer metadata that only murmur reads. It holds any tokenizer, and does not change when llama.cpp's names
+ * for tokenizers do.
+ */
 export function exactTokenMetadata(model: ModelTokens, size: number): StoredValues {
   const common = commonMetadata(model, tokensOf(model.tokenizer.json(), size))
   return { ...prefixed(PREFIX, { ...common, ...embedded(model) }), ...exactGeneration(model) }
@@ -73,7 +77,7 @@ const embedded = ({ tokenizer, begins }: ModelTokens): StoredValues => ({
   ...(begins.length > 0 && { 'murmur.begin_token_ids': { type: 'int32', value: begins } }),
 })
 
-/** GGUF has no keys for spaces around added tokens, nor for Unicode normalization. */
+/** Returns texts that test what GGUF has no keys for: spaces around added tokens, and Unicode normalization. */
 const edgeCases = ({ added_tokens: added = [] }: TokenizerJson): string[] => [
   ...added.flatMap(({ content }) => [`a${content}the`, `a ${content} the`]),
   ' the',
@@ -94,7 +98,10 @@ function tokensOf(json: TokenizerJson, size: number): Token[] {
   return tokens
 }
 
-/** Gemma lists runs of SentencePiece's space among its added tokens, which llama.cpp would print as they are spelled. */
+/**
+ * Marks runs of SentencePiece's space as normal tokens. Gemma lists them among its added tokens, which llama.cpp would
+ * print as they are spelled.
+ */
 const withPlainSpaces = (token: Token): Token =>
   token.kind === tokenKinds.userDefined && /^▁+$/.test(token.text) ? { ...token, kind: tokenKinds.normal } : token
 
@@ -108,7 +115,7 @@ function commonMetadata({ chat, ends, special = {} }: ModelTokens, tokens: reado
   }
 }
 
-/** The tokens that begin and end a text, as llama.cpp looks for them. */
+/** Returns the keys for the tokens that begin and end a text, as llama.cpp looks for them. */
 function boundaries({ chat, begins, ends, special }: ModelTokens, tokens: readonly Token[]): StoredValues {
   const bos = begins[0] ?? special?.bos ?? idOf(chat.source?.bos_token, tokens)
   const eos = special?.eos ?? idOf(chat.source?.eos_token, tokens) ?? ends[0]
@@ -120,7 +127,10 @@ function boundaries({ chat, begins, ends, special }: ModelTokens, tokens: readon
   }
 }
 
-/** Without an end token llama.cpp stops at token 11, often the comma. So it is given the byte 0xFF, which no UTF-8 text has. */
+/**
+ * Returns the keys for a model without an end token. llama.cpp would stop at token 11, often the comma, so it is given
+ * the byte 0xFF, which no UTF-8 text has.
+ */
 const neverEnding = (tokens: readonly Token[]): StoredValues => ({
   ...tokenIds({ eos: idOf('<0xFF>', tokens) ?? idOf(byteAlphabet()[0xff], tokens) }),
   'murmur.has_eos_token': { type: 'boolean', value: false },
@@ -153,7 +163,7 @@ function idOf(text: string | undefined, tokens: readonly Token[]): number | unde
   return id < 0 ? undefined : id
 }
 
-/** What may describe the encoding, the most probable first. */
+/** Returns the candidates for a tokenizer's GGUF metadata, the most probable first. */
 function encodingsOf(json: TokenizerJson, tokens: readonly Token[]): StoredValues[] {
   if (!json.model?.merges) return [] // older files have no `type`
   const texts = tokens.map(({ text }) => text)

@@ -1,9 +1,9 @@
-/** GGUF names how a byte-level encoding splits text into words; Hugging Face's tokenizer.json describes it. */
+/** A way to split text into words before byte-level BPE. GGUF only names it, while a tokenizer.json describes it. */
 interface WordSplit {
   preTokenizer: object
-  /** A word that is a token stays whole, whatever merges there are. */
+  /** Whether a word that is a token stays whole, whatever merges there are. */
   ignoreMerges: boolean
-  /** Texts begin with the token for the beginning, unless the file says otherwise. */
+  /** Whether texts begin with the BOS token, unless the file says otherwise. */
   begins: boolean
 }
 
@@ -12,7 +12,7 @@ const sequence = (...pretokenizers: object[]) => ({ type: 'Sequence', pretokeniz
 
 const split = (Regex: string) => ({ type: 'Split', pattern: { Regex }, behavior: 'Isolated', invert: false })
 
-/** Words of later models. @param digits the longest row of digits that is one word */
+/** Builds the pre-tokenizer of Llama 3 and Qwen2. `digits` is the pattern for the digits that form one word. */
 const laterWords = (digits: string) =>
   sequence(
     split(
@@ -23,7 +23,7 @@ const laterWords = (digits: string) =>
 
 const [UPPER, LOWER] = ['[\\p{Lu}\\p{Lt}\\p{Lm}\\p{Lo}\\p{M}]', '[\\p{Ll}\\p{Lm}\\p{Lo}\\p{M}]']
 
-/** Words that also end where their case changes. @param suffix what may follow the letters */
+/** Builds a pre-tokenizer that also ends words where their case changes. `suffix` may follow the letters. */
 function casedWords(digits: string, suffix = ''): object {
   const words = [`${UPPER}*${LOWER}+`, `${UPPER}+${LOWER}*`].map(letters => `[^\\r\\n\\p{L}\\p{N}]?${letters}${suffix}`)
   const pattern = `${words.join('|')}|${digits}| ?[^\\s\\p{L}\\p{N}]+[\\r\\n/]*|\\s*[\\r\\n]+|\\s+(?!\\S)|\\s+`
@@ -36,7 +36,7 @@ const llama3 = { preTokenizer: laterWords('\\p{N}{1,3}'), ignoreMerges: true, be
 const qwen2 = { ...gpt2, preTokenizer: laterWords('\\p{N}') }
 const cl100k = { ...gpt2, preTokenizer: llama3.preTokenizer }
 
-/** By the names in llama.cpp. */
+/** The known splits, by their names in llama.cpp. */
 export const wordSplits = {
   'gpt-2': gpt2,
   smollm,

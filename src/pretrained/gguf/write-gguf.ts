@@ -7,7 +7,7 @@ import type { StagedFiles } from '../staged-files.ts'
 import { padding } from './header-bytes.ts'
 import type { PlannedGguf } from './plan-gguf.ts'
 
-/** Values converted at a time, about. */
+/** The approximate number of values that are converted at a time. */
 const CHUNK = 1 << 20
 
 /** Writes a GGUF file whole, or not at all. @throws MurmurError `STORAGE_FAILED`; the signal's reason */

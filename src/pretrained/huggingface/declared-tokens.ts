@@ -5,15 +5,16 @@ import { type DeclaredToken, specialTokensOf, type TokenSettings } from './token
 
 type AddedToken = NonNullable<TokenizerJson['added_tokens']>[number]
 
-/** With the defaults of Python's tokenizers, and in the order of its keys. */
+/** Builds an entry of `added_tokens`, with the defaults and the key order of Python's tokenizers. */
 function addedToken(id: number, token: DeclaredToken): AddedToken {
   const { content, single_word = false, lstrip = false, rstrip = false, special = false } = token
   return { id, content, single_word, lstrip, rstrip, normalized: token.normalized ?? !special, special }
 }
 
 /**
- * Adds the tokens that only the files beside a tokenizer.json declare. As in transformers, a known text keeps its id and a new one gets the next.
- * @param rows of the embedding. A token without one stays plain text.
+ * Adds the tokens that only the files beside a tokenizer.json declare. As in transformers, a known text retains its id
+ * and a new one gets the next.
+ * @param rows the number of rows of the embedding. A token without one stays plain text.
  * @returns the same object if nothing changes
  * @throws MurmurError `CHECKPOINT_INVALID` if a new token would not get the id that is declared for it
  */

@@ -6,22 +6,24 @@ import { type Config, type Shapes, valueIn } from '../architectures/architecture
 import { architectureNamed, architectureWith } from '../architectures/architectures.ts'
 import { invalidCheckpoint } from './safetensors.ts'
 
-/** The model that weights are of. */
+/** The model that a file of weights belongs to. */
 export interface DescribedModel {
-  /** Some are guesses where nothing but the tensors describes the model. */
+  /** The model's settings. Some are guesses where nothing but the tensors describes the model. */
   settings: ModelConfig
   vocabulary: number
-  /** Name of its token embedding. */
+  /** The name of the token embedding. */
   embedding: string
-  /** Settings that no shape shows, as far as they are known. */
+  /** The settings that no shape shows, as far as they are known. */
   hidden: Config
-  /** See `Architecture`. Undefined for bare weights, which do not show it. */
+  /**
+   * What is added to the stored gains of norms: see `Architecture`. Undefined for bare weights, which do not show it.
+   */
   gainOffset: number | undefined
 }
 
 /**
- * Read from the tensors' shapes, and from the specification in a checkpoint's metadata or the `config.json` beside the file. Undefined for
- * weights that are of no architecture of transformers.
+ * Works out which model some weights belong to, from the tensors' shapes, and from the specification in a checkpoint's
+ * metadata or the `config.json` beside the file. Returns undefined if they fit no known architecture of transformers.
  * @throws MurmurError `CHECKPOINT_INVALID` for a model that murmur would compute differently
  */
 export async function describeModel(
@@ -56,6 +58,7 @@ export async function describeModel(
 const ownSchema = z.object({ model: createModel.settings })
 
 async function configBeside(path: string): Promise<Config | undefined> {
+  // Bare weights have no config.json. Their settings are then guessed from the shapes.
   const text = await readEditedFile(join(dirname(path), 'config.json')).catch(() => '')
   return parsed(z.record(z.string(), z.unknown()), text)
 }
@@ -73,7 +76,7 @@ function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {
   try {
     return schema.parse(JSON.parse(text))
   } catch {
-    return undefined // of something else: the check of the tensors reports what does not fit
+    return undefined // the text describes something else, and the check of the tensors reports any misfit
   }
 }
 
@@ -84,7 +87,7 @@ const written = (value: unknown): string => (typeof value === 'string' ? value :
 
 const shown = (value: unknown): string => written(value).slice(0, 100)
 
-/** The end of a sentence: the settings that weights fit. */
+/** Returns a clause to append to an error message, which names the settings that the weights would fit. */
 export function fittingSettings(model: DescribedModel | undefined): string {
   if (!model) return ''
   const settings = Object.entries(model.settings).map(([key, value]) => `${key}: ${written(value)}`)

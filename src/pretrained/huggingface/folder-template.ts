@@ -11,7 +11,7 @@ import { fieldsIn, type TokenSettings } from './token-settings.ts'
 
 // A model carries one template, to its peers and into its exports. What transformers does around a template is therefore written into it.
 
-/** The folder of templates with names. */
+/** The subfolder of a model's folder that holds further chat templates, by name. */
 export const NAMED_TEMPLATES = 'additional_chat_templates'
 
 type Templates = Readonly<Record<string, string>>
@@ -31,16 +31,16 @@ const schema = z.object({
     .nullish(),
 })
 
-/** Those under the key `chat_template` of a JSON file, by name. */
+/** Reads the templates under the key `chat_template` of a JSON file, by name. */
 export const templatesIn = async (path: string, file: string): Promise<Templates | undefined> =>
   readFields(schema, await fieldsIn(path, file)).chat_template ?? undefined
 
-/** Git on Windows may check a template out with CRLF, which Python reads as LF. */
+/** Reads a template's file. Git on Windows may check it out with CRLF, which Python reads as LF. */
 export const readTemplate = async (path: string, file: string): Promise<string | undefined> =>
   (await readText(path, file))?.replaceAll('\r\n', '\n')
 
 /**
- * The chat template of a folder's tokenizer, or else of its processor, which models with a vision tower have.
+ * Returns the chat template of a folder's tokenizer, or else of its processor, which models with a vision tower have.
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
 export async function folderTemplate(path: string, named: TokenSettings['named']): Promise<string | undefined> {
@@ -76,30 +76,37 @@ async function templateFiles(path: string): Promise<Templates | undefined> {
   return found.length > 0 ? Object.fromEntries(found) : undefined
 }
 
-/** Jinja drops the last line break of a template, but the indentation in front of a tag. */
+/**
+ * Prepares a template to be a branch of an `if`. Jinja drops the last line break of a whole template, so that is
+ * removed. It also drops the indentation in front of a tag, which the empty expression prevents.
+ */
 const branch = (template: string): string => `${template.replace(/\n$/, '')}{{ '' }}`
 
-/** transformers gives a template every token that has a name. `jinjaChat` knows only the first and the last of a text. */
+/**
+ * Returns statements that define the named tokens that a template uses. transformers gives a template all of them,
+ * while `jinjaChat` knows only `bos_token` and `eos_token`.
+ */
 function tokenVariables(jinja: string, named: TokenSettings['named']): string {
   const words = new Set(jinja.match(/\w+/g))
   const lines = Object.entries(named).flatMap(([name, token]) =>
     token && words.has(name) && !/^[be]os_token$|^\d/.test(name) ? `set ${name} = ${literal(token.content)}` : [],
   )
-  // An export has them already.
+  // An exported template has these lines already.
   return statements(lines.filter(line => !jinja.includes(line)).sort())
 }
 
-/** A processor's template may know content only as a list of parts, and write nothing for a text. */
+/** Whether a template renders plain text content. A processor's may take only a list of typed items. */
 function takesText(path: string, jinja: string): boolean {
   const chat = chatOf(path, jinja, { bos_token: '', eos_token: '' })
   const content = 'Is this text kept?'
   try {
     return chat([{ role: 'user', content }]).includes(content)
   } catch {
-    return false // it has tried to read the text as parts
+    return false // the template has tried to read the text as a list
   }
 }
 
+/** Statements that turn each message's text into a list with one item, for templates that take only lists. */
 const AS_PARTS = statements([
   'set murmur_parts = namespace(messages=[])',
   'for message in messages',

@@ -29,9 +29,10 @@ const oneOrMore = z
 const endSchema = z.object({ eos_token_id: oneOrMore })
 
 /**
- * How the model or adapter of a folder reads and writes text. docs/reference/model-folders.md lists the files and keys.
+ * Reads the tokenizer, chat template and special tokens of a model's or adapter's folder.
+ * docs/reference/model-folders.md lists the files and keys.
  * @param config the folder's config.json, whose `vocab_size` says which tokens have an embedding
- * @param base of an adapter, which fills in what its folder lacks
+ * @param base the tokens of an adapter's base, which fill in what its folder lacks
  * @throws MurmurError `TOKENIZER_INVALID`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
 export async function folderTokens(path: string, config: Json, base?: ModelTokens): Promise<ModelTokens> {
@@ -52,21 +53,24 @@ export async function folderTokens(path: string, config: Json, base?: ModelToken
   return { ...tokens, begins, ends: [...new Set([...base.ends, ...tokens.ends])], generation: base.generation }
 }
 
-/** The roles of a base's tokens, with the texts that an adapter's tokenizer has for them. */
+/** Returns the roles of a base's tokens, with the texts that an adapter's tokenizer has for them. */
 function namedTokens({ special = {} }: ModelTokens, tokenizer: Tokenizer): TokenSettings['named'] {
   const texts = tokenTexts(tokenizer.json())
   const roles = Object.entries(special).filter(([, id = -1]) => id in texts)
   return Object.fromEntries(roles.map(([role, id]) => [`${role}_token`, { content: texts[id!]! }]))
 }
 
-/** transformers looks into config.json only if there is no generation_config.json. */
+/** Reads the generation settings. Like transformers, it uses config.json only if there is no generation_config.json. */
 async function folderGeneration(path: string): Promise<Pick<ModelTokens, 'generation'>> {
   if (existsSync(join(path, GENERATION))) return generationOf(await readJson(path, GENERATION, tagWholeFloat))
   const config = await readTaggedConfig(path)
   return generationOf({ ...(config.text_config as Json), ...generationOf(config).generation })
 }
 
-/** The tokenizer alone. `content` is the very file, unless the files beside it change something. @throws MurmurError as `folderTokens` */
+/**
+ * Reads only a folder's tokenizer. `content` is tokenizer.json byte for byte, unless the files beside it change it.
+ * @throws MurmurError as `folderTokens`
+ */
 export async function folderTokenizer(
   path: string,
   config: Json,
@@ -88,7 +92,7 @@ export async function folderTokenizer(
   return { tokenizer: await parseTokenizer(content, file), content, settings }
 }
 
-/** What releases up to 0.7.0 made of a folder. Their runs pin the hash of a base with exactly these tokens. */
+/** Reads a folder's tokens as releases up to 0.7.0 did. Their runs pin the hash of a base with exactly these tokens. */
 export async function earlierTokens(path: string, config: Json): Promise<ModelTokens> {
   const file = join(path, 'tokenizer.json')
   const parsed = await parseImportedTokenizer(await readTokenizer(file), file)
@@ -104,7 +108,7 @@ export async function earlierTokens(path: string, config: Json): Promise<ModelTo
 
 const encoded = (json: TokenizerJson): Uint8Array => new TextEncoder().encode(JSON.stringify(json))
 
-/** Finds the tokens that begin, end and pad a text. @param isEnd whether a declared end token counts */
+/** Finds the tokens that begin, end and pad a text. `isEnd` tells whether a declared end token counts. */
 async function withRoles(
   path: string,
   config: Json,
@@ -138,14 +142,20 @@ async function withRoles(
   }
 }
 
-/** Text-only Gemma 3 ships the multimodal tokenizer, whose image token has no embedding. Such special tokens become plain text. */
+/**
+ * Drops the special tokens that have no embedding, so that they become plain text. Text-only Gemma 3, for one, ships
+ * the multimodal tokenizer with its image token.
+ */
 function withinEmbedding(json: TokenizerJson, rows: unknown): TokenizerJson {
   if (typeof rows !== 'number') return json
   const added_tokens = json.added_tokens?.filter(({ id, special }) => id < rows || !special)
   return added_tokens?.length === json.added_tokens?.length ? json : { ...json, added_tokens }
 }
 
-/** GPT-2's tokenizer_config.json names no tokens: config.json fills in, except where `null` says that there is none. */
+/**
+ * Returns the ids of the special tokens. Where tokenizer_config.json names none, as in GPT-2, config.json fills in,
+ * except where `null` says that there is none.
+ */
 function specialIds(named: TokenSettings['named'], config: Json, texts: readonly string[]): SpecialTokenIds {
   const idOf = (role: keyof SpecialTokenIds): number | undefined => {
     const token = named[`${role}_token`]
@@ -156,7 +166,7 @@ function specialIds(named: TokenSettings['named'], config: Json, texts: readonly
   return { bos: idOf('bos'), eos: idOf('eos'), pad: idOf('pad'), unk: idOf('unk') }
 }
 
-/** Puts special tokens around a text, `A`. */
+/** The post-processor that puts special tokens around a text, which it calls `A`. */
 const templateProcessing = z.object({
   single: z.array(z.object({ SpecialToken: z.object({ id: z.string() }).optional() })),
   special_tokens: z.record(z.string(), z.object({ ids: z.array(z.int()) })),
@@ -170,7 +180,7 @@ const tokenizerSchema = z.object({
   padding: z.object({ pad_token: z.string() }).nullish().catch(undefined),
 })
 
-/** What a tokenizer puts in front of every text. */
+/** Returns the tokens that a tokenizer's post-processor puts in front of every text. */
 function beginTokens(processor: unknown): number[] {
   const several = z.object({ processors: z.array(z.unknown()) }).safeParse(processor)
   if (several.success) return several.data.processors.flatMap(beginTokens)

@@ -19,18 +19,18 @@ export async function isModelFolder(path: string): Promise<boolean> {
   return (await readText(path, CONFIG)) !== undefined
 }
 
-/** The folder that a path means: its weights stand for it. Undefined if there is no such model. */
+/** Returns the model or adapter folder that a path means, which may also name its weights file; otherwise undefined. */
 export async function modelFolderOf(path: string): Promise<string | undefined> {
   const folder = /^model\.safetensors(\.index\.json)?$/.test(basename(path)) ? dirname(path) : path
   return (await isModelFolder(folder)) ? folder : peftFolderOf(path)
 }
 
-/** What clients call the model in a folder. */
+/** Returns the name by which clients ask for the model in a folder. */
 export const folderName = (path: string): string => snapshotName(resolve(path)) ?? basename(resolve(path))
 
 /**
- * What a folder says of its model that `save_pretrained` of Hugging Face's transformers writes.
- * @param isEarlier as releases up to 0.7.0 read it, whose runs pin the hash of the result
+ * Describes the model in a folder that `save_pretrained` of Hugging Face's transformers wrote, without reading weights.
+ * @param isEarlier whether to read it as releases up to 0.7.0 did, whose runs pin the hash of the result
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function describeModelFolder(
@@ -68,7 +68,10 @@ export async function describeModelFolder(
   }
 }
 
-/** A folder for the PyTorch backend. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+/**
+ * Returns a folder's config and the locations of its tensors, for the PyTorch backend.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
 export async function transformersFolder(path: string): Promise<TransformersModel> {
   const { tensors } = await findTensors(path).catch((error: NodeJS.ErrnoException) => {
     throw storageError('read the weights', error.path ?? path, error)

@@ -10,11 +10,13 @@ import { INDEX } from './weight-files.ts'
 export const PEFT_CONFIG = 'adapter_config.json'
 export const PEFT_WEIGHTS = 'adapter_model.safetensors'
 
-/** Some publish an adapter beside the model that it was merged into, which then needs no base. */
+/**
+ * Whether a folder is a PEFT adapter. One that also holds the merged model counts as that model, which needs no base.
+ */
 export const holdsPeft = (has: (file: string) => boolean): boolean =>
   has(PEFT_CONFIG) && !has('model.safetensors') && !has(INDEX)
 
-/** The folder of the PEFT adapter that a path means: its files stand for it. */
+/** Returns the folder of the PEFT adapter that a path means, which may also name one of its files. */
 export function peftFolderOf(path: string): string | undefined {
   if (/^adapter_(model|config)\.\w+$/.test(basename(path)) && existsSync(join(dirname(path), PEFT_CONFIG)))
     return dirname(path)
@@ -36,11 +38,11 @@ const schema = z.object({
 
 export type PeftConfig = z.output<typeof schema>
 
-/** Settings that only concern training, or that the stored tensors show. */
+/** The settings that can be ignored, because they only concern training or the stored tensors show them. */
 const HARMLESS =
   /^(auto_mapping|inference_mode|fan_in_fan_out|(target|exclude)_modules|layers_(to_transform|pattern)|(eva|runtime)_config|ensure_weight_tying|tokenizer_kwargs|unsloth_\w+)$/
 
-/** The others, such as PiSSA, also change the base's weights. */
+/** The values of `init_lora_weights` that leave the base as it is. Others, such as PiSSA, change its weights. */
 const PLAIN_INITIALIZATIONS = ['true', 'false', 'gaussian', 'eva', 'orthogonal', 'mica', 'nora']
 
 export const unsupportedPeft = (path: string, what: string): MurmurError =>
@@ -50,7 +52,8 @@ export const unsupportedPeft = (path: string, what: string): MurmurError =>
   )
 
 /**
- * @param name of the adapter, for messages
+ * Reads an adapter's adapter_config.json, and refuses anything but plain LoRA and prompt tuning.
+ * @param name the adapter's name, for messages
  * @throws MurmurError `CHECKPOINT_INVALID` naming what is not computed; `STORAGE_FAILED`
  */
 export async function readPeftConfig(folder: string, name = folder): Promise<PeftConfig> {
@@ -72,7 +75,7 @@ export async function readPeftConfig(folder: string, name = folder): Promise<Pef
   return config
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID` */
+/** Checks that an adapter has its weights in safetensors. @throws MurmurError `CHECKPOINT_INVALID` */
 export function requirePeftWeights(name: string, has: (file: string) => boolean): void {
   if (has(PEFT_WEIGHTS)) return
   const hint = has('adapter_model.bin') ? '; adapter_model.bin is a pickle, so load it with PEFT and save it again' : ''

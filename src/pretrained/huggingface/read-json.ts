@@ -7,7 +7,7 @@ import { tagWholeFloat } from './config-floats.ts'
 
 const objectSchema = z.record(z.string(), z.unknown())
 
-/** A file of a model's folder; undefined if it is missing. @throws MurmurError `STORAGE_FAILED` */
+/** Reads a file of a model's folder; undefined if it is missing. @throws MurmurError `STORAGE_FAILED` */
 export async function readText(folder: string, name: string): Promise<string | undefined> {
   const path = join(folder, name)
   try {
@@ -18,7 +18,10 @@ export async function readText(folder: string, name: string): Promise<string | u
   }
 }
 
-/** An object in JSON, empty if the file is missing. @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+/**
+ * Reads a JSON object from a file of a model's folder. It is empty if the file is missing.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
 export async function readJson(
   folder: string,
   name: string,
@@ -40,11 +43,14 @@ export async function readJson(
   }
 }
 
-/** A config.json that is passed on to transformers. @throws MurmurError as `readJson` */
+/**
+ * Reads a config.json to pass on to transformers, with its whole floats tagged: see config-floats.ts.
+ * @throws MurmurError as `readJson`
+ */
 export const readTaggedConfig = (folder: string): ReturnType<typeof readJson> =>
   readJson(folder, 'config.json', tagWholeFloat)
 
-/** transformers 4 wrote a bare `Infinity` into the configs of Mamba models. This is how version 5 spells it. */
+/** Rewrites a bare `Infinity`, which transformers 4 wrote into the configs of Mamba models, as version 5 spells it. */
 const tagInfinity = (json: string): string =>
   json.replaceAll(/"(?:[^"\\]|\\.)*"?|-?Infinity/g, found =>
     found.startsWith('"') ? found : `{"__float__":"${found}"}`,

@@ -35,18 +35,18 @@ export interface PeftFolder {
   path: string
   name: string
   config: PeftConfig
-  /** Those of a run that trains it further. */
+  /** The adapter settings of a run that trains this adapter further. */
   settings: Pick<AdapterSettings, 'rank' | 'alpha' | 'targets'> | { virtualTokens: number }
   tensors: ReadonlyMap<string, FiledTensor>
 }
 
 const LORA_TENSOR = /([^.]+)\.lora_[AB]\.weight$/
 
-/** PEFT wraps the model, and murmur's GPT-2 has no `transformer` around its blocks. */
+/** Strips the prefixes that PEFT's wrapper adds, and the `transformer` that murmur's GPT-2 lacks around its blocks. */
 const shortName = (name: string): string => name.replace(/^(base_model\.model\.)?(transformer\.)?/, '')
 
 /**
- * Reads no weights.
+ * Describes a PEFT adapter without reading its weights.
  * @returns undefined if the path is no PEFT adapter
  * @throws MurmurError `CHECKPOINT_INVALID`, `STORAGE_FAILED`
  */
@@ -75,7 +75,7 @@ export async function describePeft(place: string): Promise<PeftFolder | undefine
 }
 
 /**
- * The path or Hub name of an adapter's base. An adapter from the Hub does not get to name files of this machine.
+ * Returns the path or Hub name of an adapter's base. An adapter from the Hub may not name files of this machine.
  * @throws MurmurError `MODEL_MISSING`
  */
 export function peftBase({ path, config: { base_model_name_or_path: name, revision } }: PeftFolder): string {
@@ -95,7 +95,10 @@ export function peftBase({ path, config: { base_model_name_or_path: name, revisi
   throw new MurmurError({ code: 'MODEL_MISSING', message, details: { path } })
 }
 
-/** PEFT stores no hash of the base, and a sibling model has the same shapes. */
+/**
+ * Returns a warning if an adapter names another base than this one. Only names can be compared: PEFT stores no hash of
+ * the base, and a sibling model has the same shapes.
+ */
 export function otherBaseWarning({ name, config }: PeftFolder, base: string): string | undefined {
   const expected = config.base_model_name_or_path
   const short = (model: string): string => basename(model.split('@')[0]!, '.gguf').toLowerCase()
@@ -104,7 +107,7 @@ export function otherBaseWarning({ name, config }: PeftFolder, base: string): st
 }
 
 /**
- * Trainers save the tokenizer beside the adapter, with the tokens, chat template and end token that they trained with.
+ * Reads the tokens, chat template and end token that an adapter was trained with, which trainers save beside it.
  * @throws MurmurError `MODEL_MISMATCH` if it needs a token for which the base has no embedding; see `folderTokens`
  */
 export async function peftTokens(peft: PeftFolder, base: Omit<LanguageModel, 'memory'>): Promise<ModelTokens> {
@@ -122,7 +125,10 @@ export async function peftTokens(peft: PeftFolder, base: Omit<LanguageModel, 'me
   throw mismatch(peft, `its tokenizer has ${JSON.stringify(lacking.slice(0, 60))}, for which the base has no embedding`)
 }
 
-/** What an adapter adds to a base. @throws MurmurError `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED` */
+/**
+ * Reads an adapter's LoRA matrices or soft prompt, for this base.
+ * @throws MurmurError `MODEL_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`
+ */
 export async function readPeft(
   folder: PeftFolder,
   base: Pick<LanguageModel, 'model' | 'settings'> & Pick<DescribedModel, 'outlined'>,
@@ -152,7 +158,10 @@ export async function readPeft(
   return new Map(changes)
 }
 
-/** An adapter may have been trained in the class that config.json names, which has other names for the same layers. */
+/**
+ * Renames an adapter's tensors to the base's names. It may have been trained in the class that config.json names, which
+ * has other names for the same layers.
+ */
 function withOwnNames(peft: PeftFolder, declared: ModelOutline['declared']): PeftFolder {
   if (!declared) return peft
   const renamed = Array.from(peft.tensors, ([name, tensor]) => {
@@ -164,7 +173,9 @@ function withOwnNames(peft: PeftFolder, declared: ModelOutline['declared']): Pef
   return { ...peft, tensors: new Map(renamed) }
 }
 
-/** PEFT inserts a soft prompt after the base has scaled its embeddings by this factor, and murmur before. */
+/**
+ * Returns the factor by which a base scales its embeddings. PEFT inserts a soft prompt after that, and murmur before.
+ */
 export const embeddingScale = ({ settings, model }: Pick<LanguageModel, 'model' | 'settings'>): number | undefined =>
   settings.kind === 'llama' ? describeLlama(settings, model.vocabulary).embeddings.scale : undefined
 

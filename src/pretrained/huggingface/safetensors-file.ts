@@ -10,7 +10,10 @@ export interface ReadHeader {
   start: number
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID` if the file is truncated or not a safetensors file */
+/**
+ * Reads and checks the header of a safetensors file.
+ * @throws MurmurError `CHECKPOINT_INVALID` if the file is truncated or not a safetensors file
+ */
 export async function readHeader(file: ReadableFile, path: string): Promise<ReadHeader> {
   const { size } = await file.stat()
   const prefix = new Uint8Array(PREFIX_BYTES)

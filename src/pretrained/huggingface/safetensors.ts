@@ -7,7 +7,7 @@ import { MurmurError } from '../../core/errors.ts'
  */
 export interface SafetensorsHeader {
   metadata: Readonly<Record<string, string>>
-  /** In the order of their values. */
+  /** The tensors, in the order of their values. */
   tensors: readonly PlacedTensor[]
 }
 
@@ -18,11 +18,11 @@ export interface StoredTensor {
 
 export interface PlacedTensor extends StoredTensor {
   dtype: TensorDtype
-  /** First byte after the header. */
+  /** The position of the tensor's first byte, counted from the end of the header. */
   begin: number
 }
 
-/** Bytes of an element. */
+/** The bytes of one element, by dtype. */
 export const elementBytes = {
   BOOL: 1,
   U8: 1,
@@ -43,9 +43,9 @@ export const elementBytes = {
 
 export type TensorDtype = keyof typeof elementBytes
 
-/** Bytes of the length in front of the JSON. */
+/** The bytes of the length in front of the JSON. */
 export const PREFIX_BYTES = 8
-/** Largest JSON that is read, in bytes: some hundred thousand tensors. */
+/** The most bytes of JSON that are read, which is enough for some hundred thousand tensors. */
 const LARGEST_HEADER = 16 * 1024 * 1024
 
 const entrySchema = z.strictObject({
@@ -56,7 +56,7 @@ const entrySchema = z.strictObject({
 const headerSchema = z.record(z.string(), z.unknown())
 const metadataSchema = z.record(z.string(), z.string())
 
-/** The prefix and the JSON, padded so that the values begin at a multiple of 8. */
+/** Encodes a header: the length and the JSON, padded so that the values begin at a multiple of 8. */
 export function encodeHeader({
   tensors,
   metadata,
@@ -115,12 +115,12 @@ export function decodeHeader(json: Uint8Array, dataBytes: number, path: string):
   return { metadata: metadata.data, tensors: entries.map(({ end: _, ...tensor }) => tensor) }
 }
 
-/** Number of values in a tensor. */
+/** Returns the number of values in a tensor. */
 export function elements(shape: readonly number[]): number {
   return shape.reduce((product, size) => product * size, 1)
 }
 
-/** One line on what is wrong with a file. `problem` says what was expected and what was found. */
+/** Returns the error for an unusable file of weights. `problem` says what was expected and what was found. */
 export function invalidCheckpoint(path: string, problem: string): MurmurError {
   return new MurmurError({
     code: 'CHECKPOINT_INVALID',

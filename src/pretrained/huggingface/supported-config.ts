@@ -10,7 +10,7 @@ const configSchema = z.object({ architectures: z.tuple([z.enum(classes)], z.unkn
 
 /**
  * Refuses what config.json alone shows to be unsupported, so that no weights are downloaded in vain.
- * @param path of the model, for messages
+ * @param path the model's path, for messages
  * @throws MurmurError `CHECKPOINT_INVALID`
  */
 export function requireSupportedConfig(path: string, config: Config): void {
@@ -34,7 +34,7 @@ export function requireSupportedConfig(path: string, config: Config): void {
   read(fields)
 }
 
-/** @throws MurmurError `CHECKPOINT_INVALID` */
+/** Refuses a model whose weights another library has quantized. @throws MurmurError `CHECKPOINT_INVALID` */
 export function requireUnquantized(path: string, config: Config): void {
   if (config.quantization_config || config.quantization) {
     throw invalidModel(

@@ -22,7 +22,7 @@ const token = z.union(
   "expected a token's text",
 )
 
-/** In the order in which transformers numbers those that are new. */
+/** The usual roles of special tokens, in the order in which transformers numbers those that are new. */
 const ROLES = ['bos', 'eos', 'unk', 'sep', 'pad', 'cls', 'mask'].map(role => `${role}_token`)
 
 const moreTokens = z.union([z.array(token), z.record(z.string(), token)], 'expected a list of tokens').nullish()
@@ -38,7 +38,7 @@ const configSchema = z.object({
   fix_mistral_regex: z.boolean().nullish(),
 })
 
-/** Keys of tokenizer_config.json that would give other tokens than murmur's, with what they do. */
+/** The keys of tokenizer_config.json that would give other tokens than murmur's, with what they do. */
 const REFUSED = {
   split_special_tokens: 'spells special tokens out as text',
   sanitize_control_tokens: 'spells special tokens in messages out as text',
@@ -47,11 +47,11 @@ const REFUSED = {
 
 /** What the files beside a tokenizer.json say of it. */
 export interface TokenSettings extends Omit<z.output<typeof configSchema>, 'added_tokens_decoder'> {
-  /** By names such as `bos_token`. `null` says that there is none. */
+  /** The tokens with a role, by names such as `bos_token`. `null` says that there is none. */
   named: Readonly<Record<string, DeclaredToken | null | undefined>>
-  /** Special tokens without a name. */
+  /** The special tokens without a role. */
   extra: readonly DeclaredToken[]
-  /** Tokens with ids, in their order. */
+  /** The tokens whose ids are declared, in the order of those ids. */
   numbered: readonly DeclaredToken[]
   /** Whether `numbered` overrides the added tokens of tokenizer.json, or the other way round. */
   overrides: boolean
@@ -63,7 +63,7 @@ export const fieldsIn = async (path: string, file: string): Promise<Fields> => (
   values: await readJson(path, file),
 })
 
-/** The tokens with the usual roles that one file names. */
+/** Returns the tokens with the usual roles that one file names. */
 export const rolesIn = (fields: Fields): TokenSettings['named'] => readFields(rolesSchema, fields)
 
 /**
@@ -94,7 +94,10 @@ export async function readTokenSettings(path: string): Promise<TokenSettings> {
   return { ...options, named, extra, numbered, overrides: false }
 }
 
-/** `listed` is what either of the two lists holds, and `extra` only what the newer one does. */
+/**
+ * Reads the special tokens of one file. `listed` is what `extra_special_tokens` or the older
+ * `additional_special_tokens` holds, and `extra` only what the former does.
+ */
 function specialTokens(
   fields: Fields,
 ): Pick<TokenSettings, 'named'> & Partial<Record<'listed' | 'extra', DeclaredToken[]>> {
@@ -109,7 +112,7 @@ function specialTokens(
   return { named, extra, listed: extra?.length ? extra : (additional ?? extra) }
 }
 
-/** Those that the settings call special, in the order in which transformers adds them. */
+/** Returns the tokens that the settings call special, in the order in which transformers adds them. */
 export function specialTokensOf({ named, extra }: TokenSettings): DeclaredToken[] {
   const roles = new Set([...ROLES, ...Object.keys(named)])
   return [...Array.from(roles, role => named[role] ?? []).flat(), ...extra]

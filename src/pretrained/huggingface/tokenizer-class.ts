@@ -44,7 +44,7 @@ function stepsOf(json: TokenizerJson, settings: TokenSettings, config: Config): 
   return hasPrefix ? { pre_tokenizer: withPrefixSpace(step, prefix) } : {}
 }
 
-/** A space goes in front of the text, and with `legacy` also behind each special token. */
+/** Returns the steps of Llama's tokenizer. A space precedes the text, and with `legacy` follows each special token. */
 function llamaSteps({ legacy, add_prefix_space }: TokenSettings): Partial<TokenizerJson> {
   const hasPrefix = add_prefix_space ?? true
   const scheme = legacy ? 'always' : 'first'

@@ -10,16 +10,19 @@ import { type FolderFiles, jsonFile } from './write-files.ts'
 export type TokenRoles = Omit<ModelTokens, 'tokenizer'>
 
 const specialOf = ({ special, begins, ends }: TokenRoles): SpecialTokenIds =>
-  // From scratch, one token separates texts, as in GPT-2.
+  // In a model trained from scratch, one token separates texts, as in GPT-2.
   special ? { ...special, bos: special.bos ?? begins[0], eos: special.eos ?? ends[0] } : { bos: ends[0], eos: ends[0] }
 
-/** For config.json. `null` keeps transformers from taking the architecture's defaults. */
+/** Returns the token ids for config.json. `null` stops transformers from taking the architecture's defaults. */
 export function tokenIdConfig(roles: TokenRoles): Record<string, number | null> {
   const { bos = null, eos = null, pad = null } = specialOf(roles)
   return { bos_token_id: bos, eos_token_id: eos, pad_token_id: pad }
 }
 
-/** The files from which transformers learns how a model chats and where it stops. @param content of the tokenizer.json */
+/**
+ * Builds the files from which transformers learns how a model tokenizes, chats and stops.
+ * @param content the bytes of the tokenizer.json
+ */
 export function tokenizerFiles(content: Uint8Array, roles: TokenRoles, context: number): FolderFiles {
   const json: TokenizerJson = JSON.parse(new TextDecoder().decode(content))
   const texts = tokenTexts(json)
@@ -46,7 +49,7 @@ export function tokenizerFiles(content: Uint8Array, roles: TokenRoles, context: 
       unk_token: nameOf('unk'),
       chat_template: template,
     }),
-    // Left from another model, they would override tokenizer_config.json.
+    // These files are removed. Left over from another model, they would override tokenizer_config.json.
     'chat_template.jinja': null,
     'chat_template.json': null,
     [NAMED_TEMPLATES]: null,
@@ -60,7 +63,10 @@ export function tokenizerFiles(content: Uint8Array, roles: TokenRoles, context: 
   }
 }
 
-/** Adds what Python requires to the tokenizer of a GGUF file. That cannot have it from the start, because stored runs pin its hash. */
+/**
+ * Adds the keys that Python requires to a tokenizer derived from a GGUF file. It cannot have them from the start,
+ * because stored runs pin its hash.
+ */
 function completed(json: TokenizerJson, begins: readonly number[], texts: readonly string[]): object {
   const { added_tokens: added, decoder, post_processor: processor } = json
   return {

@@ -8,7 +8,7 @@ import { readHeader } from './safetensors-file.ts'
 /** A tensor, and the file in which its values are. */
 export interface FiledTensor extends PlacedTensor {
   file: string
-  /** First byte in the file. */
+  /** The position of the tensor's first byte in the file. */
   begin: number
 }
 
@@ -20,7 +20,8 @@ interface FoundTensors {
 }
 
 /**
- * Finds the tensors of a safetensors file, of `model.safetensors` or its parts in a folder, or of a run directory's newest checkpoint.
+ * Finds the tensors of a safetensors file, of a folder's `model.safetensors` or its shards, or of a run directory's
+ * newest checkpoint.
  * @throws MurmurError `CHECKPOINT_INVALID`
  */
 export async function findTensors(path: string): Promise<FoundTensors> {
@@ -30,14 +31,14 @@ export async function findTensors(path: string): Promise<FoundTensors> {
   return { file, metadata: headers[0]?.metadata ?? {}, tensors: headers.flatMap(({ tensors }) => tensors) }
 }
 
-/** Names the files of weights that are in several. */
+/** The file that lists the shards of weights that are split over several files. */
 export const INDEX = 'model.safetensors.index.json'
-/** More files cannot be open at once. */
+/** The most files of weights, since they are all open at once. */
 const MOST_FILES = 500
 
 const indexSchema = z.object({ weight_map: z.record(z.string(), z.string()) })
 
-/** @throws MurmurError `CHECKPOINT_INVALID` unless an index names files beside it */
+/** Returns the files that an index names. @throws MurmurError `CHECKPOINT_INVALID` unless they are beside it */
 export async function filesOf(index: string): Promise<string[]> {
   const content = await readEditedFile(index).catch((error: Error) => {
     throw invalidCheckpoint(index, error.message)
@@ -53,6 +54,7 @@ function parsed(json: string): unknown {
   try {
     return JSON.parse(json)
   } catch {
+    // The caller reports a malformed index.
     return undefined
   }
 }
@@ -65,11 +67,12 @@ async function readTensors(
   return { metadata: header.metadata, tensors }
 }
 
-/** Of a folder `model.safetensors` or its index, or of a run directory its newest checkpoint. */
+/** Resolves a folder to its `model.safetensors` or index, and a run directory to its newest checkpoint. */
 async function weightsFile(path: string): Promise<string> {
   if (!(await stat(path)).isDirectory()) return path
   for (const folder of [path, join(path, 'checkpoints')]) {
-    const names = await readdir(folder).catch((): string[] => []) // the file below reports what is missing
+    // Opening the file returned below reports what is missing.
+    const names = await readdir(folder).catch((): string[] => [])
     const weights = ['model.safetensors', INDEX].find(name => names.includes(name))
     if (weights) return join(folder, weights)
     const newest = names

@@ -12,16 +12,16 @@ import { elements, invalidCheckpoint, type TensorDtype } from './safetensors.ts'
 import { readAll } from './safetensors-file.ts'
 import { type FiledTensor, findTensors, withFile } from './weight-files.ts'
 
-/** Values converted at a time. */
+/** The number of values that are converted at a time. */
 const CHUNK = 1 << 20
 
-/** Conversion to float32 from each supported dtype. */
+/** The conversion to float32 from each supported dtype. */
 const converters: Partial<
   Record<TensorDtype, { bytes: number; convert(bytes: Uint8Array, into: Float32Array): void }>
 > = {
   F32: { bytes: 4, convert: (bytes, into) => into.set(new Float32Array(bytes.buffer, 0, into.length)) },
   F16: { bytes: 2, convert: (bytes, into) => into.set(new Float16Array(bytes.buffer, 0, into.length)) },
-  // The upper half of a float32.
+  // A bfloat16 is the upper half of a float32.
   BF16: {
     bytes: 2,
     convert: (bytes, into) => {
@@ -44,7 +44,7 @@ export async function openWeights(path: string): Promise<Weights> {
     const shapes = new Map([...own].map(([name, { shape }]) => [name, shape]))
     return new Weights(file, own, await describeModel(file, metadata, shapes))
   } catch (error) {
-    const { path: file = path } = error as NodeJS.ErrnoException // the one that a folder lacks
+    const { path: file = path } = error as NodeJS.ErrnoException // name the file that a folder lacks
     throw storageError('read the weights', file, error)
   }
 }
@@ -54,7 +54,7 @@ export class Weights {
   readonly path: string
   /** What is known of the model, if it is of an architecture of transformers. */
   readonly model: DescribedModel | undefined
-  /** By their names in a layout. */
+  /** The tensors, by their names in a layout. */
   readonly #tensors: ReadonlyMap<string, FiledTensor>
 
   constructor(path: string, tensors: ReadonlyMap<string, FiledTensor>, model: DescribedModel | undefined) {
@@ -69,7 +69,7 @@ export class Weights {
 
   /**
    * Fills `into` with the values of the layout's tensors, as float32.
-   * @param whole of all tensors that the model has. @default the same
+   * @param whole the layout of all tensors that the model has. @default `layout`
    * @throws MurmurError `CHECKPOINT_INVALID` naming the first tensor that does not fit, `STORAGE_FAILED`
    */
   async read(layout: ParameterLayout, into: Float32Array, whole = layout, skip = 0): Promise<void> {
@@ -88,7 +88,7 @@ export class Weights {
   }
 
   /**
-   * Settings such as the number of heads must match: no shape shows them.
+   * Checks that the settings which no shape shows, such as the number of heads, match those of a model.
    * @throws MurmurError `CHECKPOINT_INVALID`
    */
   requireSameFunction(model: ModelConfig): void {
@@ -134,7 +134,7 @@ export class Weights {
     })
   }
 
-  /** The model uses the token embedding as its head: a separate head would be lost silently. */
+  /** Refuses a head that differs from the embedding, if the model ties the two. It would be lost silently. */
   async #requireTied(layout: ParameterLayout, parameters: Float32Array, whole: ParameterLayout, skip: number) {
     const head = this.#tensors.get(HEAD)
     const embedding = layout.tensors.find(({ name }) => name === this.model?.embedding)
@@ -154,8 +154,8 @@ export class Weights {
 const HEAD = 'lm_head.weight'
 
 /**
- * What the model calls a tensor of the file: GPT-2 with a head has the prefix `transformer.`; its causal masks, the
- * wavelengths of a Llama and an optimizer's state are no parameters.
+ * Returns the model's name for a tensor of the file, without the prefix `transformer.` of a GPT-2 with a head. The list
+ * is empty for what is no parameter: GPT-2's causal masks, the wavelengths of a Llama, and an optimizer's state.
  */
 function ownNames(name: string): string[] {
   const own = name.replace(/^transformer\./, '')

@@ -7,7 +7,7 @@ import { StagedFiles } from '../staged-files.ts'
 import type { TensorReader } from '../streamed-model.ts'
 import { elements, encodeHeader, type StoredTensor } from './safetensors.ts'
 
-/** Contents by file name, whole or in parts; `null` for a file that must not be there. */
+/** The contents of files by name, whole or in chunks; `null` for a file that must not be there. */
 export type FolderFiles = Readonly<
   Record<string, string | Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array> | null>
 >
@@ -26,11 +26,14 @@ export interface StreamedWeights {
   read: TensorReader
 }
 
-/** safetensors' names of the dtypes that can be written, by PyTorch's. */
+/** The safetensors names of the dtypes that can be written, by PyTorch's names. */
 export const FLOAT_DTYPES = { float32: 'F32', float16: 'F16', bfloat16: 'BF16' } as const
 export type FloatDtype = keyof typeof FLOAT_DTYPES
 
-/** A safetensors file for Hugging Face's libraries. @param gainOffset see `Architecture` */
+/**
+ * Yields the bytes of a safetensors file for Hugging Face's libraries.
+ * @param gainOffset what is subtracted from the gains of norms: see `Architecture`
+ */
 export async function* weightsFile(
   weights: FlatWeights | StreamedWeights,
   gainOffset = 0,
@@ -47,7 +50,7 @@ export async function* weightsFile(
   }
 }
 
-/** Values encoded at a time. */
+/** The number of values that are encoded at a time. */
 const CHUNK = 1 << 20
 
 export function* encodeFloats(values: Float32Array, dtype: FloatDtype): Generator<Uint8Array> {
@@ -62,7 +65,7 @@ export function* encodeFloats(values: Float32Array, dtype: FloatDtype): Generato
 
 /**
  * Writes all files or none.
- * @param outer of a larger export that they belong to
+ * @param outer the files of a larger export that these belong to
  * @returns the paths written
  * @throws MurmurError `STORAGE_FAILED`; the signal's reason
  */

@@ -18,7 +18,7 @@ export interface HuggingFaceModel {
   state: FlatWeights | StreamedWeights
   /** @default 'float32' */
   dtype?: FloatDtype
-  /** Content of the tokenizer.json. */
+  /** The content of the tokenizer.json. */
   tokenizer: Uint8Array
   /** @default no template and no special tokens */
   roles?: Partial<TokenRoles>

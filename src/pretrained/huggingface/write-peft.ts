@@ -14,14 +14,14 @@ export interface PeftBase {
 export interface PeftAdapter {
   settings: AdapterSettings
   state: FlatWeights
-  /** Of its base; undefined if the engine lacks its architecture. */
+  /** The kind of the base; undefined if the engine lacks its architecture. */
   kind: 'gpt' | 'llama' | undefined
-  /** By which the base multiplies its token embeddings. @default 1 */
+  /** The factor by which the base multiplies its token embeddings. @default 1 */
   embeddingScale?: number | undefined
   base?: PeftBase | undefined
-  /** Of a base whose config.json names a class with other names for the layers. */
+  /** The other names of the layers, if the base's config.json names a class that has such. */
   declared?: ModelOutline['declared']
-  /** Its chat template may differ from the base's. */
+  /** The tokenizer's files, since the adapter's chat template may differ from the base's. */
   tokenizer?: FolderFiles
 }
 
@@ -65,7 +65,10 @@ function promptTuning({ state: { tensors, parameters }, embeddingScale = 1 }: Pe
   }
 }
 
-/** PEFT takes the tensors that fit the class in which the base was loaded, and passes over the others. */
+/**
+ * Lists every tensor under both of its names. PEFT takes those that fit the class in which the base was loaded, and
+ * passes over the others.
+ */
 function underBothNames(
   { tensors, parameters }: FlatWeights,
   { prefix, replaces }: NonNullable<PeftAdapter['declared']>,

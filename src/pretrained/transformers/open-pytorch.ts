@@ -56,6 +56,7 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
   }
 }
 
+/** Returns a model's config and the locations of its tensors, as the PyTorch worker loads them. */
 export async function filesOf({ path, outlined }: DescribedModel): Promise<TransformersModel | undefined> {
   if (outlined) return outlined.model
   return (await isModelFolder(path)) ? await transformersFolder(path) : (await storedBase(path)).transformers

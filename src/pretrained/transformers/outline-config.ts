@@ -7,13 +7,17 @@ import { requireSupportedConfig, requireUnquantized } from '../huggingface/suppo
 import { invalidModel } from '../invalid-model.ts'
 import { readFields } from '../read-fields.ts'
 
-/** A model is described when it is downloaded and again when it is opened, and importing transformers takes seconds. */
+/**
+ * The latest answer, cached because a model is described both when it is downloaded and when it is opened, and
+ * importing transformers takes seconds.
+ */
 let latest: { json: string; outline: ModelOutline } | undefined
 
 /**
- * Asks transformers about a config.json that the built-in engine refuses.
- * @param path of the model, for messages
- * @param tagged see `readTaggedConfig`
+ * Asks transformers, in Python, for the *outline* of a model whose config.json the built-in engine refuses: its sizes
+ * and linear layers.
+ * @param path the model's path, for messages
+ * @param tagged the config, as `readTaggedConfig` returns it
  * @returns undefined if the engine computes the model
  * @throws MurmurError `CHECKPOINT_INVALID` if neither does
  */
@@ -44,7 +48,10 @@ export async function outlineConfig(
   }
 }
 
-/** A config that works with integers for its whole floats is stored that way, so that the model keeps its hash. */
+/**
+ * Asks with plain numbers first, and with tagged floats only if that fails. A config that works with integers for its
+ * whole floats is stored that way, so that the model's hash stays the same.
+ */
 async function askOutline(plain: Config, tagged: Config, signal: AbortSignal | undefined): Promise<Config> {
   try {
     return await askPython<Config>('outline', { config: plain }, signal)

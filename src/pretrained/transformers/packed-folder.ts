@@ -27,7 +27,7 @@ const manifestSchema = z.object({
 
 type Weights = Pick<DescribedModel, 'settings' | 'vocabulary' | 'precision' | 'read' | 'outlined'>
 
-/** The part of a description that differs from that of a built-in architecture. */
+/** Returns the fields of a `DescribedModel` that are special to an architecture that only transformers knows. */
 export const outlinedWeights = (outline: ModelOutline, model: TransformersModel): Weights => ({
   settings: { context: outline.context },
   vocabulary: outline.vocabulary,
@@ -41,6 +41,7 @@ const bytesOf = ({ format, shape }: Pick<StoredTensor, 'format' | 'shape'>): num
 
 const CHUNK = 1 << 22
 
+/** Yields a tensor's bytes as they are stored, 4 MiB at a time. */
 export function* storedChunks(tensor: StoredTensor): Generator<Uint8Array> {
   for (let at = 0; at < bytesOf(tensor); at += CHUNK) {
     const into = new Uint8Array(Math.min(CHUNK, bytesOf(tensor) - at))
@@ -49,7 +50,7 @@ export function* storedChunks(tensor: StoredTensor): Generator<Uint8Array> {
   }
 }
 
-/** The content of the file. It depends neither on the folder's name nor on how its weights are sharded. */
+/** Yields the packed file's bytes. They depend neither on the folder's name nor on how its weights are sharded. */
 export function* packFolder(described: DescribedModel, tokenizer: StoredValues): Generator<Uint8Array> {
   const { outline, model } = described.outlined!
   // Stored runs pin the hash of a file without tags.
@@ -68,7 +69,7 @@ export function* packFolder(described: DescribedModel, tokenizer: StoredValues):
 }
 
 /**
- * The file may come from a peer, so its tensors can lie nowhere but inside it.
+ * Reads the manifest of a packed file. The file may come from a peer, so its tensors can lie nowhere but inside it.
  * @returns undefined for an ordinary GGUF file
  * @throws MurmurError `CHECKPOINT_INVALID`
  */

@@ -13,14 +13,18 @@ import { storedChunks } from './packed-folder.ts'
 
 type Tensors = TransformersModel['tensors']
 
-/** By these, a peer's config.json could make transformers load code or other files when the user opens the export. */
+/**
+ * The keys by which a peer's config.json could make transformers load code or other files when the user opens the
+ * export.
+ */
 const NAMES_CODE =
   /^_(?!_float__$)|_implementation|^(auto_map|custom_pipelines|(quantization|kernel)_config|transformers_weights|model_args)$/
 
 /**
- * Writes a model whose architecture the engine lacks as a transformers folder, tensor by tensor and without Python.
+ * Writes a model whose architecture the engine lacks as a transformers folder, with its LoRA merged in. It works tensor
+ * by tensor and without Python.
  * @returns the paths written
- * @throws MurmurError `USAGE` if the adapter cannot be merged so; `STORAGE_FAILED`
+ * @throws MurmurError `USAGE` if the adapter cannot be merged this way; `STORAGE_FAILED`
  */
 export async function writeMerged(
   folder: string,
@@ -50,7 +54,10 @@ export async function writeMerged(
 
 const OTHER_TOWERS = /vis(ion|ual)|audio|image|^mtp\./
 
-/** transformers renames tensors as it loads them, mostly in their prefix. Only an unambiguous match is accepted. */
+/**
+ * Finds the name under which the files store a weight. transformers renames tensors as it loads them, mostly in their
+ * prefix. Only an unambiguous match is accepted.
+ */
 function storedName(name: string, shape: readonly number[], tensors: Tensors): string {
   const fits = (stored: string): boolean => tensors[stored]?.shape.join() === shape.join() && isFloat(tensors[stored]!)
   if (fits(name)) return name
@@ -66,7 +73,7 @@ function storedName(name: string, shape: readonly number[], tensors: Tensors): s
 const isFloat = ({ format }: StoredTensor): boolean => ['F32', 'F16', 'BF16'].includes(format)
 
 function* mergedFile(tensors: Tensors, changes: AdapterChanges, dtype: FloatDtype): Generator<Uint8Array> {
-  // Models keep sensitive vectors in float32 on purpose.
+  // Models store sensitive vectors in float32 on purpose.
   const isConverted = (tensor: StoredTensor): boolean =>
     isFloat(tensor) && (tensor.format !== 'F32' || tensor.shape.length > 1)
   const entries = Object.entries(tensors)
