@@ -62,6 +62,7 @@ function allocate(memory: SharedMemory, bytes: number): number | undefined {
   try {
     return memory.grow(Math.ceil(bytes / PAGE)) * PAGE
   } catch {
+    // The arena is full.
     return undefined
   }
 }

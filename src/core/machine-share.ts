@@ -37,6 +37,7 @@ export async function threadShare(directory = peersDirectory(), cores = availabl
 }
 
 async function registeredPeers(directory: string): Promise<{ live: string[]; ended: string[] }> {
+  // The folder is missing until a peer registers, and one that cannot be read counts as empty too.
   const names = await readdir(directory).catch((): string[] => [])
   const paths = names.filter(name => name.endsWith(SUFFIX)).map(name => join(directory, name))
   const states = await Promise.all(paths.map(path => stateOf(path).catch(() => undefined))) // released meanwhile

@@ -87,13 +87,13 @@ export type GradientReducer = (
 ) => Promise<void>
 
 export interface SumInit {
-  /** Which of the step's sums this is. @default the step's only sum, of all tensors */
+  /** The name of this sum among those of its step. @default the step's only sum, of all tensors */
   name?: SumName | undefined
   /** Called before the reducer resolves, if there was an averaging round. */
   onOutcome?: ((outcome: SumOutcome) => void) | undefined
 }
 
-/** Which sum of its step a gradient is for. Only gradients with equal names are summed. */
+/** Names the sum of its step that a gradient is for. Only gradients with equal names are summed. */
 export interface SumName {
   /** The number of earlier sums in this step, as with several optimizers. */
   place: number

@@ -19,6 +19,7 @@ const TICK = { coarse: 2000, fine: 20 }
 export async function rememberedHash(path: string, signal?: AbortSignal): Promise<string> {
   const note = await noteOn(path)
   if (!note) return await hashFile(path, signal)
+  // Without a readable note, the file is simply hashed again.
   const text = await readFile(note.path, 'utf8').catch(() => '')
   if (text.slice(64) === note.stamp) return text.slice(0, 64)
   const hash = await hashFile(path, signal)

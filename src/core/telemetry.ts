@@ -61,7 +61,10 @@ export interface DeliveryEvent {
   delivery: SiteDelivery
 }
 
-/** Under `staleness: auto`: recorded by a site when it has first measured its passes, and whenever its choice changes. */
+/**
+ * The event that a site records under `staleness: auto` when it has first measured its passes, and whenever its choice
+ * changes.
+ */
 export interface PipelineEvent {
   type: 'pipeline'
   staleness: 0 | 1

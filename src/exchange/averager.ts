@@ -234,7 +234,7 @@ export interface StragglerPolicy {
   onWait(peers: readonly PeerId[], waitedMs: number): void
 }
 
-/** Which of its optimizer's moments a site sends to partners. With `none` it takes none either. */
+/** The optimizer's moments that a site sends to partners. With `none` it takes none either. */
 export type SharedMoments = 'both' | 'second' | 'none'
 
 /** How a site with its own data counts in the model. */

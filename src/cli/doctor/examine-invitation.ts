@@ -124,6 +124,7 @@ async function findObstacle(
   if (isWebSocket(address)) return hasProxy(address) ? 'proxy' : 'front'
   const endpoint = endpointOf(address)
   const answers = withDeadline(systemClock, STUN_MS, 'STUN', signal, until => answersStun(endpoint, until))
+  // A timeout or any other failure means that STUN does not get through.
   if (await answers.catch(() => false)) return 'nat'
   return hasProxy(address) ? 'proxy' : 'stun'
 }

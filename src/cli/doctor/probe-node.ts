@@ -30,6 +30,7 @@ function pinnedNode(): { version: string; path: string } | undefined {
     const path = join(dirname(manifest), 'bin', process.platform === 'win32' ? 'node.exe' : 'node')
     return { version: `v${version}`, path: realpathSync(path) }
   } catch {
+    // The `node` package is not installed, or has no binary.
     return undefined
   }
 }

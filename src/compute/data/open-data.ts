@@ -22,7 +22,7 @@ export interface OpenData {
    * see `routing/routed-batch.ts`.
    */
   readonly validation: readonly Batch[]
-  /** For examples with answers: at least the examples of `validation`, each as a batch of its own. */
+  /** At least the examples of `validation`, each as a batch of its own. Only for examples with answers. */
   readonly answers?: readonly Batch[] | undefined
   /** Whether those answers are sentences rather than labels. */
   readonly hasLongAnswers?: boolean

@@ -147,6 +147,7 @@ function parse(json: string): Partial<TokenFileDescription> | undefined {
   try {
     return JSON.parse(json) as Partial<TokenFileDescription>
   } catch {
+    // A damaged description counts as a missing one.
     return undefined
   }
 }

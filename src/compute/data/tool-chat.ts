@@ -81,11 +81,12 @@ function probe(chat: ChatTemplate): ToolSupport {
     try {
       return chat(sample.slice(0, count), { tools }).includes(text)
     } catch {
+      // A template that refuses these messages does not show the text.
       return false
     }
   }
   const calls = CALL_SYNTAXES.find(syntax => shows(3, callText(syntax, call.function)))
-  // Its instructions must ask for the syntax that answers are held to.
+  // The template's instructions must ask for the syntax that answers are held to.
   const definitions = shows(1, 'probed-tool') && (calls !== undefined || shows(1, '<tool_call>\n{'))
   const hasSyntax = shows(1, 'probed-tool') || shows(3, 'probed_function')
   return { definitions, calls, results: definitions && shows(3, 'probed-result'), hasSyntax }

@@ -91,7 +91,7 @@ export function sessionOptions({
         force_spinning_stop: '1',
         ...(weightsFolder && { model_external_initializers_file_folder_path: weightsFolder }),
       },
-      // Its inverse, `transposeLeftFactors`, is faster.
+      // The inverse of this fusion, `transposeLeftFactors`, is faster.
       optimization: { disable_specified_optimizers: 'MatmulTransposeFusion' },
     },
   }

@@ -32,7 +32,7 @@ function byteSequences(encoded: readonly Uint8Array[], at: number): string[] {
   )
 }
 
-/** Writes a class of bytes. @param bytes its members, in ascending order */
+/** Writes a class of bytes. @param bytes the members of the class, in ascending order */
 export function byteClass(bytes: readonly number[]): string {
   const firsts = bytes.filter((byte, i) => bytes[i - 1] !== byte - 1)
   const lasts = bytes.filter((byte, i) => bytes[i + 1] !== byte + 1)

@@ -36,7 +36,7 @@ interface SitesState {
   isSplit: boolean
   /** What to do, if the run has ended with a fault. */
   remedy?: string
-  /** Which shards the final model lacks, and which were reset. */
+  /** A note on which shards the final model lacks, and which were reset. */
   shardNotes?: string
   /** Share of the run that is over; null if unknown. */
   done: number | null

@@ -31,6 +31,7 @@ function parse(stored: string | undefined): string[] {
     const ids: unknown = JSON.parse(stored ?? '[]')
     return Array.isArray(ids) ? ids.filter(id => typeof id === 'string') : []
   } catch {
+    // A damaged entry only means that no alert counts as acknowledged.
     return []
   }
 }

@@ -51,7 +51,7 @@ function peersNamed(lines: string): string[] {
   return Array.from(lines.matchAll(/"(?:peer|partner)":"([^"*]+)"/g), ([, id]) => id!)
 }
 
-/** Builds a digest from a file's first event and its last lines. @param lines those lines, the latest first */
+/** Builds a digest from a file's first event and its last lines. @param lines the last lines, the latest first */
 function digestOf(first: Recorded, lines: readonly string[], path: string): Omit<PeerDigest, 'peers'> {
   const latest: { [Type in Recorded['type']]?: Extract<Recorded, { type: Type }> } = {}
   let progress: Pick<StepEvent, 'step' | 'tokens' | 'swarmTokens'> | undefined

@@ -98,7 +98,7 @@ export function observe(
   for (const exchange of pairExchanges(observation)) {
     // Untrusted input: a peer that only heartbeats name may not exist.
     if (observation.type === 'heartbeat' && !swarm.peers.has(exchange.partner)) continue
-    // Its own records have them already.
+    // If the sender's own records are read too, they have these exchanges already.
     const known = observation.type === 'heartbeat' && swarm.peers.get(by)?.summary !== undefined
     change(exchange.partner, record => addPartnerReport(record, exchange, !known))
     if (known) continue

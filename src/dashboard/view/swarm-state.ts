@@ -79,7 +79,7 @@ export function standingAlerts(swarm: Swarm, at: number, context: SwarmViewConte
 export function alertHistory(swarm: Swarm, at: number, context: SwarmViewContext): AlertHistory {
   const standing = standingAlerts(swarm, at, context)
   const ids = new Set(standing.map(({ id }) => id))
-  // Those that ended since the last evaluation have no end yet.
+  // Alerts that ended since the last evaluation have no end time yet.
   const past = swarm.alerts.filter(({ id }) => !ids.has(id)).map(alert => ({ ...alert, until: alert.until ?? at }))
   const alerts = [...standing.map(alert => ({ ...alert, until: null })), ...past]
   return { time: at, alerts: alerts.sort((one, other) => other.since - one.since) }

@@ -5,8 +5,8 @@ export const every = (steps: number, description = 'Time between two exchanges o
   count(1_000_000_000).default(steps).register(keyDocumentation, { description, unit: 'local steps' })
 
 /**
- * Which of `count` shards are due at a step: shard k when (step + floor(k every / count)) mod every = 0. Each comes up
- * once in `every` steps, spread evenly so that the bandwidth stays flat.
+ * Returns which of `count` shards are due at a step: shard k when (step + floor(k every / count)) mod every = 0. Each
+ * comes up once in `every` steps, spread evenly so that the bandwidth stays flat.
  */
 export function dueShards(step: number, every: number, count: number): number[] {
   const due: number[] = []

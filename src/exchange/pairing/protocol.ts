@@ -13,7 +13,7 @@ const weight = z.number().gt(0).max(1)
 const precision = z.enum(PRECISIONS).optional()
 
 const pairOffer = offer.extend({
-  /** Which coordinates of the shard, where not all are meant: see `View`. */
+  /** The number of the random draw that picks the shard's coordinates, unless all are meant: see `View`. */
   draw: z.int().min(0).max(0xffffffff).optional(),
   precision,
 })

@@ -10,7 +10,7 @@ export interface View {
   readonly shard: string
   /** Number of values. */
   readonly length: number
-  /** Which coordinates of the shard, where not all: the number of a random draw. */
+  /** The number of the random draw that picks the shard's coordinates. Absent if all are averaged. */
   readonly draw?: number
   /** The codec on which both sides have agreed in place of int8: see `AdaptivePair`. */
   readonly precision?: Precision | undefined

@@ -6,7 +6,7 @@ import { sendValues } from '../compression/streaming.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 import { type MessageHeader, receiveAnswer, sendHeader } from './round-message.ts'
 
-/** Which message is meant, and how its values are encoded. */
+/** Identifies a message, and says how its values are encoded. */
 export interface MessageSubject extends Pick<MessageHeader, 'round' | 'group' | 'part'> {
   format: WireFormat
 }

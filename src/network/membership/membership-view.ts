@@ -59,7 +59,9 @@ export class MembershipView {
   /** The hosts of each shard, cached until a change invalidates them: an exchange must not search a thousand peers. */
   readonly #hosts = new Map<string, readonly PeerId[]>()
   readonly #training = new Map<string, readonly PeerId[]>()
-  /** Until when no entry can give way: beyond `maxPeers`, most statuses would otherwise search the whole view. */
+  /**
+   * The time until which no entry can give way. Beyond `maxPeers`, most statuses would otherwise search the whole view.
+   */
   #fullUntil = 0
 
   constructor(init: MembershipViewInit) {

@@ -6,7 +6,7 @@ export interface Lack {
   reason: MissingReason
 }
 
-/** Whose data each holder of a model thinks that it lacks, its own included. */
+/** For each holder of a model, the sites whose data it thinks that the model lacks, which may include itself. */
 export type Views = ReadonlyMap<PeerId, readonly Lack[]>
 
 /**

@@ -9,7 +9,7 @@ interface Headline {
   readonly status: string
 }
 
-/** Whose swarm it is, and what happens now. */
+/** Shows whose swarm this is and what is happening, in the page's headline and title. */
 export function showHeadline(state: PageState): void {
   const { session, inviter = 'a friend' } = state
   const { lead, status } = headlineOf(state)

@@ -31,7 +31,7 @@ export function startThread<Sent, Received>(name: string, _caller: string, data:
 export function runThread<Data, Sent, Received>(
   task: (port: ThreadPort<Sent, Received>, data: Data) => Promise<void>,
 ): void {
-  // Else only this thread's console would know.
+  // Without this, an unhandled rejection would show only in this thread's console.
   addEventListener('unhandledrejection', ({ reason }) => reportError(reason))
   const own: ThreadPort<Sent, Received> = {
     postMessage: message => postMessage(message),

@@ -24,7 +24,7 @@ export function examplesIn({ tokens, trained, sizes }: Batch): Example[] {
   })
 }
 
-/** Also of a batch of windows of text, all of whose tokens are trained. */
+/** Returns a batch's examples. In a batch of windows of text, each window is one, all of whose tokens are trained. */
 export function examplesOf(batch: Batch, context: number): Example[] {
   const { inputs, targets } = batch
   if (!inputs) return examplesIn(batch)

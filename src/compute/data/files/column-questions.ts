@@ -151,7 +151,7 @@ function requireHiddenLabel({ values, schema: { columns }, place }: Row): void {
 function requireWholePrompt(row: Row): void {
   const missing = promptColumns(row)
   if (missing.length === 0) return
-  // Those that this row leaves empty are harmless here, but not in the next row.
+  // Prompt columns that this row leaves empty are named too: they are harmless here, but not in the next row.
   const { values, schema } = row
   const names = Object.keys(values)
   const isEmpty = (name: string): boolean =>

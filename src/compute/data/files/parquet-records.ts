@@ -21,7 +21,7 @@ const compressors: Compressors = {
 
 export interface ParquetInit {
   path: string
-  /** Which of the file's columns to decode; the others, which may hold images or embeddings, are undefined. */
+  /** Chooses the columns to decode. The others, which may hold images or embeddings, are left undefined. */
   select(names: readonly string[]): readonly string[]
   /** Whether to give values as hyparquet decodes them, which stored runs need. */
   isEarlier: boolean

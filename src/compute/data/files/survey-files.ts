@@ -32,7 +32,7 @@ export interface SurveyedFile extends DataFile {
   ignored?: string[]
 }
 
-/** Which files are trained on, and as what. */
+/** The result of surveying data files: which are trained on, and whether as documents or as examples. */
 export interface Survey {
   /** The loss counts every token of a document, but only the answers of an example. */
   content: 'documents' | 'examples'

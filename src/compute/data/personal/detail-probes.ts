@@ -107,7 +107,7 @@ function probeOf(tokenizer: Tokenizer, tokens: number[], value: string, context:
   const at = text.indexOf(value)
   if (at < 0) return undefined
   const first = Math.max(1, starts.indexOf(starts.findLast(start => start <= at)!))
-  // Of a long key, its beginning.
+  // A long value, such as a key, is probed only by its beginning, of at most half the context.
   const end = Math.min(
     first + Math.floor(context / 2),
     starts.findIndex(start => start >= at + value.length),

@@ -18,6 +18,7 @@ export function workspaceOf(bytes: number): SharedMemory | undefined {
     memory.grow(Math.max(0, Math.ceil((bytes - memory.buffer.byteLength) / PAGE)))
     return memory
   } catch {
+    // The memory cannot grow that far, which callers treat like having no workspace.
     return undefined
   }
 }

@@ -6,7 +6,7 @@ interface BarChart {
   show(rows: readonly Bar[], note: string): void
 }
 
-/** Creates a card of horizontal bars, which is hidden while it has none. @param kind its CSS class */
+/** Creates a card of horizontal bars, which is hidden while it has none. @param kind the card's CSS class */
 export function barChart(title: string, kind: 'outcomes' | 'pipeline'): BarChart {
   const figures = element('small')
   const bars = element('div', { class: 'bars' })

@@ -103,7 +103,7 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
     draw()
   }
 
-  /** Where a moment lies on the horizontal axis. */
+  /** Returns where a moment lies on the horizontal axis. */
   function positionOf(time: number | undefined): number | undefined {
     const { over } = controls.view
     if (!shown || time === undefined || over === 'time') return time

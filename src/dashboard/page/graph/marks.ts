@@ -42,7 +42,7 @@ export function apart(shards: readonly string[]): { experts: string[]; others: s
   return { experts: shards.filter(isExpert), others: shards.filter(shard => !isExpert(shard)) }
 }
 
-/** Which stage or slice of the model a peer hosts, such as `stage-1`; undefined for a model that is not cut. */
+/** Returns the stage or slice of the model that a peer hosts, such as `stage-1`; undefined if the model is not cut. */
 export function partOf([first = '']: readonly string[]): { kind: string; index: number } | undefined {
   const [, kind, index] = /^(stage|slice)-(\d+)$/.exec(first) ?? []
   return kind === undefined ? undefined : { kind, index: Number(index) }
@@ -51,7 +51,10 @@ export function partOf([first = '']: readonly string[]): { kind: string; index: 
 /** Most places on an orbit; with more experts than that neighbours share one. */
 const MAX_PLACES = 32
 
-/** Which places around a node have a satellite, one for each expert that it hosts, as `1` and `0`; empty without any. */
+/**
+ * Returns which places around a node have a satellite, one for each expert that it hosts, as a string of `1` and `0`.
+ * It is empty without any.
+ */
 export function orbitOf(hosted: readonly string[], all: readonly string[]): string {
   const numbers = (shards: readonly string[]) =>
     apart(shards).experts.map(name => Number(name.slice(name.indexOf('-') + 1)))
@@ -64,7 +67,7 @@ export function orbitOf(hosted: readonly string[], all: readonly string[]): stri
 /** Most segments of a ring; more shards than that share segments. */
 const MAX_SEGMENTS = 16
 
-/** Which segments of the ring are hosted, as `1` and `0`; a single `1` where all are. */
+/** Returns which segments of the ring are hosted, as a string of `1` and `0`; a single `1` where all are. */
 export function ringOf(hosted: readonly string[], all: readonly string[]): string {
   if (all.length === 0) return hosted.length > 0 ? '1' : '0'
   const mine = new Set(hosted)

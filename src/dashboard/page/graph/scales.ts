@@ -14,7 +14,7 @@ export interface Domain {
   readonly high: number
 }
 
-/** Which values get colours of their own. */
+/** The range of values over which a colour scale is spread. */
 export interface Range {
   /** Where the range begins. @default the least value */
   readonly from?: number

@@ -48,6 +48,7 @@ export async function answersStun({ host, port }: Endpoint, signal: AbortSignal)
   request.writeUInt32BE(BINDING_REQUEST << 16, 0)
   request.writeUInt32BE(MAGIC_COOKIE, 4)
   await using socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4')
+  // A failed send is ignored: the request is repeated, and without any answer the result is false.
   const send = (): void => socket.send(request, port, host, () => {})
   using _retransmission = setInterval(send, RETRANSMIT_MS)
   send()

@@ -49,6 +49,7 @@ export function whenLeft(
 ): AbortSignal {
   const left = new AbortController()
   const watch = async (): Promise<void> => {
+    // `stat` fails for as long as the file does not exist, which is the normal case.
     while (!(await stat(fileOf(directory, run)).catch(() => false))) await clock.sleep(MS.look, until)
     await announceDeparture({ transport, clock, run }, AbortSignal.timeout(MS.announcement))
     telemetry.record({ type: 'order', order: 'leave' })
