@@ -23,11 +23,14 @@ import {
 
 export interface BlockwiseComponents {
   engine: TracedEngine
-  /** Of the adapter. */
+  /** The adapter's parameters and gradients. */
   memory: TrainingMemory
   plan: {
     weights: BaseWeights
-    /** Gradient checkpointing (Chen et al. 2016, arXiv:1604.06174): only each block's input is kept for the backward pass. */
+    /**
+     * Whether to use gradient checkpointing (Chen et al. 2016, arXiv:1604.06174), which stores only each block's input
+     * for the backward pass.
+     */
     recomputes: boolean
   }
 }
@@ -36,19 +39,20 @@ interface Step {
   part: AdaptedPart
   traced: TracedPart
   inputs: Batch
-  /** Absent if they are recomputed. */
+  /** The activations that the backward pass reads. Absent if they are recomputed. */
   kept: Bindings | undefined
 }
 
-/** What a forward pass leaves for its backward pass. It can be used again afterwards. */
+/** Stores what a forward pass leaves for its backward pass. After the backward pass, the tape can be used again. */
 export class Tape {
   readonly scratch = new Scratch()
   steps: Step[] = []
 }
 
 /**
- * Adjacent parts of an adapted model, computed one at a time, so that only one has its weights in float32. Equal blocks share their
- * compiled graphs. Calls must not overlap, and a result is valid until the next call.
+ * Computes consecutive parts (embedding, blocks) of a model with an adapter one at a time, so that only one needs its
+ * frozen weights in float32. Equal blocks share their compiled graphs. Calls must not overlap, and a result is valid
+ * until the next call.
  */
 export class BlockRow {
   readonly #c: BlockwiseComponents
@@ -65,9 +69,11 @@ export class BlockRow {
   }
 
   /**
-   * @param batch `inputs`, which are tokens or activations. Packed examples add `positions` and `mask`, which a tape refers to.
-   * @param tape for a backward pass
-   * @param parameters the adapter for this pass alone. @default the one in memory
+   * Runs the forward pass, and returns the last part's output.
+   * @param batch holds `inputs`, which are tokens or activations. Packed examples add `positions` and `mask`, which the
+   * tape refers to without copying them.
+   * @param tape receives what a later `backward` needs
+   * @param parameters the adapter's values for this pass alone. @default those in memory
    */
   async forward(
     { inputs, positions, mask }: Batch,
@@ -110,7 +116,10 @@ export class BlockRow {
     return output
   }
 
-  /** Adds the adapter's gradients to those in memory. @returns the gradient of the first block's input */
+  /**
+   * Runs the backward pass for a tape that `forward` has filled, and adds the adapter's gradients to those in memory.
+   * @returns the gradient of the first block's input
+   */
   async backward(tape: Tape, outputGradient: Float32Array, signal?: AbortSignal): Promise<Float32Array> {
     const steps = tape.steps.filter(({ traced }) => traced.backward).reverse()
     const streams = this.#streams.floats([outputGradient.length, outputGradient.length])

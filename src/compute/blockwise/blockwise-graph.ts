@@ -8,10 +8,10 @@ import type { AdaptedModel } from '../models/adapter.ts'
 import { BlockRow, type BlockwiseComponents, Tape } from './block-row.ts'
 import { ChunkedHead } from './chunked-head.ts'
 
-/** More tokens in a pass need more memory, and are no faster. */
+/** The most tokens in one pass. More would need more memory, and be no faster. */
 const MOST_TOKENS = 1024
 
-/** Windows of text that are computed together: a divisor of `batchSize`. */
+/** Returns how many windows of text are computed together in one pass: a divisor of `batchSize`. */
 export function rowsPerPass(batchSize: number, context: number): number {
   let rows = Math.max(1, Math.min(batchSize, Math.floor(MOST_TOKENS / context)))
   while (batchSize % rows !== 0) rows--
@@ -27,8 +27,8 @@ function behindPrompt(pass: Batch, context: number, virtualTokens: number): Batc
 }
 
 /**
- * A training graph that computes an adapted model block by block. A batch has any number of windows of text, or is one row of packed
- * examples of any length.
+ * Opens a training graph that fine-tunes an adapter block by block, so that the frozen base need not fit into memory in
+ * float32. A batch has any number of windows of text, or is one row of packed examples of any length.
  * @throws MurmurError `BACKEND_UNAVAILABLE`
  */
 export async function blockwiseGraph(

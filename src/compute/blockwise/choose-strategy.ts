@@ -2,16 +2,17 @@ import prettyBytes from 'pretty-bytes'
 import type { Residency } from '../weights/base-weights.ts'
 import { type MemoryNeeds, total } from './memory-needs.ts'
 
+/** How block-wise fine-tuning holds the frozen base and the activations, which trades memory for speed. */
 export interface Strategy {
   residency: Residency
   /** The tensors in memory. The others stay on disk. */
   held: MemoryNeeds['tensors']
   recomputes: boolean
-  /** What it adds to the process. */
+  /** The memory that this strategy adds to the process. */
   bytes: number
 }
 
-/** The fastest strategy that fits into `room` bytes, or else the smallest. */
+/** Returns the fastest strategy that fits into `room` bytes, or else the smallest. */
 export function chooseStrategy(needs: MemoryNeeds, room: number): Strategy {
   const strategy = (residency: Residency, recomputes: boolean, held = needs.tensors): Strategy => {
     const weights = total(held.map(tensor => tensor[residency])) + (residency === 'stored' ? needs.expanded : 0)
@@ -34,7 +35,7 @@ export function chooseStrategy(needs: MemoryNeeds, room: number): Strategy {
   return strategy('stored', true, held)
 }
 
-/** Such as `base in Q4_K (3 GB of 4.5 GB read from disk), activations recomputed`. */
+/** Returns a line such as `base in Q4_K (3 GB of 4.5 GB read from disk), activations recomputed`. */
 export function describeStrategy({ residency, held, recomputes }: Strategy, { tensors }: MemoryNeeds): string {
   const bytesOf = (some: MemoryNeeds['tensors']): number => total(some.map(tensor => tensor[residency]))
   const [commonest] = [...Map.groupBy(tensors, ({ format }) => format)].sort(

@@ -18,12 +18,13 @@ interface Prediction extends Softmax {
   expected: Float32Array
 }
 
-/** Below every logit, and finite, as GPUs need not have infinities. */
+/** The initial maximum: below every logit, but finite, because GPUs need not support infinities. */
 const LOWEST = -1e30
 
 /**
- * The cross-entropy of a frozen head, in one sweep over chunks of the vocabulary: neither all logits nor the whole head are ever in
- * float32. A batch has the last block's output as `inputs`, and `targets`; packed examples add `rows` and `weights`.
+ * Computes the cross-entropy of a frozen head in one sweep over chunks of the vocabulary, so that neither all logits
+ * nor the whole head are ever held in float32. A batch has the last block's output as `inputs`, and `targets`; packed
+ * examples add `rows` and `weights`.
  */
 export class ChunkedHead {
   readonly #c: BlockwiseComponents
@@ -52,8 +53,9 @@ export class ChunkedHead {
   }
 
   /**
-   * @param scale multiplies the gradient
-   * @returns the gradient of `inputs`, valid until the next call
+   * Computes the batch's loss and its gradient.
+   * @param scale a factor on the gradient
+   * @returns the loss, and the gradient of `inputs`, which is valid until the next call
    */
   async lossAndGradients(batch: Batch, scale = 1): Promise<{ loss: number; gradient: Float32Array }> {
     const { loss, sum, tracked: mix, expected } = await this.#predict(batch, 'mix')
@@ -87,7 +89,7 @@ export class ChunkedHead {
     for (const [i, row] of rows?.entries() ?? []) selected.set(this.#row(inputs as Float32Array, row), i * width)
     const features = await this.#norm.forward({ inputs: rows ? selected : inputs! }, 1, this.#tape)
     const softmax = await this.#sweep(features, tracks)
-    const expected = selected // the tape has a copy
+    const expected = selected // reuses the buffer, of which the tape has a copy
     this.#c.plan.weights.gather(this.#table, targets!, expected)
     let loss = 0
     for (const [i, max] of softmax.max.entries()) {

@@ -3,7 +3,10 @@ import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
 import { microBatches } from '../engine/micro-batches.ts'
 import { clipping } from '../optim/clip.ts'
 
-/** For DP-SGD on text: the gradient is the sum of the windows' own, each clipped to the norm `clip`. The loss is their mean. */
+/**
+ * Wraps a training graph for DP-SGD on text. The gradient becomes the sum of each window's own gradient, clipped to the
+ * norm `clip`. The loss is the mean over the windows.
+ */
 export function clippedWindows(
   graph: TrainingGraph,
   { gradients }: TrainingMemory,

@@ -8,40 +8,43 @@ import { denseWeights, isEmbedding, type PassShape, signatureOf, tracePart, widt
 
 const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
-/** ONNX Runtime's arenas over the live values of their graphs. Fitted to measured peaks, as is `RUNTIME_BYTES`. */
+/**
+ * The size of ONNX Runtime's arenas relative to the live values of their graphs. Like `RUNTIME_BYTES`, it is fitted to
+ * measured peaks.
+ */
 const ARENA_FACTOR = 1.25
-/** A constant lies in the traced graph, in the serialised one and in the runtime. */
+/** Each constant exists three times: in the traced graph, in the serialised one and in the runtime. */
 const CONSTANT_COPIES = 3
-/** The runtime's library, its threads and generated code. */
+/** The memory of the runtime's library, its threads and its generated code. */
 const RUNTIME_BYTES = 50e6
-/** Buffers of the residual stream's size that `BlockRow` and `ChunkedHead` work in. */
+/** The number of buffers of the residual stream's size that `BlockRow` and `ChunkedHead` work in. */
 const STREAMS = 9
 
 export interface Workload {
-  /** Those that this peer computes. */
+  /** The parts of the model that this peer computes. */
   parts: readonly AdaptedPart[]
-  /** Of all passes that may occur. */
+  /** The shapes of all passes that may occur. */
   shapes: readonly PassShape[]
-  /** Passes between their forward and backward halves, at most; 0 for evaluation alone. */
+  /** The most passes that wait between their forward and backward halves at once; 0 for evaluation alone. */
   tapes: number
 }
 
-/** In bytes. */
+/** The memory that block-wise fine-tuning needs, in bytes, broken down so that a strategy can be chosen. */
 export interface MemoryNeeds {
-  /** Needed under every plan. */
+  /** The memory that every strategy needs. */
   working: number
-  /** What keeping all activations adds. */
+  /** The additional memory for storing all activations instead of recomputing them. */
   activations: number
-  /** Room for the largest part in float32, and for reading it from disk. */
+  /** The room for the largest part in float32. `readAhead` is the room for reading it from disk. */
   expanded: number
   readAhead: number
-  /** Those that every pass reads whole come first. */
+  /** The base's tensors with their sizes. Those that every pass reads whole come first. */
   tensors: readonly { name: string; format: string; float32: number; stored: number }[]
 }
 
 export const total = (values: Iterable<number>): number => [...values].reduce((sum, value) => sum + value, 0)
 
-/** Traces one block of each kind, for the largest shape. */
+/** Predicts a workload's memory by tracing one block of each kind, for the largest shape. */
 export async function memoryNeeds(weights: BaseWeights, workload: Workload): Promise<MemoryNeeds> {
   const { parts } = workload
   const loads = parts.map(part => loadedAtOnce(weights, part))

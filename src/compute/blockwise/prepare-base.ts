@@ -8,30 +8,33 @@ import { BaseWeights } from '../weights/base-weights.ts'
 import { chooseStrategy, describeStrategy } from './choose-strategy.ts'
 import { memoryNeeds, type Workload } from './memory-needs.ts'
 
-/** Of the free memory, without `--memory`: other programs and peers need some too. */
+/** The share of the free memory that is the limit without `--memory`. Other programs and peers need some too. */
 const FREE_SHARE = 0.6
-/** Of the limit. The rest covers the error of the prediction. */
+/** The share of the limit that a plan may use. The rest covers the error of the prediction. */
 const PLANNED_SHARE = 0.9
 
-/** Where one graph for the whole model is some percent faster, and a step is long enough to repay compiling it. */
+/**
+ * The sizes at which one graph for the whole model is some percent faster than computing it block by block, and a step
+ * is long enough to repay compiling that graph.
+ */
 const ONE_GRAPH = { leastTokens: 256, mostTokens: 512, mostWeights: 5e8 }
-/** Copies of the logits that one graph holds; fitted to a measured peak. */
+/** The number of copies of the logits that the whole model's graph holds, fitted to a measured peak. */
 const LOGIT_COPIES = 4
-/** Memory is ample if one graph fits this many times. */
+/** The whole model's graph is chosen only if it fits into memory this many times. */
 const AMPLE = 2
 
 export type BlockwiseModel = AdaptedModel & { frozen: BaseWeights }
 
-/** Whether it is a LoRA adapter whose base is read from a file as needed. */
+/** Returns whether a model is an adapter whose base is read from a file as needed. */
 export const isBlockwise = (model: Model): model is BlockwiseModel =>
   model.frozen instanceof BaseWeights && model.parts?.every(part => 'base' in part) === true
 
 export interface PrepareBaseInit extends Workload {
-  /** What the caller will allocate later, such as optimizer state. */
+  /** The bytes that the caller will allocate later, such as for optimizer state. */
   reservedBytes: number
-  /** Limit of the process's resident bytes. @default a share of the free memory */
+  /** The limit on the process's resident bytes. @default a share of the free memory */
   memory?: number | undefined
-  /** Tokens of every micro-batch, if the caller can run the model as one graph. @default it cannot */
+  /** The tokens in every micro-batch, if the caller can run the model as one graph. @default it cannot */
   graphTokens?: number | undefined
   signal?: AbortSignal | undefined
 }
@@ -39,13 +42,13 @@ export interface PrepareBaseInit extends Workload {
 export interface BasePlan {
   weights: BaseWeights
   recomputes: boolean
-  /** The model runs as one graph instead of block by block. */
+  /** Whether the model runs as one graph instead of block by block. */
   isOneGraph?: boolean
-  /** Peak resident memory of the process. */
+  /** The predicted peak of the process's resident memory. */
   predictedBytes: number
-  /** One line on what was chosen. */
+  /** One line that tells the user what was chosen. */
   summary: string
-  /** Set if even the smallest plan exceeds `memory`. */
+  /** A message for the user if even the smallest plan exceeds `memory`. */
   warning?: string | undefined
 }
 
@@ -58,7 +61,7 @@ export async function prepareBase(
   init: PrepareBaseInit,
 ): Promise<BasePlan> {
   const { memory, reservedBytes, graphTokens = 0, signal } = init
-  await weights.hold([], 'stored') // a backend that failed may have loaded some
+  await weights.hold([], 'stored') // frees the weights that a failed backend may have loaded
   // Tracing allocates an attention mask in float32, and the runtime another.
   requireObtainable(8 * Math.max(...init.shapes.map(({ time }) => time)) ** 2, memory)
   const needs = await memoryNeeds(weights, init)

@@ -12,7 +12,11 @@ export class Programs {
     this.#engine = engine
   }
 
-  /** @param memory of all inputs and outputs @throws MurmurError `BACKEND_UNAVAILABLE` */
+  /**
+   * Runs a graph once.
+   * @param memory the buffers of all its inputs and outputs, by name
+   * @throws MurmurError `BACKEND_UNAVAILABLE`
+   */
   async run(graph: Graph, memory: Bindings): Promise<void> {
     requireInputs([...graphInputs(graph).map(({ name }) => name), ...graph.outputs.keys()], memory)
     const { backend: provider, threads } = this.#engine

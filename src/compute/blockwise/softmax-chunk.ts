@@ -3,22 +3,29 @@ import type { Graph } from '../engine/graph.ts'
 import { type OptimizeInit, optimize } from '../engine/optimize.ts'
 import { traceOrSurvey } from '../engine/survey.ts'
 
-/** Tokens of the vocabulary whose logits are computed at a time. No multiple of 1,024, which `padProducts` would copy. */
+/**
+ * The number of vocabulary tokens whose logits are computed at a time. It is not a multiple of 1,024, because
+ * `padProducts` would copy such a matrix.
+ */
 export const VOCABULARY_CHUNK = 1536
 
 export interface ChunkShape {
-  /** Positions that predict a token. */
+  /** The number of positions that predict a token. */
   count: number
   width: number
-  /** Rows of the head in this chunk. */
+  /** The number of the head's rows in this chunk. */
   tokens: number
-  /** `mix`, [count, width]: the head's rows, weighted as in `sum`. `best`, [count]: the token with the largest logit. */
+  /**
+   * What the sweep tracks beside the softmax. `mix`, [count, width], is the sum of the head's rows, weighted as in
+   * `sum`. `best`, [count], is the token with the largest logit.
+   */
   tracks: 'mix' | 'best'
 }
 
 /**
- * One step of an online softmax (Milakov & Gimelshein 2018, arXiv:1805.02867) over the rows `chunk` of the head, which begin at token
- * `first`. For each position it updates the largest logit `max`, the `sum` of exp(logit - max), and `tracked`.
+ * Traces one step of an online softmax (Milakov & Gimelshein 2018, arXiv:1805.02867) over the rows `chunk` of the head,
+ * which begin at token `first`. For each position the graph updates the largest logit `max`, the `sum` of exp(logit -
+ * max), and `tracked`.
  */
 export async function traceChunk({ count, width, tokens, tracks }: ChunkShape, init: OptimizeInit): Promise<Graph> {
   const shapes = {

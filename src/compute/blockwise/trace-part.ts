@@ -11,22 +11,25 @@ import type { AdaptedPart } from '../models/adapter.ts'
 import type { InputSpec, NamedTensors, Packing } from '../models/model.ts'
 import { LONG_SEQUENCE } from '../models/tiled-attention.ts'
 
-/** The tokens of one pass. */
+/** The shape of one pass's tokens: `rows` sequences of `time` tokens each. */
 export interface PassShape {
   rows: number
   time: number
-  /** One row of several examples, with `positions` and a `mask`. */
+  /** Whether the pass is one row of several examples, with `positions` and a `mask`. */
   packed: boolean
 }
 
-/** The graphs of a part, which also serve all others of its signature. Frozen weights are inputs, like those of a batch. */
+/**
+ * The graphs of one part of a model, which also serve all other parts with its signature. Frozen weights are inputs of
+ * the graphs, as a batch's tensors are.
+ */
 export interface TracedPart {
   forward: Graph
-  /** Adds to the adapter's gradients. The embedding has none, but for a soft prompt. */
+  /** The backward pass, which adds to the adapter's gradients. The embedding has one only with a soft prompt. */
   backward?: Graph
-  /** Lengths of the activations that the backward pass reads, by name. */
+  /** The lengths of the activations that the backward pass reads, by name. */
   kept: ReadonlyMap<string, number>
-  /** The graphs' names for the frozen weights and the adapter's, in a part's order. */
+  /** The graphs' names for the frozen weights, in the part's order. `adapter` has those for the adapter's tensors. */
   weights: readonly string[]
   adapter: ParameterLayout
 }
@@ -35,17 +38,24 @@ export const isEmbedding = ({ input }: AdaptedPart): boolean => input.dtype === 
 
 export const signatureOf = ({ signature, name }: AdaptedPart): string => signature ?? name
 
-/** Of the residual stream. */
+/** Returns the width of the residual stream. */
 export const widthOf = (part: AdaptedPart): number =>
   (isEmbedding(part) ? part.base.parameters[0]! : part.input).shape.at(-1)!
 
-/** The frozen weights that are expanded whole: all but the token table, of which a pass needs only some rows. */
+/**
+ * Returns the frozen weights that are expanded whole to float32: all but the token table, of which a pass needs only
+ * some rows.
+ */
 export const denseWeights = (part: AdaptedPart): AdaptedPart['parameters'] =>
   part.base.parameters.slice(isEmbedding(part) ? 1 : 0)
 
-/** A block takes the residual stream. The embedding takes the tokens' rows in place of its table, and they need no gradient. */
+/**
+ * Returns the name of a part's main input. A block takes the residual stream. The embedding takes the tokens' rows in
+ * place of its table, and they need no gradient.
+ */
 export const inputName = (part: AdaptedPart): string => (isEmbedding(part) ? part.base.parameters[0]!.name : 'inputs')
 
+/** Traces a part's forward and backward graphs for passes of one shape. */
 export async function tracePart(part: AdaptedPart, shape: PassShape, init: OptimizeInit): Promise<TracedPart> {
   const { rows, time, packed } = shape
   const stream = [rows, (part.virtualTokens ?? 0) + time, widthOf(part)]
@@ -74,7 +84,7 @@ export async function tracePart(part: AdaptedPart, shape: PassShape, init: Optim
     return { ...names, forward: optimize(forward, init), kept: new Map() }
   }
   const joint = await jointGraph({ layout: adapter, inputs, outputShape: stream, run })
-  // The results of norms, RoPE and gates, and the tiles of attention.
+  // Short sequences also store the results of norms, RoPE and gates, and the tiles of attention.
   const keeps = time < LONG_SEQUENCE ? ['Mul', 'Add', 'Slice', 'Sigmoid'] : []
   const { forward, backward, kept } = splitGraph(optimize(joint, init), OUTPUT, OUTPUT_GRADIENT, keeps)
   const lengths = new Map([...kept].map(([name, value]) => [name, sizeOf(value.shape)]))
