@@ -3,10 +3,16 @@ import type { Matrix } from '../models/description.ts'
 import type { AdapterMemory } from './adapter-memory.ts'
 import type { GraphWeights } from './graph-weights.ts'
 
-/** ONNX Runtime rounds a single row differently than several, except in products with a factor. The matrices make up for it. */
+/**
+ * The attributes of a product that is halved. ONNX Runtime rounds a single row differently from several, except in
+ * products with a factor. `AdapterMemory` scales its matrices to make up for the factor.
+ */
 const HALF = { alpha: { float: 0.5 }, transB: 1 }
 
-/** The weights of a model, and beside them those of each sequence's adapter, so that sequences with different ones are computed together. */
+/**
+ * Adds each sequence's own LoRA adapter to a model's weights, so that sequences with different adapters can be computed
+ * in one batch.
+ */
 export class AdaptedWeights implements GraphWeights {
   readonly roundsAlike: boolean
   readonly #weights: GraphWeights

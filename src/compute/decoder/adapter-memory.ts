@@ -5,15 +5,15 @@ import type { Matrix } from '../models/description.ts'
 import { slotOf } from '../models/model-memory.ts'
 import type { Network } from './network.ts'
 
-/** The graph halves both products, see `AdaptedWeights`. */
+/** The factor on B, which makes up for the graph halving both products: see `AdaptedWeights`. */
 const SCALE = 4
 
-/** The two small matrices beside one of the network's: what it adds to the product with x is x A^T B^T. */
+/** The LoRA matrices A and B for one matrix of the network. They add x A^T B^T to its product with x. */
 export interface Factors {
-  /** Names of the graph's inputs. */
+  /** The names of A and B among the graph's inputs. */
   readonly names: { readonly a: string; readonly b: string }
   readonly matrix: Matrix
-  /** One adapter's for each tensor of the matrix, side by side. */
+  /** The total rank: one adapter's rank for each tensor of the matrix, side by side. */
   readonly rank: number
   /** [sequences, rank, inputs] */
   readonly a: Float32Array
@@ -21,13 +21,16 @@ export interface Factors {
   readonly b: Float32Array
 }
 
-/** What each sequence's adapter adds to the matrices of the blocks. */
+/** Holds the LoRA matrices of each sequence in a decoder's batch, in the layout that the graph reads. */
 export class AdapterMemory {
   readonly #layout: ParameterLayout
   readonly #rank: number
   readonly #factors: ReadonlyMap<Matrix, Factors>
 
-  /** @param layout of the model's parameters @param rank the highest one of all adapters */
+  /**
+   * @param layout the layout of the model's parameters
+   * @param rank the highest rank of all adapters
+   */
   constructor({ blocks }: Network, layout: ParameterLayout, sequences: number, rank: number) {
     const matrices = blocks.flatMap(({ attention, feedForward }) => [...attention, ...feedForward])
     this.#layout = layout
@@ -35,12 +38,15 @@ export class AdapterMemory {
     this.#factors = new Map(matrices.map(matrix => [matrix, factorsOf(matrix, sequences, rank)]))
   }
 
-  /** Undefined for a matrix outside of the blocks. */
+  /** Returns the LoRA matrices for a matrix, or undefined if it is outside the blocks. */
   factors(matrix: Matrix): Factors | undefined {
     return this.#factors.get(matrix)
   }
 
-  /** @param changes undefined for the model without an adapter */
+  /**
+   * Gives a sequence an adapter.
+   * @param changes the adapter, or undefined for the model without one
+   */
   set(sequence: number, changes: AdapterChanges | undefined): void {
     for (const { matrix, rank, a, b } of this.#factors.values()) {
       const { inputs, outputs, tensors } = matrix
@@ -60,7 +66,7 @@ export class AdapterMemory {
     }
   }
 
-  /** The graph's inputs for adjacent sequences. */
+  /** Returns the graph's inputs for `count` adjacent sequences from `first` on. */
   of(first: number, count: number): [name: string, tensor: PlacedTensor][] {
     return [...this.#factors.values()].flatMap(({ names, matrix: { inputs, outputs }, rank, a, b }) => {
       const part = (values: Float32Array, ...shape: [number, number]): PlacedTensor => {
@@ -82,7 +88,10 @@ function factorsOf(matrix: Matrix, sequences: number, adapterRank: number): Fact
   return { names, matrix, rank, a: floats(matrix.inputs), b: floats(matrix.outputs) }
 }
 
-/** Writes a matrix between the columns of a wider one. @param into from the first value on that is written */
+/**
+ * Writes a matrix, times `SCALE`, into some columns of a wider one.
+ * @param into the wider matrix, from the first value that is written on
+ */
 function writeColumns(into: Float32Array, width: number, values: Float32Array, columns: number): void {
   for (let i = 0, at = 0; i < values.length; at += width) {
     for (let column = 0; column < columns; column++) into[at + column] = SCALE * values[i++]!

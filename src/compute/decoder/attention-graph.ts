@@ -3,21 +3,24 @@ import type { BlockDescription } from '../models/description.ts'
 
 type KeysAndValues = readonly [keys: string, values: string]
 
-/** How many tokens there are: the index of each sequence's last one, and the length of the longest sequence. */
+/**
+ * The names of the values that say where sequences end: the index of each one's last token, and the length of the
+ * longest.
+ */
 type Ends = readonly [last: string, longest: string]
 
 export interface AttentionInit {
-  /** Queries, keys and values of the new tokens side by side. */
+  /** The name of the new tokens' queries, keys and values, which lie side by side. */
   input: string
   block: BlockDescription
   rotaryTables: readonly [cosines: string, sines: string] | undefined
   past: KeysAndValues
-  /** Outputs over the same memory. */
+  /** The outputs for the updated KV cache, which are bound to the same memory as `past`. */
   present: KeysAndValues
   ends: Ends
 }
 
-/** Attention to all earlier tokens and the new ones. */
+/** Adds attention over all earlier tokens and the new ones to the graph, and returns the name of its result. */
 export function attention(writer: ModelWriter, init: AttentionInit): string {
   const { input, block, rotaryTables, past, present, ends } = init
   const { heads, keyValueHeads, window, scale } = block
@@ -35,15 +38,16 @@ export function attention(writer: ModelWriter, init: AttentionInit): string {
 export interface PairInit {
   /** A boolean scalar: whether two tokens are new. */
   isPair: string
-  /** With the second of them; `ends` of `AttentionInit` is without it. */
+  /** The ends including the second new token. The `ends` of `AttentionInit` exclude it. */
   pairEnds: Ends
-  /** The second token's outputs over the same memory. */
+  /** The KV cache's outputs for the second token, which are bound to the same memory as `present`. */
   pairPresent: KeysAndValues
 }
 
 /**
- * Attention that treats two new tokens as if they came one after the other. The operator rounds the sums of several tokens differently than those of
- * one, and integer weights amplify that. So a token has the same logits whether or not the next one was computed with it, to the bit.
+ * Adds attention that treats two new tokens as if they came one after the other, so that a token has the same logits,
+ * to the bit, whether or not the next one was computed with it. The operator rounds the sums of several tokens
+ * differently from those of one, and integer weights amplify that.
  */
 export function attentionInTurn(writer: ModelWriter, init: AttentionInit, pair: PairInit): string {
   const { input, present } = init
@@ -57,7 +61,7 @@ export function attentionInTurn(writer: ModelWriter, init: AttentionInit, pair: 
   }
   const atOnce = () => {
     const all = named(present, '-all')
-    const nothing = writer.constant('nothing', Float32Array.of(0)) // both graphs need as many outputs
+    const nothing = writer.constant('nothing', Float32Array.of(0)) // both branches need equally many outputs
     const unused = () => writer.add('Identity', [nothing])
     return [attention(writer, { ...init, present: all }), ...all, unused(), unused()]
   }

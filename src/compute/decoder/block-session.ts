@@ -14,9 +14,9 @@ import { rotaryInputs } from './rotary-inputs.ts'
 import type { WeightFormat } from './weight-format.ts'
 
 export interface BlockSessionInit {
-  /** Its blocks are those that are computed. */
+  /** The network, with only the blocks that this session computes. */
   network: Network
-  /** Holds at least the tensors of these. */
+  /** The parameters, which include at least those of these blocks. */
   memory: ModelMemory
   /** See `DecoderInit`. */
   file?: WeightsFile | undefined
@@ -27,19 +27,19 @@ export interface BlockSessionInit {
   result: GraphResult
   /** The highest rank of the adapters that its sequences may have. @default 0, none */
   adapterRank?: number | undefined
-  /** LoRA that is not merged, with which all sequences begin. @default none */
+  /** An unmerged LoRA adapter with which all sequences begin. @default none */
   lora?: AdapterChanges | undefined
 }
 
-/** Keys, values and adapters of some sequences. */
+/** The graph's bindings for the KV caches and adapters of some sequences. */
 interface SequencePlaces {
   inputs: Placed
   outputs: Placed
-  /** For the second of two new tokens: the same memory. */
+  /** The KV cache's outputs for the second of two new tokens, over the same memory as `outputs`. */
   pairOutputs: Placed
 }
 
-/** Computes neighbouring blocks of a network, and keeps their keys and values. */
+/** Computes consecutive blocks of a network for inference in one ONNX Runtime session, and holds their KV cache. */
 export class BlockSession implements LentBlocks {
   readonly #session: ModelSession
   readonly #network: Network
@@ -48,7 +48,7 @@ export class BlockSession implements LentBlocks {
   /** See `GraphWeights.roundsAlike`. */
   readonly #hasPairs: boolean
   readonly #parameters: Placed
-  /** Keys and values by first sequence and number of sequences. */
+  /** The bindings made so far, by first sequence and number of sequences. */
   readonly #places = new Map<string, SequencePlaces>()
 
   readonly #adapters: AdapterMemory | undefined
@@ -86,8 +86,9 @@ export class BlockSession implements LentBlocks {
   }
 
   /**
-   * @param wanted positions among the new tokens whose results are wanted. @default all
-   * @returns what the graph results in, [sequences, wanted, width or vocabulary]
+   * Computes the new tokens of some sequences, and adds them to the KV cache.
+   * @param wanted the positions among the new tokens whose results are wanted. @default all
+   * @returns hidden states or logits, [sequences, wanted, width or vocabulary]
    */
   async run({ first, lengths, states }: BlockStep, wanted?: Int32Array): Promise<Float32Array> {
     const count = lengths.length
@@ -116,7 +117,9 @@ export class BlockSession implements LentBlocks {
     return values
   }
 
-  /** Gives a sequence an adapter, or none. Its keys and values are those of the earlier one until they are computed anew. */
+  /**
+   * Gives a sequence an adapter, or none. Its KV cache still stems from the earlier adapter until it is computed anew.
+   */
   adapt(sequence: number, changes: AdapterChanges | undefined): void {
     this.#adapters?.set(sequence, changes)
   }

@@ -9,7 +9,9 @@ import type { Decoder } from './decoder.ts'
 import type { PairedPasses } from './paired-passes.ts'
 import { promptedReader } from './prompted-reader.ts'
 
-/** Tokens of a prompt that are computed at once. A new request and an abort wait for up to two such pieces. */
+/**
+ * The number of a prompt's tokens that are computed at once. A new request or an abort waits for up to two such pieces.
+ */
 const PIECE = 64
 
 /** What a generator needs of a decoder. Only the built-in one has several adapters, and can copy between sequences. */
@@ -27,19 +29,22 @@ export type StepDecoder = Pick<
 > &
   Partial<Pick<Decoder, 'adapt' | 'copy' | 'refresh'>>
 
-/** Room for one sequence in the decoder's memory. */
+/** A slot for one sequence in the decoder's KV cache. */
 interface Place {
   readonly index: number
-  /** Tokens whose keys and values are kept, also after the sequence has ended: the next one may begin with the same. */
+  /**
+   * The tokens that are in the KV cache. They stay after the sequence has ended, because the next one may begin with
+   * the same.
+   */
   readonly kept: number[]
-  /** Of the parameters with which these were computed. */
+  /** The version of the parameters with which the cached tokens were computed. */
   version: number
-  /** With which these were computed. */
+  /** The adapter with which the cached tokens were computed. */
   adapter: string | undefined
   user?: Request | undefined
-  /** Number of its latest user. */
+  /** The serial number of the latest request that used this place. */
   served: number
-  /** Tokens of that user's prompt. */
+  /** The number of tokens in that request's prompt. */
   asked: number
 }
 
@@ -51,8 +56,9 @@ interface Request {
 }
 
 /**
- * Continues several sequences at a time: each pass through the model computes one more token of all. Prompts are computed in pieces between
- * these passes. Sequences for which the decoder has no room wait.
+ * Generates for several requests at a time with a KV cache (continuous batching): each pass through the model computes
+ * one more token of every sequence. Prompts are computed in pieces between these passes. Requests for which the decoder
+ * has no room wait.
  */
 export class CachedGenerator implements TokenGenerator {
   isOpen = true
@@ -62,13 +68,16 @@ export class CachedGenerator implements TokenGenerator {
   readonly #places: readonly Place[]
   readonly #waiting = new Set<Request>()
   #working: Promise<void> | undefined
-  /** Index of the place whose prompt had the last piece. */
+  /** The index of the place whose prompt had the latest piece, so that prompts take turns. */
   #last = 0
-  /** Of the parameters. */
+  /** The version of the parameters, which `forget` increases. */
   #version = 0
   #served = 0
 
-  /** @param symbols see `GenerationLimits` @param pairs makes a sequence faster that repeats itself and is alone. @default not done */
+  /**
+   * @param symbols see `GenerationLimits`
+   * @param pairs speeds up a sequence that repeats itself and is computed alone. @default one token per pass
+   */
   constructor(decoder: StepDecoder, symbols: number, pairs?: PairedPasses) {
     this.#pairs = pairs
     this.#decoder = decoder
@@ -102,7 +111,7 @@ export class CachedGenerator implements TokenGenerator {
     this.#decoder.refresh?.()
   }
 
-  /** Fails what is under way. */
+  /** Fails all unfinished requests, and closes the decoder. */
   async close(): Promise<void> {
     this.isOpen = false
     this.#fail(new MurmurError({ code: 'CANCELLED', message: 'The model was closed' }))
@@ -163,8 +172,9 @@ export class CachedGenerator implements TokenGenerator {
   }
 
   /**
-   * The free place whose conversation the request continues, or else the one that has been unused for longest. A common system prompt is no
-   * reason to overwrite another conversation, unless it cannot be copied and is most of that.
+   * Returns the free place whose conversation the request continues, or else the one that has been unused for longest.
+   * A common system prompt is no reason to overwrite another conversation, unless the decoder cannot copy it and it
+   * makes up most of that conversation.
    */
   #placeFor(request: Request): Place | undefined {
     const free = this.#places.filter(({ user }) => !user).toSorted((a, b) => a.served - b.served)
@@ -188,12 +198,15 @@ export class CachedGenerator implements TokenGenerator {
     while (kept.length < end) kept.push(source.kept[kept.length]!)
   }
 
-  /** Tokens of the prompt whose keys and values the place keeps. */
+  /** Returns how many tokens at the start of the request's prompt are in the place's KV cache. */
   #known({ kept, version, adapter }: Place, request: Request): number {
     return version === this.#version && adapter === request.adapter ? commonLength(kept, request.reader.tokens) : 0
   }
 
-  /** The known tokens without the prompt's end, which is computed again because logits are not kept. */
+  /**
+   * Returns how many cached tokens the request can reuse. The prompt's end is always computed again, because logits are
+   * not cached.
+   */
   #reusable(place: Place, request: Request): number {
     return Math.max(0, Math.min(this.#known(place, request), request.reader.wanted + 1 - this.#decoder.shortestPiece))
   }
@@ -210,7 +223,7 @@ export class CachedGenerator implements TokenGenerator {
     await this.#compute([place], [rest.slice(0, length)], place.user.reader.wanted - place.kept.length)
   }
 
-  /** Computes the next token of all sequences whose prompt is known. */
+  /** Computes the next token of all sequences whose prompt has been read. */
   async #computeNext(): Promise<void> {
     const users = this.#users
     const ready = users.filter(place => missing(place).length === 1)
@@ -228,14 +241,14 @@ export class CachedGenerator implements TokenGenerator {
   }
 
   /**
-   * Computes tokens of some sequences, as many for each.
-   * @param from index of the first one whose logits are wanted; the last if there is none
+   * Computes new tokens of some sequences, equally many for each.
+   * @param from the index of the first new token whose logits are wanted. Those of the last token are always computed.
    */
   async #compute(places: readonly Place[], tokens: readonly (readonly number[])[], from: number): Promise<void> {
     const added = tokens[0]!.length
     const first = places[0]!.index
     const row = this.#places.slice(first, places.at(-1)!.index + 1)
-    // The places between are computed too. What is written behind their tokens is overwritten later.
+    // The places in between are computed too. What that writes behind their cached tokens is overwritten later.
     for (const { kept } of row) kept.length = Math.min(kept.length, this.#decoder.context - added)
     const all = new Int32Array(row.length * added)
     for (const [i, { index }] of places.entries()) all.set(tokens[i]!, (index - first) * added)
@@ -246,13 +259,18 @@ export class CachedGenerator implements TokenGenerator {
       this.#keep(place, tokens[i]!, logits.subarray((place.index - first) * size).subarray(0, size))
   }
 
-  /** @param tokens the later ones may be guesses @param logits after the last of them */
+  /**
+   * Records computed tokens as cached, and hands their logits to the place's request.
+   * @param tokens the computed tokens, of which the later ones may be guesses
+   * @param logits one row for each of the last tokens, which may be fewer than all
+   */
   #keep(place: Place, tokens: readonly number[], logits: Float32Array): void {
     const { vocabulary } = this.#decoder
     const unread = tokens.length - logits.length / vocabulary
     for (const [i, token] of tokens.entries()) {
       if (place.user && place.user.reader.tokens[place.kept.length] !== token) return // a wrong guess, which is overwritten
-      if (place.user?.reader.isReady?.() === false) return // computed again in the next pass, so that nobody waits
+      // A reader that is not ready gets this token computed again in the next pass, so that the others need not wait.
+      if (place.user?.reader.isReady?.() === false) return
       place.kept.push(token)
       if (!place.user || place.kept.length <= place.user.reader.wanted) continue
       const at = (i - unread) * vocabulary
@@ -260,7 +278,7 @@ export class CachedGenerator implements TokenGenerator {
     }
   }
 
-  /** Hands a request its next logits. @returns whether it reads on */
+  /** Hands a request its next logits, and returns whether it wants more. */
   #hand(request: Request, logits: Float32Array): boolean {
     const { reader, output } = request
     const item = reader.read(logits)
@@ -278,7 +296,7 @@ export class CachedGenerator implements TokenGenerator {
   }
 }
 
-/** Tokens of a sequence whose keys and values are not kept yet. */
+/** Returns the tokens of a place's sequence that are not in the KV cache yet. */
 const missing = ({ kept, user }: Place & { user: Request }): number[] => user.reader.tokens.slice(kept.length)
 
 function commonLength(a: readonly number[], b: readonly number[]): number {

@@ -10,17 +10,20 @@ import { rotaryInputs, rotaryNames } from './rotary-inputs.ts'
 export const names = {
   /** Embedded tokens, or what earlier blocks made of them, [sequences, new, width]. */
   embedded: 'embedded',
-  /** Positions among the new tokens whose results are wanted, [wanted]. */
+  /** The positions among the new tokens whose results are wanted, [wanted]. */
   wanted: 'wanted',
-  /** Index of each sequence's last token, [sequences]. */
+  /** The index of each sequence's last token, [sequences]. */
   last: 'last',
-  /** Length of the longest sequence, a scalar. */
+  /** The length of the longest sequence, a scalar. */
   longest: 'longest',
-  /** 1 if two tokens are new, which are then treated as if they came one after the other; a scalar. */
+  /** A scalar that is 1 if two tokens are new, which are then treated as if they came one after the other. */
   isPair: 'is-pair',
-  /** [sequences, wanted, vocabulary], or the width for hidden states. */
+  /** The logits, [sequences, wanted, vocabulary], or the hidden states, [sequences, wanted, width]. */
   result: 'result',
-  /** Of a block: what is known of the earlier tokens, [sequences, heads, capacity, size]. Runs write to the same memory. */
+  /**
+   * A block's KV cache of the earlier tokens, [sequences, heads, capacity, size]. The output `present` is bound to the
+   * same memory.
+   */
   past: (kind: 'keys' | 'values', block: number) => `past-${kind}-${block}`,
   present: (kind: 'keys' | 'values', block: number) => `present-${kind}-${block}`,
   /** The same memory as `present`, for the second of two new tokens. */
@@ -33,9 +36,10 @@ const kinds = ['keys', 'values'] as const
 export type GraphResult = 'logits' | 'states'
 
 /**
- * One graph for a prompt, its continuation and several sequences at once: new tokens behind those whose keys and values are kept.
- * @param network may have some of a model's blocks, or none
- * @param capacity tokens for which there is room in each sequence's memory
+ * Returns the ONNX model that computes new tokens behind those in the KV cache. The same graph serves a prompt, its
+ * continuation, and several sequences at once.
+ * @param network a model with all of its blocks, some of them or none
+ * @param capacity the number of tokens for which each sequence's KV cache has room
  */
 export function decoderGraph(
   network: Network,
@@ -149,7 +153,7 @@ class DecoderGraph {
     return this.#writer.add(op, [x, ...this.#normTensors(name)], { axis: -1, epsilon: { float: epsilon } })
   }
 
-  /** The norm of a sum, and the sum. */
+  /** Adds x + y and its norm to the graph, fused in one operator, and returns the names of both. */
   #addAndNorm(x: string, y: string, name: string | undefined): [norm: string, sum: string] {
     if (name === undefined) {
       const sum = this.#writer.add('Add', [x, y])

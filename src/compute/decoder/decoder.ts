@@ -11,40 +11,43 @@ import { type Network, weightBytes } from './network.ts'
 import type { WeightFormat } from './weight-format.ts'
 
 export interface DecoderInit {
-  /** Its blocks are those that the decoder computes itself. */
+  /** The network, with the blocks that the decoder computes itself. */
   network: Network
   memory: ModelMemory
-  /** Holds the token embedding and all matrices in the format of `weights`. `memory` then needs only the rest. */
+  /** A file with the token embedding and all matrices in the format of `weights`. `memory` then needs only the rest. */
   file?: WeightsFile | undefined
-  /** `float32` reads the memory in place, and so follows its changes; the others are copies. @default 'float32' */
+  /**
+   * The format of the matrices. `float32` reads `memory` in place, and so follows its changes; the others are copies.
+   * @default 'float32'
+   */
   weights?: WeightFormat | undefined
   /** @default 1 */
   threads?: number | undefined
-  /** Sequences that can be continued at the same time. @default 1 */
+  /** The number of sequences that can be continued at the same time. @default 1 */
   sequences?: number | undefined
   /** Longest sequence, in tokens. @default the network's */
   context?: number | undefined
-  /** By name: what a sequence can have added to the matrices of these blocks, or put in front of it. @default none */
+  /** The adapters that a sequence can choose, by name: LoRA for these blocks, or a soft prompt. @default none */
   adapters?: ReadonlyMap<string, Adapter> | undefined
-  /** That of sequences without one of `adapters`. @default none */
+  /** The soft prompt of sequences that choose none of `adapters`. @default none */
   softPrompt?: SoftPrompt | undefined
-  /** The same for LoRA that is not merged. @default none */
+  /** The unmerged LoRA adapter of sequences that choose none of `adapters`. @default none */
   lora?: AdapterChanges | undefined
-  /** Computes the blocks before these. @default there are none */
+  /** Computes the blocks that come before those of `network`. @default there are none */
   before?: LentBlocks | undefined
-  /** Bytes of quantized weights in one ONNX model, which must stay below 2 GiB. @default 512 MiB */
+  /** The most bytes of quantized weights in one ONNX model, which must stay below 2 GiB. @default 512 MiB */
   sessionBytes?: number
 }
 
-/** The part of a decoder's context that is kept free for its longest soft prompt. */
+/** Returns how many tokens of a decoder's context are reserved for its longest soft prompt. */
 export const reservedTokens = ({ adapters, softPrompt }: Pick<DecoderInit, 'adapters' | 'softPrompt'>): number =>
   Math.max(0, ...[softPrompt, ...(adapters?.values() ?? [])].filter(isSoftPrompt).map(each => each.virtualTokens))
 
-/** New tokens for some sequences, as many for each. */
+/** New tokens for some adjacent sequences, equally many for each. */
 export interface DecoderStep {
-  /** The first sequence. The others follow it. */
+  /** The index of the first sequence. The others follow it. */
   first: number
-  /** Earlier tokens of each sequence, whose keys and values are kept. What was kept behind them is overwritten. */
+  /** The number of each sequence's earlier tokens in the KV cache. Whatever is cached behind them is overwritten. */
   lengths: readonly number[]
   /** [sequences, new] */
   tokens: Int32Array
@@ -52,7 +55,10 @@ export interface DecoderStep {
   wanted?: Int32Array
 }
 
-/** Computes the logits that follow new tokens of kept sequences. */
+/**
+ * Runs a transformer for inference with a KV cache: it takes new tokens of some sequences, and returns the logits that
+ * follow them.
+ */
 export class Decoder {
   readonly context: number
   /** The context that soft prompts leave for text. */
@@ -67,7 +73,7 @@ export class Decoder {
   readonly #width: number
   readonly #embedding: Embedding
   readonly #before: LentBlocks | undefined
-  /** In order. The last one has the head. */
+  /** The sessions that compute the blocks, in order. The last one has the head. */
   readonly #sessions: readonly BlockSession[]
   readonly #adapters: DecoderInit['adapters']
   readonly #softPrompt: SoftPrompt | undefined
@@ -109,7 +115,7 @@ export class Decoder {
     return new Decoder(init, sessions)
   }
 
-  /** @returns logits [sequences, wanted, vocabulary] */
+  /** Adds new tokens to the KV cache, and returns their logits, [sequences, wanted, vocabulary]. */
   async run({ first, lengths, tokens, wanted }: DecoderStep): Promise<Float32Array> {
     const added = tokens.length / lengths.length
     const longest = Math.max(...lengths) + added
@@ -124,8 +130,8 @@ export class Decoder {
   }
 
   /**
-   * Gives a sequence an adapter; its earlier tokens have to be computed again.
-   * @param name undefined for the model without one
+   * Gives a sequence an adapter. Its earlier tokens then have to be computed again.
+   * @param name the adapter's name, or undefined for the model's default
    */
   adapt(sequence: number, name: string | undefined): void {
     const adapter = name === undefined ? this.#lora : this.requireAdapter(name)
@@ -133,12 +139,12 @@ export class Decoder {
     this.#adapted[sequence] = name
   }
 
-  /** False if another peer holds the keys and values of some blocks. */
+  /** Whether `copy` is possible. It is not if another peer holds the KV cache of some blocks. */
   get canCopy(): boolean {
     return !this.#before || this.#before.copy !== undefined
   }
 
-  /** Only between two passes, and if `canCopy`. */
+  /** Copies a prefix of one sequence's KV cache to another. Call it only between two passes, and only if `canCopy`. */
   copy(prefix: SharedPrefix): void {
     this.#before?.copy?.(prefix)
     for (const session of this.#sessions) session.copy(prefix)
@@ -150,7 +156,11 @@ export class Decoder {
     for (let sequence = 0; sequence < this.sequences; sequence++) this.adapt(sequence, this.#adapted[sequence])
   }
 
-  /** A sequence with this adapter must begin with a placeholder for each virtual token. @throws MurmurError see `requireAdapter` */
+  /**
+   * Returns the soft prompt that belongs to an adapter's name, if any. A sequence with a soft prompt must begin with a
+   * placeholder for each virtual token.
+   * @throws MurmurError see `requireAdapter`
+   */
   softPromptOf(name: string | undefined): SoftPrompt | undefined {
     const adapter = name === undefined ? this.#softPrompt : this.requireAdapter(name)
     return isSoftPrompt(adapter) ? adapter : undefined
@@ -182,7 +192,10 @@ export class Decoder {
   }
 }
 
-/** The network itself if its weights fit into `bytes`; else runs of blocks that do, and then the head alone. */
+/**
+ * Cuts a network into groups of consecutive blocks whose weights fit into `bytes`, followed by the head alone. A
+ * network that fits whole is returned uncut.
+ */
 function cutNetwork(network: Network, weights: WeightFormat, bytes: number): Network[] {
   if (weightBytes(network, weights) <= bytes) return [network]
   const head: Network = { ...network, blocks: [] }

@@ -3,20 +3,25 @@ import type { SoftPrompt } from '../models/soft-prompt.ts'
 import type { WeightsFile } from './file-weights.ts'
 import type { Network } from './network.ts'
 
-/** Not imported, because browsers bundle the decoder too. They never have a `WeightsFile`. */
+/**
+ * Returns `node:fs`, which is not imported because browsers bundle the decoder too. They never have a `WeightsFile`.
+ */
 const fileSystem = (): typeof import('node:fs') => process.getBuiltinModule('node:fs')
 
-/** Looks up the vectors of tokens, so that the table is neither copied into the runtime nor rounded to blocks. */
+/**
+ * Looks up token embeddings outside the graph, so that the table is neither copied into ONNX Runtime nor quantized in
+ * blocks.
+ */
 export class Embedding {
   readonly #width: number
   readonly #scale: number
-  /** With a file, room for one row. */
+  /** The token table, or room for one row of it if rows are read from a file. */
   readonly #tokens: Float32Array | Float16Array
-  /** Stays open, so that the cache may be cleared meanwhile. */
+  /** The descriptor of the weights file. It stays open, so that the cache on disk may be cleared meanwhile. */
   #file: number | undefined
   readonly #positions: Float32Array | undefined
 
-  /** @param isLive reads the parameters where they are; otherwise keeps a copy of half the size */
+  /** @param isLive whether to read the parameters in place. Otherwise the token table is copied to float16. */
   constructor(
     { width, embeddings: { tokens, positions, scale = 1 } }: Network,
     memory: ModelMemory,

@@ -10,7 +10,7 @@ import { BLOCK, type CodeBits } from './weight-blocks.ts'
 export interface WeightsFile {
   folder: string
   name: string
-  /** Of the whole model. */
+  /** The layout of the whole model. */
   layout: ParameterLayout
 }
 
@@ -27,10 +27,13 @@ interface PlacedMatrix {
 
 const ALIGNMENT = 64
 
-/** The runtime holds a matrix twice while it repacks it, so a head is cut into matrices of so many outputs. */
+/**
+ * The most outputs in one piece of the head. The head is cut up because the runtime holds a matrix twice while it
+ * repacks it.
+ */
 const HEAD_ROWS = 16_384
 
-/** Where everything lies in a `WeightsFile`, which therefore needs no header. */
+/** Computes where each matrix lies in a `WeightsFile`, which therefore needs no header, and the file's size. */
 export function placeWeights(
   { blocks, head, vocabulary, width }: Network,
   wanted: CodeBits,

@@ -5,11 +5,11 @@ import { BLOCK, type CodeBits } from './weight-blocks.ts'
 
 /** How a graph reads the parameters of a model. */
 export interface GraphWeights {
-  /** A product's row has the same bits however many rows are computed at once. */
+  /** Whether each row of a product has the same bits however many rows are computed at once. */
   readonly roundsAlike: boolean
-  /** Names a gain or bias in the graph. */
+  /** Adds a gain or bias to the graph, and returns its name there. */
   vector(writer: ModelWriter, tensor: string): string
-  /** [..., inputs] -> [..., outputs] */
+  /** Adds the product of x with a matrix to the graph, [..., inputs] -> [..., outputs], and returns its name. */
   multiply(writer: ModelWriter, x: string, matrix: Matrix): string
 }
 
@@ -19,10 +19,10 @@ export interface BoundInput {
   shape: readonly number[]
 }
 
-/** Reads float32 parameters where they are: a change of them is seen by the next run, and nothing is copied. */
+/** Reads float32 parameters in place: the next run sees any change to them, and nothing is copied. */
 export class LiveWeights implements GraphWeights {
   readonly roundsAlike = false
-  /** By name. Every run needs them. */
+  /** The parameters as inputs of the graph, by name. Every run needs them. */
   readonly inputs = new Map<string, BoundInput>()
   readonly #memory: ModelMemory
 
@@ -52,7 +52,10 @@ export class LiveWeights implements GraphWeights {
   }
 }
 
-/** The product with a matrix of `WeightBlocks`. @param factors the input, the codes and the scales */
+/**
+ * Adds the product with a matrix of `WeightBlocks` to the graph, and returns its name.
+ * @param factors the names of the input, the codes and the scales
+ */
 export function blockProduct(
   writer: ModelWriter,
   weights: GraphWeights,
@@ -67,7 +70,7 @@ export function blockProduct(
 
 export const nameOf = ({ tensors }: Matrix): string => tensors.join('+')
 
-/** All tensors of a matrix. */
+/** Returns one view of all tensors of a matrix, which must be adjacent in the layout. */
 export function valuesOf({ layout, parameters }: ModelMemory, { tensors }: Matrix): Float32Array {
   const slots = tensors.map(name => slotOf(layout, name))
   const apart = slots.find((slot, i) => i > 0 && slots[i - 1]!.offset + slots[i - 1]!.length !== slot.offset)

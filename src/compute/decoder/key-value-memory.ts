@@ -6,13 +6,20 @@ import type { Network } from './network.ts'
 
 type Kind = 'keys' | 'values'
 
-/** Keys and values of all blocks for some sequences. The system provides the memory as it is first written. */
+/**
+ * The KV cache of all blocks for some sequences. The operating system provides the memory only when it is first
+ * written.
+ */
 export class KeyValueMemory {
   readonly #parts: readonly { kind: Kind; block: number; shape: readonly number[]; memory: Float32Array }[]
 
-  /** @param capacity tokens for which each sequence has room @throws MurmurError `USAGE` if the system does not provide as much memory */
+  /**
+   * @param capacity the number of tokens for which each sequence has room
+   * @throws MurmurError `USAGE` if the system does not provide that much memory
+   */
   constructor({ blocks, headSize }: Network, sequences: number, capacity: number) {
-    // One allocation: the C library may take several smaller ones from memory that it has to clear, and so to occupy.
+    // This is one allocation, because the C library may take several smaller ones from memory that it has to clear,
+    // which would occupy them at once.
     const heads = blocks.reduce((sum, { keyValueHeads }) => sum + keyValueHeads, 0)
     const all = memoryFor(2 * sequences * heads * capacity * headSize)
     let end = 0
@@ -36,7 +43,7 @@ export class KeyValueMemory {
     }
   }
 
-  /** The memory of adjacent sequences. */
+  /** Returns views of the keys and values of `count` adjacent sequences from `first` on. */
   of(first: number, count: number): { kind: Kind; block: number; values: Float32Array; shape: number[] }[] {
     return this.#parts.map(({ kind, block, shape, memory }) => {
       const values = memory.subarray(first * sizeOf(shape), (first + count) * sizeOf(shape))

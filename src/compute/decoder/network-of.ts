@@ -3,7 +3,7 @@ import { describeGpt } from '../models/gpt.ts'
 import type { ModelConfig } from '../models/registry.ts'
 import type { Network } from './network.ts'
 
-/** The network of a model; undefined if its keys and values cannot be kept. */
+/** Returns the network that a decoder computes for a model, or undefined if the model cannot use the KV cache. */
 export function networkOf(settings: ModelConfig, vocabulary: number): Network | undefined {
   if (settings.kind === 'llama') return fitting(describeLlama(settings, vocabulary))
   return settings.kind === 'gpt' && settings.experts === undefined
@@ -11,7 +11,10 @@ export function networkOf(settings: ModelConfig, vocabulary: number): Network | 
     : undefined
 }
 
-/** ONNX Runtime's attention needs heads of a multiple of 8 units, and of 16 with RoPE. */
+/**
+ * Returns the network if ONNX Runtime's attention supports it: the head size must be a multiple of 8, and of 16 with
+ * RoPE.
+ */
 function fitting(network: Network): Network | undefined {
   const { headSize, blocks } = network
   const fits = blocks.every(({ rotary }) =>

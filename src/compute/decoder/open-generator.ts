@@ -15,7 +15,7 @@ import { networkOf } from './network-of.ts'
 import type { WeightFormat } from './weight-format.ts'
 import { WorkerGenerator } from './worker-generator.ts'
 
-/** The model that writes. */
+/** A language model with what it needs to generate text. */
 export interface WritingModel {
   settings: ModelConfig
   model: SequenceModel
@@ -25,15 +25,19 @@ export interface WritingModel {
 }
 
 export interface OpenGeneratorInit extends CreateEngineInit, Pick<DecoderInit, 'sequences' | 'context' | 'adapters'> {
-  /** With `float32` the generator reads the model's memory, and so follows its changes. @default int8 with a cache, else float32 */
+  /**
+   * The format of the matrices. With `float32` the generator reads the model's memory, and so follows its changes.
+   * @default int8 with a KV cache, else float32
+   */
   weights?: WeightFormat | undefined
 }
 
 /**
- * Opens a model for writing: in a thread of its own with a cache of keys and values, or with the model's own graph if another backend is asked for or
- * the model has no such cache.
- * @throws MurmurError `USAGE` for integer weights without a cache, or a longer context than the model's; `KERNEL_UNSUPPORTED`,
- *   `BACKEND_UNAVAILABLE`
+ * Opens a model for generating text. It runs in a thread of its own with a KV cache, unless a backend other than the
+ * CPU is asked for or the model cannot use that cache. Then the model's own graph computes the whole sequence for each
+ * token.
+ * @throws MurmurError `USAGE` for integer weights without a KV cache, or a longer context than the model's;
+ * `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`
  */
 export async function openGenerator(writing: WritingModel, init: OpenGeneratorInit): Promise<TokenGenerator> {
   const { settings, model, memory, softPrompt } = writing
@@ -66,7 +70,10 @@ export async function openGenerator(writing: WritingModel, init: OpenGeneratorIn
   return new WindowGenerator(await windowGraph(await createEngine(init), writing, context), { context, symbols })
 }
 
-/** A soft prompt is an input, so that the graph follows its changes. */
+/**
+ * Compiles the graph from a whole window of tokens to their logits. A soft prompt is an input, so that the graph
+ * follows its changes.
+ */
 async function windowGraph(
   engine: Engine,
   { model, memory, softPrompt }: WritingModel,

@@ -2,20 +2,26 @@ import type { Clock } from '../../core/clock.ts'
 import { median } from '../../core/median.ts'
 import type { Decoder } from './decoder.ts'
 
-/** Passes of which the time is known. */
+/** The number of recent passes of each kind whose time is remembered. */
 const REMEMBERED = 9
-/** Of the guesses that do not seem to pay, one in so many is used, to measure the time again. */
+/** Of the guesses that do not seem to pay, one in this many is used anyway, to measure the time again. */
 const RETRY = 32
-/** Pairs that are compared with single tokens before the others are trusted: a single pair may agree by chance. */
+/** The number of pairs that are compared with single tokens before pairs are trusted. One pair may agree by chance. */
 const COMPARED = 4
 
-/** Computes a token of one sequence together with the one that is expected to follow, where this is faster and changes nothing. */
+/**
+ * Speculative decoding by one token: computes a token of one sequence together with the one that is guessed to follow,
+ * where this is faster and leaves the logits unchanged.
+ */
 export class PairedPasses {
   readonly #decoder: Decoder
   readonly #clock: Clock
   /** Milliseconds of the last passes with one token, and with two. */
   readonly #times: readonly [number[], number[]] = [[], []]
-  /** Pairs still to compare: whether tokens have the same logits together as apart, to the bit, depends on the weights and the processor. */
+  /**
+   * The number of pairs still to compare. Whether tokens have the same logits together as apart, to the bit, depends on
+   * the weights and the processor.
+   */
   #toCompare = COMPARED
   #isExact = true
   #declined = 0
@@ -25,14 +31,21 @@ export class PairedPasses {
     this.#clock = clock
   }
 
-  /** @param chance that the expected token is right */
+  /**
+   * Returns whether to compute a guessed token along with the next one.
+   * @param chance the probability that the guess is right
+   */
   pays(chance: number): boolean {
     if (!this.#isExact || this.#toCompare > 0) return this.#isExact
     const [one, two] = this.#times.map(median) as [number, number]
     return (1 + chance) * one > two || ++this.#declined % RETRY === 0
   }
 
-  /** @param tokens one or two @returns the logits that follow each */
+  /**
+   * Computes tokens behind the first `length` of a sequence.
+   * @param tokens one or two new tokens
+   * @returns the logits that follow each of them
+   */
   async run(sequence: number, length: number, tokens: readonly number[]): Promise<Float32Array> {
     const logits = await this.#time(sequence, length, tokens)
     if (tokens.length === 1 || this.#toCompare === 0) return logits

@@ -1,8 +1,8 @@
 import type { TokenReader } from '../generate/token-reader.ts'
 
 /**
- * A sequence behind placeholders for a soft prompt. The KV cache treats them as any shared prefix, while sampling, penalties and
- * grammars never see them.
+ * Returns a reader whose sequence begins with placeholders for a soft prompt. The KV cache treats them like any shared
+ * prefix, while sampling, penalties and grammars never see them.
  */
 export function promptedReader<T>(reader: TokenReader<T>, virtualTokens: number): TokenReader<T> {
   if (virtualTokens === 0) return reader

@@ -4,7 +4,7 @@ import { type ModelMemory, tensorOf } from '../models/model-memory.ts'
 import { blockProduct, type GraphWeights, nameOf, valuesOf } from './graph-weights.ts'
 import { type CodeBits, quantize } from './weight-blocks.ts'
 
-/** Writes the parameters into the graph, its matrices in blocks of integers. */
+/** Writes the parameters into the graph as constants, with the matrices quantized to blocks of integers. */
 export class QuantizedWeights implements GraphWeights {
   readonly roundsAlike: boolean
   readonly #memory: ModelMemory

@@ -2,7 +2,9 @@ import type { PlacedTensor } from '../engine/model-session.ts'
 import { type Rotary, rotaryTables } from '../models/rotary-tables.ts'
 import type { Network } from './network.ts'
 
-/** Tables of a long context take tens of megabytes, so all sessions of a thread read the same ones. */
+/**
+ * The tables computed so far. Those of a long context take tens of megabytes, so all sessions of a thread share them.
+ */
 const computed = new Map<string, ReturnType<typeof rotaryTables>>()
 
 export const rotaryNames = (rotary: Rotary): [cosines: string, sines: string] => [
@@ -10,7 +12,10 @@ export const rotaryNames = (rotary: Rotary): [cosines: string, sines: string] =>
   `sines ${JSON.stringify(rotary)}`,
 ]
 
-/** The RoPE tables that a network's graph takes as inputs. @param capacity positions */
+/**
+ * Returns the RoPE tables that a network's graph takes as inputs.
+ * @param capacity the number of positions
+ */
 export function rotaryInputs({ blocks }: Network, capacity: number): Map<string, PlacedTensor> {
   const inputs = new Map<string, PlacedTensor>()
   for (const rotary of blocks.flatMap(block => block.rotary ?? [])) {

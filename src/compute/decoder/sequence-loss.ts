@@ -2,16 +2,16 @@ import type { Example } from '../data/examples/encode-conversation.ts'
 import { withProbability } from '../generate/probabilities.ts'
 import type { Decoder } from './decoder.ts'
 
-/** Tokens whose logits are in memory at a time. */
+/** The number of tokens whose logits are in memory at a time. */
 const PIECE = 64
 
-/** Tokens of a text, or an example, of which only the trained tokens are scored. */
+/** The tokens of a text, or an example. Of an example, only the trained tokens are scored. */
 export type ScoredSequence = Int32Array | Example
 
 /**
- * The mean loss of a model on texts, in nats per token: of each token after all before it.
- * @param sequences tokens of each text, at most one more than the decoder's context
- * @param onProgress called with the part that is done
+ * Returns a model's mean loss on texts, in nats per token. Each token is predicted from all before it.
+ * @param sequences the tokens of each text, at most one more than the decoder's context
+ * @param onProgress called with the fraction that is done
  */
 export async function sequenceLoss(
   decoder: Decoder,

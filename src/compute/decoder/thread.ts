@@ -4,14 +4,14 @@ import { collectGarbage } from '../../core/collect-garbage.ts'
 import { type ErrorData, errorFromData, errorToData, MurmurError } from '../../core/errors.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
 
-/** A thread's answer to a part of its model: null once it has taken it. */
+/** A thread's answer to a piece of its model: null once it has taken the piece, or else the error. */
 type Taken = ErrorData | null
 
 /**
- * Starts a thread that computes with a model and nothing else: onnxruntime blocks it in every pass, and the caller's thread stays free for
- * the network.
- * @param parts of the model, each a message with memory or a port. The next one is made when the thread has taken the one before, so that their
- *   float weights need not be in memory at the same time.
+ * Starts a thread that only computes with a model. onnxruntime blocks it in every pass, while the caller's thread stays
+ * free for the network.
+ * @param parts the pieces of the model, each a message with memory or a port. The next one is made when the thread has
+ * taken the one before, so that their float weights need not be in memory at the same time.
  * @throws MurmurError `BACKEND_UNAVAILABLE`; the signal's reason
  */
 export async function openThread(
@@ -25,7 +25,8 @@ export async function openThread(
     worker.once('error', reject)
     worker.once('exit', () => reject(threadEnded()))
   })
-  ended.catch(() => {}) // later, its users notice
+  // The loop below reports an early end. If the thread ends later, its users notice when they call it.
+  ended.catch(() => {})
   try {
     for await (const part of parts) {
       const taken = new Promise<Taken>(resolve => worker.once('message', resolve))
@@ -34,7 +35,7 @@ export async function openThread(
       const error = await abortable(Promise.race([taken, ended]), signal)
       if (error) throw errorFromData(error)
     }
-    setImmediate(collectGarbage) // by then nothing here refers to the last part
+    setImmediate(collectGarbage) // by then nothing here refers to the last piece
     return worker
   } catch (error) {
     await endThread(worker)
@@ -43,8 +44,8 @@ export async function openThread(
 }
 
 /**
- * In the thread: answers when it has taken a part of its model, whose float weights are free again then. The caller must not wait, as it refers
- * to the message with them.
+ * Runs in the model's thread: once `task` has taken a piece of the model, frees the piece's float weights and answers
+ * `openThread`. The caller must not wait for the task, because it would hold on to the message with those weights.
  */
 export function takePart(task: Promise<unknown>): void {
   const answer = (message: Taken) =>
@@ -58,7 +59,10 @@ export function takePart(task: Promise<unknown>): void {
   )
 }
 
-/** In the thread: a view that arrives in a message keeps only 32 bits of its length, which cuts off weights beyond 4 GiB. */
+/**
+ * Runs in the model's thread: restores the length of the parameters. A view that arrives in a message retains only 32
+ * bits of its length, which cuts off weights beyond 4 GiB.
+ */
 export function withWholeMemory<Init extends { memory: ModelMemory }>(init: Init): Init {
   const { layout, parameters } = init.memory
   return {
@@ -67,7 +71,10 @@ export function withWholeMemory<Init extends { memory: ModelMemory }>(init: Init
   }
 }
 
-/** A thread that is terminated while onnxruntime computes takes the whole process with it, so it ends by itself. */
+/**
+ * Asks a thread to end by itself, and waits for that. Terminating it while onnxruntime computes would take the whole
+ * process down.
+ */
 export async function endThread(worker: Worker): Promise<void> {
   const exited = new Promise(resolve => worker.once('exit', resolve))
   worker.postMessage('close')

@@ -4,7 +4,7 @@ import type { Decoder } from './decoder.ts'
 const PROMPT = 32
 const TOKENS = 12
 
-/** Milliseconds that a decoder takes for the next token of a short text. */
+/** Measures the median milliseconds that a decoder takes for the next token of a short text. */
 export async function tokenTime(decoder: Decoder, signal: AbortSignal): Promise<number> {
   const length = Math.min(PROMPT, decoder.context - TOKENS)
   const tokens = Int32Array.from({ length }, (_, i) => (37 * i) % decoder.vocabulary)

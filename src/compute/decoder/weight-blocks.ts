@@ -9,13 +9,13 @@ export interface WeightBlocks {
 
 export type CodeBits = 4 | 8
 
-/** Inputs of one output that share a scale, as in GGUF's Q8_0 and Q4_0. */
+/** The number of weights of one output that share a scale, as in GGUF's Q8_0 and Q4_0. */
 export const BLOCK = 32
 
 interface MatrixShape {
   inputs: number
   outputs: number
-  /** `values` is [outputs, inputs] instead of [inputs, outputs]. */
+  /** Whether the values are stored as [outputs, inputs] instead of [inputs, outputs]. */
   transposed: boolean
 }
 
@@ -74,11 +74,12 @@ function scaleOf(values: Float32Array, from: number, bits: CodeBits): number {
   return Math.fround(bits === 8 ? Math.abs(most) / 127 : most / -8)
 }
 
-/** Of the block that begins at `from`. @returns the scale */
+/** Writes the 8-bit codes of the block that begins at `from`, and returns its scale. */
 function write8(values: Float32Array, from: number, codes: Uint8Array, at: number): number {
   const scale = scaleOf(values, from, 8)
   const inverse = scale === 0 ? 0 : 1 / scale
-  for (let i = 0; i < BLOCK; i++) codes[at + i] = values[from + i]! * inverse + 128.5 // rounds: typed arrays cut fractions off
+  // The half makes this round, because typed arrays cut fractions off.
+  for (let i = 0; i < BLOCK; i++) codes[at + i] = values[from + i]! * inverse + 128.5
   return scale
 }
 
@@ -90,7 +91,7 @@ function write4(values: Float32Array, from: number, codes: Uint8Array, at: numbe
   return scale
 }
 
-/** The value of largest magnitude. */
+/** Returns the value of largest magnitude in the block that begins at `from`. */
 function extreme(values: Float32Array, from: number): number {
   let most = 0
   for (let i = from; i < from + BLOCK; i++) if (Math.abs(values[i]!) > Math.abs(most)) most = values[i]!

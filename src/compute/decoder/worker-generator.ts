@@ -22,7 +22,10 @@ export class WorkerGenerator implements TokenGenerator {
     return await WorkerGenerator.openParts([{ open }], context - reservedTokens(open.decoder), signal)
   }
 
-  /** Opens a model whose weights are read part by part. @throws MurmurError as above, or what `parts` throw */
+  /**
+   * Opens a model whose weights are read piece by piece.
+   * @throws MurmurError what `open` throws, or what `parts` throws
+   */
   static async openParts(
     parts: Iterable<DecoderPart> | AsyncIterable<DecoderPart>,
     context: number,
@@ -61,7 +64,8 @@ export class WorkerGenerator implements TokenGenerator {
   }
 
   async *#ask<T>(question: DecoderQuestion, signal: AbortSignal): AsyncGenerator<T> {
-    if (!this.isOpen) throw threadEnded() // it would drop the question, and its port would never close
+    // A thread that has ended would drop the request, and the port would never close.
+    if (!this.isOpen) throw threadEnded()
     const { port1: own, port2: port } = new MessageChannel()
     let isOver = false
     const start = (output: ReadableStreamDefaultController<T>) => {

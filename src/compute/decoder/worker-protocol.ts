@@ -14,24 +14,27 @@ export type DecoderQuestion =
   | { generate: GenerationInit }
   | { review: readonly number[]; first: number; adapter: string | undefined }
 
-/** Some blocks of a model for a thread, in their order. */
+/** A message that gives a thread some consecutive blocks of a model. */
 export interface BlocksPart {
   blocks: BlockSessionInit
 }
 
-/** What a decoder's thread is given until its model is complete: first the decoder, then the blocks before its own, in their order. */
+/**
+ * A message that gives a decoder's thread a piece of its model. The decoder comes first, then the blocks that precede
+ * the decoder's own, in their order.
+ */
 export type DecoderPart =
   | { open: OpenDecoder }
   | BlocksPart
-  /** Blocks that the thread at this port reaches. */
+  /** Blocks that are computed elsewhere, and called through this port. */
   | { elsewhere: MessagePort }
 
 export type DecoderRequest =
   | DecoderPart
-  /** Answers go to the port. A caller that closes it has left. */
+  /** A request whose answers go to the port. The caller cancels it by closing the port. */
   | (DecoderQuestion & { port: MessagePort })
   | 'forget'
   | 'close'
 
-/** An item of an answer: a generated token, or all reviewed ones. Null is the end. */
+/** A message of an answer. An item is a generated token, or all reviewed tokens. Null marks the end. */
 export type DecoderReply<T> = { item: T } | { error: ErrorData } | null
