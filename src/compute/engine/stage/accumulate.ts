@@ -7,8 +7,8 @@ import { gradientName, views } from '../signature.ts'
 const sumName = (name: string) => `sum/${name}`
 
 /**
- * Makes a graph add its gradients to those of earlier runs, which are inputs now. Bound to the same memory as the outputs, they need no
- * vector of their own.
+ * Returns a graph that adds its gradients to those of earlier runs, which it takes as further inputs. These inputs are
+ * bound to the same memory as the outputs, and so need no vector of their own.
  */
 export function accumulate(graph: Graph, { tensors }: ParameterLayout): Graph {
   const build = new GraphBuilder()
@@ -19,7 +19,7 @@ export function accumulate(graph: Graph, { tensors }: ParameterLayout): Graph {
     const inputs = node.inputs.map(value => copies.get(value)!)
     for (const [i, copy] of build.copy(node, inputs).entries()) {
       copies.set(node.outputs[i]!, copy)
-      // At once, so that no gradient takes memory until the end of the run.
+      // Each gradient is added at once, so that it does not occupy memory until the end of the run.
       for (const { name } of tensorsOf.get(node.outputs[i]!) ?? []) {
         sums.set(gradientName(name), build.add('Add', [build.input(sumName(name), copy), copy]))
       }
@@ -29,7 +29,7 @@ export function accumulate(graph: Graph, { tensors }: ParameterLayout): Graph {
   return build.finish(outputs)
 }
 
-/** Memory for the gradients, as inputs and outputs of such a graph. */
+/** Returns the bindings of the gradients as both inputs and outputs of a graph from `accumulate`. */
 export const sumsIn = (layout: ParameterLayout, gradients: Float32Array): Bindings => ({
   ...views(layout, gradients, sumName),
   ...views(layout, gradients, gradientName),

@@ -10,7 +10,10 @@ import { accumulate, sumsIn } from './accumulate.ts'
 import { INPUT_GRADIENT, jointGraph, OUTPUT } from './joint-graph.ts'
 import { layoutRead } from './layout-read.ts'
 
-/** The loss of a micro-batch, from the activations of the last stage. A batch holds them as `inputs`, and `targets`. */
+/**
+ * Computes the loss of a micro-batch from the activations of a pipeline's last stage. A batch holds those as `inputs`,
+ * and `targets`.
+ */
 export interface HeadGraph {
   /** Adds the gradients of the parameters to those in the stage's memory, and returns that of the activations. */
   lossAndGradients(batch: Batch): Promise<{ loss: number; gradient: Float32Array }>
@@ -46,6 +49,7 @@ export async function openHead(
       return measurementOf(await (await evaluation).run(feedsOf(batch)))
     },
     release: async () => {
+      // An evaluation session that failed to open has nothing to release, and `evaluate` has thrown its error.
       await Promise.all([training, await evaluation?.catch(() => undefined)].map(session => session?.release()))
     },
   }

@@ -15,14 +15,14 @@ export const INPUT_GRADIENT = 'input-gradient'
 export interface Differentiable {
   layout: ParameterLayout
   inputs: readonly InputSpec[]
-  /** Of the result: [] for a loss. */
+  /** The shape of the result: [] for a loss. */
   outputShape: readonly number[]
   run(parameters: NamedTensors, batch: NamedTensors): Tensor
 }
 
 /**
- * Traces a function together with its gradients: (parameters, batch, gradient of the output) -> (output, gradients). For a loss, the
- * gradient of the output is 1 and no input.
+ * Traces a function together with its gradients: (parameters, batch, gradient of the output) -> (output, gradients).
+ * For a loss, the gradient of the output is 1, and so is not an input.
  */
 export async function jointGraph({ layout, inputs, outputShape, run }: Differentiable): Promise<Graph> {
   await registerGradients()

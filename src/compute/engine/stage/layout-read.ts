@@ -1,7 +1,7 @@
 import type { ParameterLayout } from '../../../core/layout.ts'
 import type { ModelPart } from '../../models/model.ts'
 
-/** The layout with those tensors alone that some parts of the model read. */
+/** Returns the layout with only the tensors that the given parts of the model read. Their offsets are unchanged. */
 export function layoutRead(layout: ParameterLayout, parts: readonly ModelPart[]): ParameterLayout {
   const names = new Set(
     parts.flatMap(({ parameters, borrowed = [] }) => [...parameters.map(({ name }) => name), ...borrowed]),

@@ -13,27 +13,27 @@ import { layoutRead } from './layout-read.ts'
 import { splitGraph } from './split-graph.ts'
 
 export interface RowGraphInit {
-  /** Examples in a micro-batch. */
+  /** The number of examples in a micro-batch. */
   batchSize: number
-  /** Micro-batches between their forward and their backward pass, at most. */
+  /** The most micro-batches that wait between their forward and their backward pass at once. */
   slots: number
-  /** Threads inside one operation. */
+  /** The number of threads inside one operation. */
   threads: number
   /** @default 'cpu' */
   backend?: TracedBackend
-  /** For activations. */
+  /** The arena from which activations are allocated. */
   arena: Arena
 }
 
 /** One micro-batch on its way through the parts of a stage. */
 export interface RowSlot {
-  /** Of the latest forward pass. */
+  /** The output of the latest forward pass. */
   readonly output: Float32Array<SharedArrayBuffer>
   /** Room for the gradient of the output, which the backward pass reads. */
   readonly outputGradient: Float32Array<SharedArrayBuffer>
   /**
-   * Fills `output`, and keeps what `backward` needs. The input must stay as it is until then.
-   * @param parameters for this pass alone. @default those in the stage's memory
+   * Fills `output`, and stores what `backward` needs. The input must stay as it is until then.
+   * @param parameters the parameters for this pass alone. @default those in the stage's memory
    */
   forward(input: Elements, parameters?: Float32Array): Promise<void>
   /**
@@ -45,14 +45,14 @@ export interface RowSlot {
 
 export interface RowGraph {
   readonly slots: readonly RowSlot[]
-  /** Memory that each slot keeps between its two passes. */
+  /** The memory that each slot holds between its two passes. */
   readonly keptBytes: number
   release(): Promise<void>
 }
 
 /**
- * Compiles the parts of a stage for a micro-batch: a forward pass that keeps activations, and a backward pass that reads them.
- * Both use `memory` in place.
+ * Compiles the parts of a pipeline stage for a micro-batch: a forward pass that stores activations, and a backward pass
+ * that reads them. Both use `memory` in place.
  * @throws MurmurError `KERNEL_UNSUPPORTED`
  */
 export async function openRow(
@@ -109,11 +109,11 @@ class Slot implements RowSlot {
   readonly #forward: BindableSession
   readonly #backward: Session
   readonly #memoryWith: SlotMemory
-  /** What the forward session reads in place of the stage's parameters. */
+  /** The parameters that the forward session is bound to, if not the stage's own. */
   #parameters: Float32Array | undefined
   #input: Elements | undefined
 
-  /** Slots of equal graphs share the compiled ones: see `session-cache.ts`. */
+  /** Opens a slot's two sessions. Slots with equal graphs share the compiled ones: see `session-cache.ts`. */
   static async open(
     passes: { forward: Graph; backward: Graph },
     memoryWith: SlotMemory,

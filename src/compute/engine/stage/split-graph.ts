@@ -12,20 +12,20 @@ const cheap: ReadonlySet<string> = new Set([
 ])
 
 export interface SplitGraph {
-  /** Its outputs are the output of the joint graph and all kept values. */
+  /** The forward pass. Its outputs are the joint graph's output and all values in `kept`. */
   forward: Graph
-  /** Kept values are among its inputs. */
+  /** The backward pass. The values in `kept` are among its inputs. */
   backward: Graph
-  /** What the backward pass needs from the forward pass, by name. All float32. */
+  /** The values that the backward pass needs from the forward pass, by name. All are float32. */
   kept: ReadonlyMap<string, Value>
 }
 
 /**
- * Cuts a joint graph into its forward and its backward pass. The backward pass is what depends on `gradient`; what it reads of the
- * rest is kept, or computed again where that is cheap.
- * @param output name of the forward pass's own output
- * @param gradient name of the input with that output's gradient
- * @param keeps cheap operators whose results are kept all the same
+ * Cuts a joint graph into its forward and its backward pass. The backward pass is what depends on `gradient`; the other
+ * values that it reads are stored, or computed again where that is cheap.
+ * @param output the name of the forward pass's own output
+ * @param gradient the name of the input with that output's gradient
+ * @param keeps cheap operators whose results are stored all the same
  */
 export function splitGraph(joint: Graph, output: string, gradient: string, keeps: readonly string[] = []): SplitGraph {
   const after = dependents(joint, gradient)
@@ -44,7 +44,7 @@ export function splitGraph(joint: Graph, output: string, gradient: string, keeps
 
 const isAmong = ({ outputs }: Node, values: ReadonlySet<Value>): boolean => outputs.some(value => values.has(value))
 
-/** All values that depend on an input, and the input itself. */
+/** Returns all values that depend on an input, and the input itself. */
 function dependents(graph: Graph, input: string): Set<Value> {
   const found = new Set<Value>()
   for (const node of graph.nodes) {
@@ -54,11 +54,17 @@ function dependents(graph: Graph, input: string): Set<Value> {
   return found
 }
 
-/** As in a layer with a LoRA adapter. To compute it again, both products would have to be kept. */
+/**
+ * Returns whether a node adds two matrix products, as in a layer with a LoRA adapter. Computing such a sum again would
+ * mean storing both products.
+ */
 const isSumOfProducts = ({ op, inputs }: Node): boolean =>
   op === 'Add' && inputs.every(({ node }) => node.op === 'MatMul')
 
-/** What has to be kept for the values that the backward pass reads. The others are computed again. */
+/**
+ * Returns the values that must be stored so that the backward pass has all that it reads. The others are computed
+ * again.
+ */
 function keptValues(read: readonly Value[], after: ReadonlySet<Value>, keeps: readonly string[]): ReadonlySet<Value> {
   const kept = new Set<Value>()
   const repeated = new Set<Node>()
@@ -78,9 +84,9 @@ function keptValues(read: readonly Value[], after: ReadonlySet<Value>, keeps: re
 }
 
 /**
- * The graph of some nodes, in their order. Other nodes that they need are placed before their first reader, so that their results take
- * memory for a short time only.
- * @param given values that become inputs, and their names
+ * Builds a graph from some nodes, in their order. Other nodes that they need are placed before their first reader, so
+ * that their results take memory for a short time only.
+ * @param given the values that become inputs, with their names
  */
 function extract(
   nodes: readonly Node[],
@@ -102,7 +108,7 @@ function extract(
   return withoutUnread(removeDeadCode(graph))
 }
 
-/** Removes inputs and constants that nothing reads, as the other pass does. */
+/** Removes inputs and constants that nothing reads, such as those that only the other pass needs. */
 function withoutUnread({ nodes, outputs }: Graph): Graph {
   const read = new Set([...nodes.flatMap(({ inputs }) => inputs), ...outputs.values()])
   return {
