@@ -1,11 +1,11 @@
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from './token-generator.ts'
 
-/** One of the adapters of a model, which shares the model's generator with the others. */
+/** Generates with one of a model's adapters. All of the model's adapters share its generator. */
 export class AdaptedGenerator implements TokenGenerator {
   readonly #model: TokenGenerator
   readonly #adapter: string
 
-  /** @param model was opened with the adapter, and is closed by its owner */
+  /** @param model a generator that was opened with the adapter. Its owner closes it. */
   constructor(model: TokenGenerator, adapter: string) {
     this.#model = model
     this.#adapter = adapter

@@ -5,15 +5,15 @@ import type { TokenGenerator } from './token-generator.ts'
 export interface CalibrateInit {
   /** Beginnings of texts like those that will be asked for. */
   prompts: readonly (readonly number[])[]
-  /** Tokens of each answer. */
+  /** The most tokens in each answer. */
   count: number
   /** See `GenerationInit`. */
   ends?: readonly number[]
 }
 
-/** Points of a curve. */
+/** The most points in a curve. */
 const POINTS = 24
-/** Steps between the shares of answers whose least margin is noted. */
+/** The number of steps between the quantiles at which the answers' least margins are recorded. */
 const SHARES = 20
 
 /** An answer's token: how clearly the small model preferred it, and whether it is the larger one's choice too. */
@@ -22,7 +22,11 @@ export interface Judged {
   isAgreed: boolean
 }
 
-/** Lets a small model write, and a larger one read that. @throws what they throw; the signal's reason */
+/**
+ * Measures how well a small model's confidence predicts that a larger one agrees, which tells when to escalate a
+ * request. The small model answers the prompts, and the larger one scores those answers.
+ * @throws what the models throw; the signal's reason
+ */
 export async function calibrate(
   small: Pick<TokenGenerator, 'generate'>,
   larger: Pick<TokenGenerator, 'review'>,
@@ -53,7 +57,7 @@ export function curveOf(answers: readonly Judged[][]): ConfidenceCurve {
   }
 }
 
-/** In ten-thousandths: people may read it. */
+/** Returns the mean, rounded to four decimals because people may read the curve. */
 function mean(values: readonly number[]): number {
   return Math.round((1e4 * values.reduce((sum, value) => sum + value, 0)) / values.length) / 1e4
 }

@@ -3,8 +3,8 @@ const ORDERS = [1, 2, 3, 4, 5, 6]
 const BETA = 2
 
 /**
- * The F-score of character n-grams, from 0 to 100 (Popović 2015, chrF), with the defaults of sacreBLEU's `sentence_chrf`. It needs no word
- * boundaries, so it suits any language.
+ * Returns the F-score of character n-grams, from 0 to 100 (Popović 2015, chrF), with the defaults of sacreBLEU's
+ * `sentence_chrf`. It needs no word boundaries, so it suits any language.
  */
 export function chrF(answer: string, reference: string): number {
   const [given, wanted] = [charactersOf(answer), charactersOf(reference)]

@@ -1,28 +1,31 @@
 /**
- * How probably a larger model agrees with what a smaller one writes, by how clearly the smaller one prefers it. Measured by `calibrate`. Kotte 2026,
- * arXiv:2605.18796.
+ * The probability that a larger model agrees with a smaller one's token, as a function of how clearly the smaller one
+ * prefers that token. `calibrate` measures it. Kotte 2026, arXiv:2605.18796.
  */
 export interface ConfidenceCurve {
-  /** Differences of the log-probabilities of the smaller model's two most probable tokens, ascending. */
+  /**
+   * Margins in ascending order. A margin is the difference between the log-probabilities of the smaller model's two
+   * most probable tokens.
+   */
   margins: readonly number[]
-  /** The share of the tokens with such a margin that were the larger model's first choice too, ascending. */
+  /** For each margin, the share of such tokens that were the larger model's first choice too. It never falls. */
   agreement: readonly number[]
-  /** The least margin within an answer: at evenly spaced shares of the answers, from 0 to 1, ascending. */
+  /** Evenly spaced quantiles, from 0 to 1, of the least margin within an answer. */
   least: readonly number[]
 }
 
-/** @param margin of a token @returns the probability that the larger model agrees with it */
+/** Returns the probability that the larger model agrees with a token that has this margin. */
 export function confidenceIn({ margins, agreement }: ConfidenceCurve, margin: number): number {
   return interpolated(margins, agreement, margin)
 }
 
-/** The margin below which some token falls in a wished share of the answers. */
+/** Returns the margin such that the given share of the answers has a token below it. */
 export function marginFor(share: number, { least }: ConfidenceCurve): number {
   const shares = least.map((_, i) => i / (least.length - 1))
   return interpolated(shares, least, share)
 }
 
-/** The value at `x` of the lines through some points, whose first and last value hold beyond them. */
+/** Interpolates linearly between points at `x`. Beyond their ends, returns the first or last value. */
 function interpolated(xs: readonly number[], ys: readonly number[], x: number): number {
   const next = xs.findIndex(each => each > x)
   if (next < 0) return ys.at(-1)!

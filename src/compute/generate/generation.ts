@@ -17,7 +17,7 @@ export interface GenerationLimits {
 
 /** A sequence that grows by one drawn token at a time. */
 export class Generation implements TokenReader<GeneratedToken> {
-  /** The prompt and what was generated. */
+  /** The prompt and the tokens generated so far. */
   readonly tokens: number[]
   readonly #init: GenerationInit
   readonly #symbols: number
@@ -56,7 +56,10 @@ export class Generation implements TokenReader<GeneratedToken> {
     return this.#mask?.isReady() ?? true
   }
 
-  /** Appends a token drawn from its logits. @returns undefined if it is one after which the text is over */
+  /**
+   * Samples the next token from the logits, and appends it.
+   * @returns the token, or undefined if it is an end token or the mask allows none
+   */
   read(logits: Float32Array): GeneratedToken | undefined {
     const own = logits.subarray(0, Math.min(this.#symbols, logits.length))
     const isPenalized = hasPenalties(this.#init)

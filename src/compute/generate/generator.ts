@@ -6,7 +6,7 @@ import type { GeneratedToken, TokenGenerator } from './token-generator.ts'
 interface TextInit extends SamplerInit {
   /** The text to continue; not empty. */
   prompt: string
-  /** Tokens to generate. Must be an integer >= 0. */
+  /** The most tokens to generate. Must be an integer >= 0. */
   count: number
   /** Seed of the sampling: the same seed gives the same text. */
   seed: number
@@ -16,7 +16,7 @@ interface TextInit extends SamplerInit {
   ends?: readonly number[]
 }
 
-/** Continues texts of any length. */
+/** Continues a text with a language model, for any number of tokens, even beyond the model's context. */
 export class TextGenerator {
   readonly #generator: TokenGenerator
   readonly #tokenizer: Tokenizer
@@ -38,7 +38,9 @@ export class TextGenerator {
     if (rest !== '') yield rest
   }
 
-  /** Where a sequence fills the model's context, its newer half is continued as a new one. */
+  /**
+   * Yields the generated tokens. When the sequence fills the model's context, its newer half is continued as a new one.
+   */
   async *#tokens(
     prompt: readonly number[],
     init: Omit<TextInit, 'prompt' | 'begins'>,

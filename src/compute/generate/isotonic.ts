@@ -1,4 +1,7 @@
-/** The ascending values nearest to the given ones, by squares: neighbours that descend are replaced by their mean (Ayer et al. 1955). */
+/**
+ * Returns the ascending values nearest to the given ones by least squares (isotonic regression): neighbours that
+ * descend are replaced by their mean (Ayer et al. 1955).
+ */
 export function isotonic(values: readonly number[]): number[] {
   const blocks: { mean: number; size: number }[] = []
   for (const value of values) {

@@ -1,8 +1,8 @@
 import type { GeneratedToken, GenerationInit, ReviewedToken } from './token-generator.ts'
 
-/** Larger models on other peers that continue the same tokens. */
+/** Larger models on other peers, with the same tokens as this one, to which a request can be escalated. */
 export interface LargerModels {
-  /** Longest sequence that one of those in reach can continue, in tokens; 0 if none is. */
+  /** The longest sequence that a reachable model can continue, in tokens; 0 if none is reachable. */
   readonly context: number
   /**
    * Continues a sequence at the nearest free peer. If that one fails in the middle, another continues from the tokens so far.
@@ -13,10 +13,10 @@ export interface LargerModels {
   review(tokens: readonly number[], first: number, signal: AbortSignal): Promise<Review>
 }
 
-/** Who computed a token. */
+/** The peer and the model that computed a token. */
 export interface Answerer {
   peer: string
-  /** The model's name there. */
+  /** The model's name at that peer. */
   model: string
 }
 

@@ -1,4 +1,4 @@
-/** As in OpenAI's API, only generated tokens count, not those of the prompt. */
+/** Penalties against repetition. As in OpenAI's API, only generated tokens count, not those of the prompt. */
 export interface Penalties {
   /** Subtracted from a token's logit for each time that it was generated. @default 0 */
   frequencyPenalty?: number | undefined

@@ -2,7 +2,7 @@ import { topK } from '../../core/top-k.ts'
 import { mostProbable, relativeProbabilities, sum } from './sampler.ts'
 import type { GeneratedToken, ReviewedToken } from './token-generator.ts'
 
-/** The probability that the model gives a token, and the most probable ones. */
+/** Returns a token with the log-probability that the logits give it, and with the most probable alternatives. */
 export function withProbability(logits: Float32Array, token: number, alternatives = 0): GeneratedToken {
   const best = mostProbable(logits)
   const weights = relativeProbabilities(logits, logits[best]!)
@@ -19,7 +19,7 @@ export function reviewed(logits: Float32Array, token: number): ReviewedToken {
   return { best: mostProbable(logits), logProbability, margin }
 }
 
-/** How far the greatest logit is above the next one. */
+/** Returns how far the greatest logit is above the next one. */
 function marginOf(logits: Float32Array, best: number): number {
   let second = Number.NEGATIVE_INFINITY
   for (let i = 0; i < logits.length; i++) {

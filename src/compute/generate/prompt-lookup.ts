@@ -1,35 +1,38 @@
-/** Tokens that must agree with an earlier place. */
+/** The number of last tokens that must match an earlier place in the sequence. */
 const ORDER = 3
-/** More than any vocabulary, so that a key tells three tokens apart; two places with one key would only cost a wrong guess. */
+/**
+ * The base in which three tokens form a key. It exceeds most vocabularies, and two places with one key would only cost
+ * a wrong guess.
+ */
 const BASE = 200_003
-/** Weight of the newest guess in the share of right ones. */
+/** The weight of the newest guess in the moving average of how often guesses are right. */
 const NEWEST = 0.15
 
-/** What is expected to follow a sequence. */
+/** A token that is expected to follow a sequence. */
 export interface Guess {
   token: number
-  /** Share of the last guesses that were right. */
+  /** The share of recent guesses that were right. */
   chance: number
 }
 
 /**
- * Guesses the next token of a sequence that repeats itself: the one that followed the last three tokens where they stood before. Saxena 2023, Prompt
- * Lookup Decoding; the share of right guesses is also learnt while nobody uses them.
+ * Guesses the next token of a sequence that repeats itself: the one that followed the last three tokens where they
+ * stood before (Saxena 2023, Prompt Lookup Decoding). It tracks the share of right guesses even while nobody uses them.
  */
 export class PromptLookup {
   readonly #tokens: readonly number[]
-  /** By the three tokens in front of it: the place of the token that came last. */
+  /** For the key of each three tokens, the index of the token that most recently followed them. */
   readonly #followers = new Map<number, number>()
   #indexed = ORDER
   #guess: { at: number; token: number } | undefined
   #chance = 0.5
 
-  /** @param tokens may grow */
+  /** @param tokens the sequence, which its owner may append to */
   constructor(tokens: readonly number[]) {
     this.#tokens = tokens
   }
 
-  /** @returns undefined if the last tokens are new together */
+  /** Returns a guess at the next token, or undefined if the last three tokens have not occurred together before. */
   next(): Guess | undefined {
     const tokens = this.#tokens
     this.#learn()
@@ -48,7 +51,7 @@ export class PromptLookup {
     this.#guess = undefined
   }
 
-  /** Of the tokens in front of an index. */
+  /** Returns the key of the three tokens before an index. */
   #keyAt(end: number): number {
     const [a, b, c] = this.#tokens.slice(end - ORDER, end)
     return ((a ?? 0) * BASE + (b ?? 0)) * BASE + (c ?? 0)

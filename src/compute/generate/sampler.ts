@@ -41,7 +41,7 @@ export function sampler(init: SamplerInit = {}): Sampler {
   }
 }
 
-/** The index of the greatest finite logit; the first of equal ones. */
+/** Returns the index of the greatest finite logit, and the first one in a tie. */
 export function mostProbable(logits: Float32Array): number {
   let best = -1
   let greatest = Number.NEGATIVE_INFINITY
@@ -56,7 +56,7 @@ export function mostProbable(logits: Float32Array): number {
   return best
 }
 
-/** Probabilities divided by the greatest one; 0 for a logit that is not finite. */
+/** Returns the probabilities divided by the greatest one, with 0 for a logit that is not finite. */
 export function relativeProbabilities(logits: Float32Array, greatest: number, temperature = 1): Float32Array {
   const weights = new Float32Array(logits.length)
   for (let i = 0; i < weights.length; i++) {
@@ -67,10 +67,13 @@ export function relativeProbabilities(logits: Float32Array, greatest: number, te
 }
 
 const STEPS = 32
-/** exp(-x) in steps, as far as float32 can tell it from zero. */
+/** A table of exp(-x) in steps of 1 / `STEPS`, as far as float32 can tell it from zero. */
 const DECAYS = Float64Array.from({ length: 104 * STEPS }, (_, i) => Math.exp(-i / STEPS))
 
-/** exp(-x) for x >= 0, to 3e-10. Over a whole vocabulary, `Math.exp` takes a tenth of the time of a small model's token. */
+/**
+ * Returns exp(-x) for x >= 0, to within 3e-10. Over a whole vocabulary, `Math.exp` would take a tenth of a small
+ * model's time per token.
+ */
 function decay(x: number): number {
   if (x * STEPS >= DECAYS.length) return 0
   const step = (x * STEPS) | 0
@@ -78,7 +81,7 @@ function decay(x: number): number {
   return DECAYS[step]! * (1 + rest * (1 + rest * (1 / 2 + rest * (1 / 6 + rest * (1 / 24)))))
 }
 
-/** Sets all but the k largest weights to 0. @returns the indices of these, in ascending order */
+/** Sets all but the k largest weights to 0, and returns the indices of those k in ascending order. */
 function keepLargest(weights: Float32Array, k: number): Uint32Array {
   const kept = new Uint32Array(k)
   largest(weights, kept)
@@ -88,7 +91,7 @@ function keepLargest(weights: Float32Array, k: number): Uint32Array {
   return kept
 }
 
-/** The fewest indices whose weights add up to a share of all. */
+/** Returns the fewest indices whose weights add up to the given share of the total. */
 function nucleus(weights: Float32Array, share: number): number[] {
   const total = sum(weights)
   // All smaller weights together are less than the rest of the share, so only a few need to be sorted.

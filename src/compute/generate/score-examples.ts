@@ -4,33 +4,36 @@ import { textBytes } from '../data/text-format.ts'
 import { type AnsweringModel, type GeneratedAnswer, generateAnswers } from './generated-answers.ts'
 
 export interface ExampleScore {
-  /** Mean over the tokens of the answers, in nats. */
+  /** The mean loss over the tokens of the answers, in nats. */
   loss: number
   tokens: number
   bytesPerToken: number
   examples: number
-  /** Of each example; its loss is the sum over its tokens. */
+  /** The result of each example. Its loss is the sum over its answers' tokens. */
   each: { loss: number; isExact: boolean }[]
-  /** In the order of `samples`. */
+  /** The generated answers, in the order of `samples`. */
   answers: GeneratedAnswer[]
   metrics: {
-    /** Share of those tokens that the model finds most probable. */
+    /** The share of the answers' tokens that the model finds most probable. */
     accuracy: number
-    /** Share of the examples whose answers greedy decoding all reproduces, but for white space around them. */
+    /** The share of the examples in which greedy decoding reproduces every answer, ignoring white space around it. */
     exactMatch: number
   }
 }
 
 interface ScoreInit {
-  /** The examples whose last answers are generated. @default none */
+  /** The indices of the examples whose last answers are generated. @default none */
   samples?: readonly number[]
-  /** Sequences that the generator has room for. @default 1 */
+  /** The number of sequences that the generator has room for. @default 1 */
   sequences?: number
-  /** @param done share of the work @param loss of the examples so far */
+  /**
+   * @param done the share of the work that is done
+   * @param loss the mean loss of the examples so far
+   */
   onProgress?(done: number, loss: number): void
 }
 
-/** Measures every example of a set. */
+/** Scores a model on every example of a set: the loss, the accuracy and exact matches of its answers. */
 export async function scoreExamples(
   model: AnsweringModel,
   set: Pick<ExampleSet, 'sizes' | 'at'>,
@@ -62,7 +65,7 @@ export async function scoreExamples(
   }
   const sampled = new Map(samples.map(index => [index, answersOf(set.at(index)).at(-1)!]))
   for (const index of set.sizes.keys()) if (!sampled.has(index)) await score(index)
-  // Answers of similar length end together.
+  // Answers of similar length share a batch, so that they end together.
   const waiting = [...sampled].sort(([, a], [, b]) => b.answer.length - a.answer.length)
   while (waiting.length > 0) {
     const batch = waiting.splice(0, sequences)
@@ -89,8 +92,8 @@ export async function scoreExamples(
 }
 
 /**
- * Up to its first wrong token, greedy decoding is what one pass over the right answer has shown. It has to be run only where other tokens
- * may still spell the same text.
+ * Returns whether greedy decoding reproduces an answer. Up to its first wrong token, it would produce `best`, which one
+ * pass over the right answer has shown. So it is run only where other tokens may still spell the same text.
  */
 async function reproduces(
   model: AnsweringModel,

@@ -1,23 +1,25 @@
 import type { Penalties } from './penalties.ts'
 import type { SamplerInit } from './sampler.ts'
 
-/** Continues sequences of tokens with a language model. Several at a time share its work. */
+/** Continues sequences of tokens with a language model. Concurrent requests may share passes through the model. */
 export interface TokenGenerator {
   /** Longest sequence, in tokens: the prompt and its continuation. */
   readonly context: number
-  /** False after it was closed, or broke for good. */
+  /** Whether it can still generate: false once it was closed or has failed for good. */
   readonly isOpen: boolean
   /**
    * Yields the continuation as it is generated. It ends after `count` tokens, or earlier at one of `ends`, which is not yielded.
    * @throws MurmurError `USAGE` for an empty prompt, or one that leaves no room for `count` tokens; the signal's reason
    */
   generate(init: GenerationInit, signal: AbortSignal): AsyncIterable<GeneratedToken>
-  /** Greedy decoding of a batch. Present where calls of `generate` at the same time share no work. */
+  /** Decodes a batch greedily. Only generators whose concurrent calls of `generate` share no work have it. */
   readonly greedy?: ((batch: GreedyBatch, signal: AbortSignal) => Promise<number[][]>) | undefined
   /**
-   * What the model thinks of given tokens, from the one at index `first` on. It takes about as long as reading them as a prompt.
-   * @param first must be an integer in [1, length] @param adapter see `GenerationInit`
-   * @throws MurmurError `USAGE` for another one, or if the tokens before the last exceed the context; the signal's reason
+   * Scores given tokens, from the one at index `first` on. This takes about as long as reading them as a prompt.
+   * @param first must be an integer in [1, length]
+   * @param adapter see `GenerationInit`
+   * @throws MurmurError `USAGE` for any other `first`, or if the tokens before the last exceed the context; the
+   * signal's reason
    */
   review(
     tokens: readonly number[],
@@ -25,7 +27,10 @@ export interface TokenGenerator {
     signal: AbortSignal,
     adapter?: string,
   ): Promise<readonly ReviewedToken[]>
-  /** Called when the model's parameters have changed: nothing that was computed with the old ones is used for later sequences. */
+  /**
+   * Call it when the model's parameters have changed, so that later sequences use nothing that was computed with the
+   * old ones.
+   */
   forget(): void
   close(): Promise<void>
 }
@@ -39,13 +44,16 @@ export interface GenerationInit extends SamplerInit, Penalties {
   prompt: readonly number[]
   /** Most tokens to generate. Must be an integer >= 0. */
   count: number
-  /** The same seed gives the same tokens; with integer weights only if the same is computed at a time, which changes the rounding. */
+  /**
+   * The same seed gives the same tokens. With integer weights that holds only if the same tokens are batched together,
+   * because batching changes the rounding.
+   */
   seed: number
   /** Tokens after which a text is over. @default none */
   ends?: readonly number[]
   /** Number of most probable tokens that are reported with each generated one. @default 0 */
   alternatives?: number
-  /** Name of one that the model was opened with. @default none */
+  /** The name of an adapter that the model was opened with. @default none */
   adapter?: string | undefined
   /** The memory of a `TokenMask`. The caller publishes a mask before it asks for each token. @default all tokens are allowed */
   mask?: SharedArrayBuffer
@@ -54,7 +62,7 @@ export interface GenerationInit extends SamplerInit, Penalties {
 export interface GeneratedToken extends TokenProbability {
   /** Difference between the log-probabilities of the two most probable tokens: how sure the model is of its first choice. */
   margin: number
-  /** In descending order of their probability. */
+  /** The most probable tokens at this position, in descending order of probability. */
   alternatives: readonly TokenProbability[]
 }
 
@@ -64,11 +72,11 @@ export interface TokenProbability {
   logProbability: number
 }
 
-/** What a model thinks of a token that it may not have chosen, given all before it. */
+/** How a model scores a token that it may not have chosen itself, given all tokens before it. */
 export interface ReviewedToken {
   /** The most probable token at its place. */
   best: number
-  /** Of the token that is there. */
+  /** The log-probability of the given token. */
   logProbability: number
   /** See `GeneratedToken`. */
   margin: number

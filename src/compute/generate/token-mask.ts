@@ -1,4 +1,7 @@
-/** A mask is rarely later than this. Waiting longer would cost the rest of the batch more than repeating a position does. */
+/**
+ * How long to wait for a mask, which is rarely later than this. Waiting longer would cost the rest of the batch more
+ * than repeating a position does.
+ */
 const WAIT_MS = 10
 
 /**
@@ -26,13 +29,13 @@ export class TokenMask {
     Atomics.notify(this.#count, 0)
   }
 
-  /** Whether the next mask has come, after blocking briefly if need be. */
+  /** Returns whether the next mask has been published, after blocking briefly if need be. */
   isReady(): boolean {
     Atomics.wait(this.#count, 0, this.#applied, WAIT_MS)
     return Atomics.load(this.#count, 0) > this.#applied
   }
 
-  /** Uses up the mask: sets the logits of forbidden tokens to -Infinity. @returns whether any token is left */
+  /** Uses up the mask: sets the logits of forbidden tokens to -Infinity, and returns whether any token is left. */
   apply(logits: Float32Array): boolean {
     const bits = this.#bits
     let isAnyLeft = false

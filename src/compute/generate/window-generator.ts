@@ -3,7 +3,10 @@ import { Generation, type GenerationLimits } from './generation.ts'
 import { Review } from './review.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from './token-generator.ts'
 
-/** Computes the whole sequence again for each token: for any model that has logits, on any backend. */
+/**
+ * Generates without a KV cache, by computing the whole sequence again for each token. This works for any model that has
+ * logits, on any backend.
+ */
 export class WindowGenerator implements TokenGenerator {
   readonly #graph: InferenceGraph
   readonly #limits: GenerationLimits
@@ -40,7 +43,7 @@ export class WindowGenerator implements TokenGenerator {
   }
 
   forget(): void {
-    // Nothing is kept from one token to the next.
+    // Nothing is cached from one token to the next.
   }
 
   async close(): Promise<void> {
@@ -48,7 +51,7 @@ export class WindowGenerator implements TokenGenerator {
     await this.#graph.release()
   }
 
-  /** The logits that follow the token at an index. */
+  /** Runs the model over the tokens, and returns a function that gives the logits after the token at an index. */
   async #logits(tokens: readonly number[]): Promise<(index: number) => Float32Array> {
     // The input is padded at the end. Attention is causal, so padding does not affect earlier positions.
     const inputs = new Int32Array(this.context)
