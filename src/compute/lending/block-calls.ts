@@ -3,7 +3,7 @@ import { type ErrorData, errorFromData, errorToData } from '../../core/errors.ts
 import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
 import { threadEnded } from '../decoder/thread.ts'
 
-/** A question to the thread with some blocks. The answer goes to the port. */
+/** A request to the thread that computes some of a model's blocks. The answer goes to the port. */
 export interface BlockCall {
   step: BlockStep
   port: MessagePort
@@ -11,7 +11,7 @@ export interface BlockCall {
 
 type BlockReply = { states: Float32Array } | { error: ErrorData }
 
-/** Blocks in another thread, which answers with `answerCall`. */
+/** Calls a model's blocks in another thread, which answers with `answerCall`. */
 export class RemoteBlocks implements LentBlocks {
   readonly #thread: Pick<MessagePort, 'postMessage'>
 

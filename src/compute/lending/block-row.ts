@@ -1,6 +1,6 @@
 import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
 
-/** Blocks that are computed one after the other, each perhaps elsewhere. */
+/** Chains groups of a model's blocks for inference. Each group may be computed here, or by another thread or peer. */
 export class BlockRow implements LentBlocks {
   readonly #parts: LentBlocks[] = []
 

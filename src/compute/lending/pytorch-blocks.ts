@@ -3,7 +3,9 @@ import type { StepDecoder } from '../decoder/cached-generator.ts'
 import type { DecoderStep } from '../decoder/decoder.ts'
 import type { PythonWorker } from '../pytorch/python-worker.ts'
 
-/** Computes blocks in a Python worker that has loaded a later stage for generation, and which keeps their KV caches. */
+/**
+ * Computes blocks in a Python worker that has loaded a later pipeline stage for generation, and holds their KV caches.
+ */
 export class PytorchBlocks implements LentBlocks {
   readonly #worker: PythonWorker
 
@@ -25,7 +27,10 @@ interface FirstStageInit extends Pick<StepDecoder, 'context' | 'vocabulary' | 's
   width: number
 }
 
-/** Decodes with a Python worker that has the embedding, the first blocks and the head, while `later` computes the other blocks. */
+/**
+ * Returns a decoder whose Python worker has the embedding, the first blocks and the head, while `later` computes the
+ * other blocks.
+ */
 export function firstStageDecoder(
   worker: PythonWorker,
   later: LentBlocks,

@@ -4,7 +4,7 @@ import { endThread, openThread, threadEnded } from '../decoder/thread.ts'
 import type { BlocksPart } from '../decoder/worker-protocol.ts'
 import { RemoteBlocks } from './block-calls.ts'
 
-/** Blocks of a model in a thread of their own. */
+/** Computes the blocks that this peer lends to another machine, in a thread of their own. */
 export class WorkerBlocks implements LentBlocks {
   readonly #worker: Worker
   readonly #blocks: RemoteBlocks
@@ -15,7 +15,8 @@ export class WorkerBlocks implements LentBlocks {
   }
 
   /**
-   * @param parts neighbouring blocks, in their order
+   * Starts the thread, and gives it the blocks.
+   * @param parts groups of consecutive blocks, in their order
    * @throws MurmurError `BACKEND_UNAVAILABLE`; `USAGE` if the system does not provide the memory; the signal's reason
    */
   static async open(
@@ -28,7 +29,7 @@ export class WorkerBlocks implements LentBlocks {
   }
 
   async run(step: BlockStep): Promise<Float32Array> {
-    if (this.#worker.threadId === -1) throw threadEnded() // it would drop the question
+    if (this.#worker.threadId === -1) throw threadEnded() // a thread that has ended would drop the request
     return await this.#blocks.run(step)
   }
 

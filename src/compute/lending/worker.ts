@@ -5,7 +5,7 @@ import type { BlocksPart } from '../decoder/worker-protocol.ts'
 import { answerCall, type BlockCall } from './block-calls.ts'
 import { BlockRow } from './block-row.ts'
 
-/** Entry point of the thread with lent blocks. */
+/** Entry point of the thread that computes the blocks which this peer lends to another machine. */
 const parent = parentPort
 const row = new BlockRow()
 
