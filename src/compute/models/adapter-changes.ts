@@ -12,17 +12,18 @@ interface LowRankChange {
   outputs: number
   /** [rank, inputs] */
   a: Float32Array
-  /** [outputs, rank]; `alpha / rank` is in it. */
+  /** [outputs, rank], already scaled by `alpha / rank`. */
   b: Float32Array
   /** Whether the base's matrix is stored as [inputs, outputs], and not as [outputs, inputs]. */
   isInputsFirst: boolean
 }
 
-/** The changes by the names of the base's matrices. */
+/** A LoRA adapter, as its change to each of the base's matrices, by the matrix's name. */
 export type AdapterChanges = ReadonlyMap<string, LowRankChange>
 
 /**
- * @param values of the adapter's own tensors, by their names
+ * Returns what a LoRA adapter adds to each matrix of its base.
+ * @param values the adapter's own tensors, by name
  * @throws MurmurError `MODEL_MISMATCH` if they do not fit the base
  */
 export function adapterChanges(
@@ -56,10 +57,10 @@ export function addChanges(memory: ModelMemory, changes: AdapterChanges): void {
   }
 }
 
-/** In an arena, where `addScaled` has SIMD loops. */
+/** Working memory for `addChange`. It lies in an arena, where `addScaled` has SIMD loops. */
 let scratch: Float32Array = new Float32Array(0)
 
-/** Row by row, so that each is read and written once. */
+/** Adds B A to a matrix in place. It goes row by row, so that each row is read and written once. */
 export function addChange(matrix: Float32Array, { rank, inputs, outputs, a, b, isInputsFirst }: LowRankChange): void {
   const [rows, columns] = isInputsFirst ? [inputs, outputs] : [outputs, inputs]
   const [left, right] = isInputsFirst ? [transposed(a, rank), transposed(b, outputs)] : [b, a]
@@ -73,7 +74,7 @@ export function addChange(matrix: Float32Array, { rank, inputs, outputs, a, b, i
   }
 }
 
-/** [rows, columns] -> [columns, rows] */
+/** Transposes a matrix: [rows, columns] -> [columns, rows]. */
 function transposed(values: Float32Array, rows: number): Float32Array {
   const columns = values.length / rows
   const result = new Float32Array(values.length)

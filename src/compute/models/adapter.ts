@@ -83,10 +83,12 @@ const options = settings(
 
 export type AdapterSettings = z.output<typeof options>
 
-/** Its `parameters` are the adapter's. `run` also reads those of `base`, which are frozen. */
+/**
+ * A part of a model with an adapter. Its `parameters` are the adapter's; `run` also reads the frozen ones of `base`.
+ */
 export interface AdaptedPart extends ModelPart {
   readonly base: ModelPart
-  /** Positions of a soft prompt in front of each sequence of its output. @default 0 */
+  /** The number of soft prompt positions in front of each sequence of its output. @default 0 */
   readonly virtualTokens?: number
 }
 
@@ -94,7 +96,7 @@ export interface AdaptedModel extends SequenceModel {
   readonly parts: readonly AdaptedPart[]
 }
 
-/** A model of text that is a small change of another one. */
+/** The model kind `adapter`: a LoRA adapter or a soft prompt that fine-tunes a frozen base. */
 export const adapterModel = Object.assign(
   configurable(options, given => ({ base, initTokens }: ModelInit): AdaptedModel => {
     if (base && given.virtualTokens) return promptTuned(base, given.virtualTokens, given.context, initTokens)
@@ -105,8 +107,8 @@ export const adapterModel = Object.assign(
 )
 
 /**
- * The model of `base` with low-rank matrices beside its own, which are all that is trained (Hu et al. 2021, arXiv:2106.09685). B is zero
- * at first: training starts from the base.
+ * Returns the model of `base` with low-rank matrices beside its own, which are all that is trained (Hu et al. 2021,
+ * arXiv:2106.09685). B is zero at first, so training starts from the base.
  */
 function adapted(
   { model, memory }: BaseModel,
@@ -153,7 +155,7 @@ function adapted(
 const withoutGradient = (x: tf.Tensor): tf.Tensor =>
   tf.customGrad(() => ({ value: tf.clone(x), gradFunc: () => tf.zerosLike(x) }))(x)
 
-/** The model of `base` behind a soft prompt, which is all that is trained. */
+/** Returns the model of `base` behind a soft prompt, which is all that is trained. */
 function promptTuned(
   base: BaseModel,
   virtualTokens: number,
@@ -182,16 +184,19 @@ export interface AdaptedLayer {
   /** Names of the adapter's matrices. */
   a: string
   b: string
-  /** The base's own matrix. */
+  /** The name of the base's own matrix. */
   weight: string
   inputs: number
   outputs: number
-  /** Whether that is stored as [inputs, outputs], and not as [outputs, inputs]. */
+  /** Whether the base's matrix is stored as [inputs, outputs], and not as [outputs, inputs]. */
   isInputsFirst: boolean
   part: string
 }
 
-/** @throws MurmurError `SPECIFICATION_INVALID` if the base has no such matrices */
+/**
+ * Returns the base's linear layers that `targets` names, or all of them if it is empty.
+ * @throws MurmurError `SPECIFICATION_INVALID` if the base has no such matrices
+ */
 export function adaptedLayers(
   { parameters }: { parameters: readonly ModelParameter[] },
   targets: readonly string[],

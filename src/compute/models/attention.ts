@@ -8,15 +8,16 @@ import { unitsOf } from './slices.ts'
 interface AttentionInit {
   width: number
   heads: number
-  /** Units of a head. */
+  /** The size of an attention head. */
   size: number
-  /** Of the initial weights of its two projections. */
+  /** The standard deviations of the initial weights of the two projections. */
   deviations: readonly [into: number, out: number]
 }
 
 /**
- * Causal self-attention of each sequence, [batch, time, width] -> the same shape. A slice has some of the heads.
- * @param name of its tensors, such as `h.3.attn`
+ * Returns GPT-2's causal self-attention, [batch, time, width] -> the same shape. Under tensor parallelism, a slice has
+ * some of the heads.
+ * @param name the prefix of its tensors' names, such as `h.3.attn`
  */
 export function attentionLayer(init: AttentionInit, name: string, slice: SliceOf): Layer {
   const { width, heads, size, deviations } = init
@@ -38,7 +39,10 @@ export function attentionLayer(init: AttentionInit, name: string, slice: SliceOf
   }
 }
 
-/** Queries, keys and values side by side, [batch time, 3 heads size] -> each [batch, heads, time, size]. */
+/**
+ * Separates queries, keys and values that lie side by side: [batch * time, 3 * heads * size] -> each [batch, heads,
+ * time, size].
+ */
 function headsOf(
   qkv: tf.Tensor,
   [batch, time, heads, size]: readonly [batch: number, time: number, heads: number, size: number],

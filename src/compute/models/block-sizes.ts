@@ -2,18 +2,18 @@ import * as z from 'zod'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
 import { MOST_LAYERS } from './transformer-settings.ts'
 
-/** What a block of a transformer has. */
+/** The sizes of one block of a transformer. */
 export interface BlockSizes {
   heads: number
-  /** Heads of keys and values. Each serves as many heads of the queries. */
+  /** The number of key-value heads. Each serves equally many query heads. */
   keyValueHeads: number
-  /** Units of a head. */
+  /** The size of an attention head. */
   size: number
-  /** Units of its feed-forward layer. */
+  /** The number of hidden units in the feed-forward layer. */
   inner: number
 }
 
-/** What the blocks of a whole model have, and what is left of each in a pruned one. */
+/** The sizes of an unpruned model's blocks, and in `pruned` what pruning has left of each. */
 interface PrunedModel extends Omit<BlockSizes, 'size'> {
   layers: number
   width: number
@@ -24,7 +24,7 @@ interface PrunedModel extends Omit<BlockSizes, 'size'> {
 const left = (most: number, unit: string, description: string) =>
   z.array(count(most)).min(1).max(MOST_LAYERS).register(keyDocumentation, { description, unit })
 
-/** Absent from models that are whole, whose runs therefore keep their ids. */
+/** The setting `pruned`. It is absent from unpruned models, so that it does not change the ids of their runs. */
 export const prunedSetting = {
   pruned: z
     .strictObject({
@@ -41,7 +41,7 @@ export const prunedSetting = {
 export const headSizeOf = ({ width, heads, headSize }: Pick<PrunedModel, 'width' | 'heads' | 'headSize'>): number =>
   headSize ?? width / heads
 
-/** The sizes of each block. Pruning removes heads of keys and values with all that they serve. */
+/** Returns the sizes of each block. Pruning removes a key-value head together with all query heads that it serves. */
 export function blockSizes(model: PrunedModel): BlockSizes[] {
   const { layers, heads, keyValueHeads, inner, pruned } = model
   return Array.from({ length: layers }, (_, i) => {

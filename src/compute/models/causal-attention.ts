@@ -2,17 +2,20 @@ import * as tf from '@tensorflow/tfjs-core'
 import { maskRows } from './attention-mask.ts'
 import { tiledAttention } from './tiled-attention.ts'
 
-/** Fewer queries make small, slow products; more blocks save little and copy keys and values more often. */
+/**
+ * Limits on the blocks of queries. Fewer queries make small, slow products; more blocks save little and copy keys and
+ * values more often.
+ */
 const BLOCKS = { leastQueries: 64, most: 4 }
 
 /** From this many tokens on, `tiledAttention` pays: its gradient makes fewer passes over the scores. */
 const LEAST_TILED = 512
 
 /**
- * Attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and values [batch, groups, time, size]
- * -> [batch time, heads size]. Long sequences are computed in blocks of queries, each with the keys up to its end. This leaves out most of
- * the masked scores, which are half of all.
- * @param mask [time, time], in place of the causal one
+ * Computes the attention of each position to itself and earlier ones: queries [batch, heads, time, size], keys and
+ * values [batch, groups, time, size] -> [batch * time, heads * size]. Long sequences are computed in blocks of queries,
+ * each with the keys up to its end. This leaves out most of the masked scores, which are half of all.
+ * @param mask a [time, time] mask to use in place of the causal one
  */
 export function causalAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
   const [batch, heads, time, size] = queries.shape as [number, number, number, number]
@@ -34,8 +37,9 @@ function inBlocks(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?:
 }
 
 /**
- * The queries are those of the last positions of the keys; the result has their shape. Each key and value serves `heads / groups` queries
- * (Ainslie et al. 2023, arXiv:2305.13245), which stand below each other in one product, so that nothing is repeated.
+ * Computes attention for the queries at the last positions of the keys; the result has the queries' shape. Each key and
+ * value serves `heads / groups` queries (Ainslie et al. 2023, arXiv:2305.13245), which are stacked in one product, so
+ * that nothing is repeated.
  */
 function attend(queries: tf.Tensor, keys: tf.Tensor, values: tf.Tensor, mask?: tf.Tensor): tf.Tensor {
   const [batch, heads, count, size] = queries.shape as [number, number, number, number]

@@ -3,7 +3,7 @@ import { classification, crossEntropy } from './layers.ts'
 import type { Model, ModelPart, NamedTensors, Packing, PartTraining } from './model.ts'
 
 export interface ClassifierInit {
-  /** In data-flow order. */
+  /** The model's parts, in data-flow order. */
   parts: readonly ModelPart[]
   /** Shape of one example's targets: [] for a single class, [context] for one class per position. */
   targets: readonly number[]
@@ -16,7 +16,7 @@ export interface ClassifierInit {
 export function classifier({ parts, targets }: ClassifierInit): Model & Required<Pick<Model, 'logits'>> {
   const logits = (parameters: NamedTensors, inputs: tf.Tensor, training?: PartTraining, packing?: Packing) =>
     parts.reduce((x, part) => part.run(parameters, x, training, packing), inputs)
-  /** Logits [n, classes] and targets [n], one row for each prediction. */
+  /** Returns logits [n, classes] and targets [n], with one row for each prediction. */
   const predictions = (parameters: NamedTensors, batch: NamedTensors, training?: PartTraining) => {
     const all = logits(parameters, batch.inputs!, training)
     return [tf.reshape(all, [-1, all.shape.at(-1)!]), tf.reshape(batch.targets!, [-1])] as const

@@ -63,7 +63,7 @@ export function cnn(init: CnnInit): Model {
   })
 }
 
-/** The i-th convolution with padding, ReLU and 2 x 2 max pooling. */
+/** Returns the i-th convolution with padding, ReLU and 2 x 2 max pooling. */
 function convolution({ shape: [rows, columns, colours], channels, kernel }: CnnInit, i: number): ModelPart {
   const depth = channels[i - 1] ?? colours
   return {
@@ -77,5 +77,5 @@ function convolution({ shape: [rows, columns, colours], channels, kernel }: CnnI
   }
 }
 
-/** Pixels along a side after the given number of convolutions. */
+/** Returns the pixels along a side after the given number of convolutions. */
 const halved = (size: number, times: number): number => Math.floor(size / 2 ** times)

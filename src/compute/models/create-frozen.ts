@@ -7,12 +7,16 @@ import type { BaseModel } from './model-kind.ts'
 import { outlinedModel } from './outline.ts'
 import { createModel } from './registry.ts'
 
-/** The functions of a frozen model, which continues text. */
+/** Builds the functions of a frozen language model, such as a base or a teacher, without its weights. */
 export async function createFrozen({ settings, vocabulary }: Omit<FrozenModel, 'memory'>): Promise<SequenceModel> {
   const model = await createModel(settings)({ data: { kind: 'text', vocabulary }, seed: 0, file: '' })
-  return model as SequenceModel // it was opened as one
+  return model as SequenceModel // a frozen model was opened as a language model
 }
 
+/**
+ * Builds the base that an adapter is trained on. If only PyTorch computes its architecture, the result is an outline
+ * without weights.
+ */
 export async function createBase(base: FrozenModel | StoredBase): Promise<BaseModel> {
   if (!base.memory && base.outline)
     return {

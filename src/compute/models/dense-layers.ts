@@ -4,9 +4,9 @@ import { linear } from './layers.ts'
 import type { ModelPart } from './model.ts'
 
 /**
- * Dense layers with ReLU between them, each a part: `layers-0`, `layers-1`...
- * @param shape of one example, which the first layer flattens
- * @param sizes outputs of each layer
+ * Returns dense layers with ReLU between them. Each is a part of the model: `layers-0`, `layers-1`...
+ * @param shape the shape of one example, which the first layer flattens
+ * @param sizes the number of outputs of each layer
  */
 export function denseLayers(shape: readonly number[], sizes: readonly number[]): ModelPart[] {
   const inputs = [shape.reduce((product, size) => product * size, 1), ...sizes]

@@ -4,7 +4,10 @@ import type { LlamaSettings } from './llama-settings.ts'
 
 const EMBEDDING = 'model.embed_tokens.weight'
 
-/** Tensors have the names and shapes that they have in Hugging Face's transformers. */
+/**
+ * Describes a model of the Llama family as plain data. Its tensors have the same names and shapes as in Hugging Face's
+ * transformers.
+ */
 export function describeLlama(settings: LlamaSettings, vocabulary: number): TransformerDescription {
   const { width, context, epsilon, tied, scaledEmbedding } = settings
   return {

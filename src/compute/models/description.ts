@@ -6,7 +6,7 @@ import type { Rotary } from './rotary-tables.ts'
  */
 export interface TransformerDescription {
   readonly width: number
-  /** Units of an attention head. */
+  /** The size of an attention head. */
   readonly headSize: number
   /** Longest sequence, in tokens. */
   readonly context: number
@@ -26,23 +26,26 @@ export interface BlockDescription {
   readonly heads: number
   /** Heads of keys and values. Each serves equally many query heads. */
   readonly keyValueHeads: number
-  /** The first one has queries, keys and values side by side. */
+  /** The attention's two projections. The first computes queries, keys and values side by side. */
   readonly attention: readonly [into: Matrix, out: Matrix]
-  /** Of queries, keys and values. */
+  /** The names of the biases of queries, keys and values. */
   readonly qkvBiases?: readonly string[] | undefined
   /** Prefixes of the norms that queries and keys pass before RoPE: head by head, or all heads as one vector. */
   readonly qkNorm?: { readonly names: readonly [string, string]; readonly over: 'head' | 'all' } | undefined
   readonly rotary?: Rotary | undefined
-  /** Tokens that a token attends to, itself included. @default all earlier ones */
+  /** The sliding window: how many tokens a token attends to, itself included. @default all earlier ones */
   readonly window?: number | undefined
-  /** Of the attention scores. @default 1 / sqrt(headSize) */
+  /** The factor on the attention scores. @default 1 / sqrt(headSize) */
   readonly scale?: number | undefined
-  /** With a gated activation, the first one has gates and values side by side. */
+  /**
+   * The feed-forward layer's two projections. With a gated activation, the first computes gates and values side by
+   * side.
+   */
   readonly feedForward: readonly [into: Matrix, out: Matrix]
   readonly activation: 'gelu' | 'swiglu' | 'geglu'
 }
 
-/** Prefixes of their tensors. */
+/** The norms before and after a layer, as the prefixes of their tensors' names. */
 interface NormsAround {
   readonly before?: string
   readonly after?: string
@@ -50,24 +53,24 @@ interface NormsAround {
 
 /** A weight matrix of a model, or several with the same inputs side by side. */
 export interface Matrix {
-  /** Its tensors in the layout. Several must lie one after the other, and be transposed. */
+  /** The names of its tensors. If there are several, they must be adjacent in the layout, and transposed. */
   readonly tensors: readonly [string, ...string[]]
   readonly inputs: number
   readonly outputs: number
-  /** Stored as [outputs, inputs] instead of [inputs, outputs]. */
+  /** Whether it is stored as [outputs, inputs] instead of [inputs, outputs]. */
   readonly transposed: boolean
-  /** Tensor that is added to the product. @default none */
+  /** The name of the tensor that is added to the product. @default none */
   readonly bias?: string
-  /** Fewest bits of its weights as integers. @default as few as asked for */
+  /** The fewest bits to which its weights may be quantized. @default as few as asked for */
   readonly leastBits?: 8
 }
 
-/** Rounding the head to 4 bits costs more than the bytes save. */
+/** Describes the head's matrix. It stays at 8 bits or more, because rounding it to 4 costs more than the bytes save. */
 export function headMatrix(tensor: string, { width, vocabulary }: { width: number; vocabulary: number }): Matrix {
   return { tensors: [tensor], inputs: width, outputs: vocabulary, transposed: true, leastBits: 8 }
 }
 
-/** Outputs of the attention's first matrix that are queries, keys and values. */
+/** Returns how many outputs of the attention's first matrix are queries, keys and values. */
 export function qkvWidths({ heads, keyValueHeads }: BlockDescription, headSize: number): number[] {
   return [heads, keyValueHeads, keyValueHeads].map(count => count * headSize)
 }

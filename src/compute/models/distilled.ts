@@ -6,13 +6,14 @@ import type { FrozenModel } from './frozen-model.ts'
 import { crossEntropy, softCrossEntropy } from './layers.ts'
 import type { NamedTensors, Packing, SequenceModel } from './model.ts'
 
-/** In front of the names of the teacher's parameters. */
+/** The prefix that tells the teacher's parameters from the student's. */
 const PREFIX = 'teacher.'
 
 /**
- * The same model, with a loss that compares its predictions with those of a teacher (Hinton et al. 2015, arXiv:1503.02531), at the
- * temperature 1. It is a cross-entropy, in nats per token, like that of the text. Evaluation stays as it is.
- * @throws MurmurError `MODEL_MISMATCH` if the teacher has fewer tokens, or sees fewer at once
+ * Returns the student with a distillation loss, which compares its predictions with those of a teacher (Hinton et al.
+ * 2015, arXiv:1503.02531) at temperature 1. Like the ordinary loss, it is a cross-entropy in nats per token. Evaluation
+ * stays as it is.
+ * @throws MurmurError `MODEL_MISMATCH` if the teacher has a smaller vocabulary or context
  */
 export async function distilled(
   student: SequenceModel,
@@ -52,7 +53,10 @@ async function openTeacher(frozen: FrozenModel, student: SequenceModel): Promise
   return teacher
 }
 
-/** [batch, time, any] -> [batch * time, vocabulary]: a teacher may have embeddings that stand for no token. */
+/**
+ * Flattens logits and cuts them to the student's vocabulary, [batch, time, any] -> [batch * time, vocabulary]. A
+ * teacher may have embeddings that stand for no token.
+ */
 function rowsOf(logits: tf.Tensor, { vocabulary }: SequenceModel): tf.Tensor {
   const rows = tf.reshape(logits, [-1, logits.shape.at(-1)!])
   return rows.shape[1] === vocabulary ? rows : tf.slice(rows, [0, 0], [-1, vocabulary])

@@ -2,7 +2,8 @@ import * as z from 'zod'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
 import { MOST_EXPERTS } from '../data/routing/router.ts'
 
-// Settings of a model with experts. They are absent from models without, whose runs therefore keep their ids.
+// The settings of a mixture of experts. They are absent from dense models, so that they do not change the ids of those
+// models' runs.
 
 const routes = ['sequence', 'token'] as const
 
@@ -11,7 +12,10 @@ const TOKEN = 'route: token'
 /** The default of `copyShare` without feedback, the best of four values on one seed: docs/internals/decisions/measured-defaults.md. Another default would change runs but not their ids. */
 const COPY_SHARE = 0.75
 
-/** With feedback, an expert learns from the tokens that pass its copies too, and a preference only costs loss. */
+/**
+ * Returns the default of `copyShare`. With feedback, an expert also learns from the tokens that pass its copies, so
+ * preferring a peer's own experts would only raise the loss.
+ */
 export const defaultCopyShare = ({ feedback }: ExpertSettings): number => (feedback ? 1 : COPY_SHARE)
 
 export const expertSettings = {

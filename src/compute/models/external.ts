@@ -21,7 +21,7 @@ export function externalModelError(): MurmurError {
   })
 }
 
-/** A model that murmur averages but cannot compute. */
+/** The model kind `external`: a model in the user's own training loop, which murmur averages but cannot compute. */
 export const externalModel = Object.assign(
   configurable(
     options,

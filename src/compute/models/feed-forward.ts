@@ -11,17 +11,17 @@ import { unitsOf } from './slices.ts'
 
 interface FeedForwardInit extends ExpertSettings {
   width: number
-  /** Units between its projections. */
+  /** The number of hidden units between the two projections. */
   inner: number
-  /** Of the initial weights of its two projections. */
+  /** The standard deviations of the initial weights of the two projections. */
   deviations: readonly [into: number, out: number]
 }
 
 /**
- * The feed-forward layer of a transformer block, [batch, time, width] -> the same shape. With `route: token` it is a mixture, and the expert
- * of each layer belongs to one part over all layers.
- * @param name of its tensors, such as `h.3.mlp`
- * @param slice some of the hidden units; a mixture has no slices
+ * Returns the feed-forward layer of a GPT block, [batch, time, width] -> the same shape. With `route: token` it is a
+ * mixture of experts, and an expert's tensors in all layers form one shard.
+ * @param name the prefix of its tensors' names, such as `h.3.mlp`
+ * @param slice which hidden units to compute under tensor parallelism. A mixture has no slices.
  */
 export function feedForwardLayer(init: FeedForwardInit, name: string, slice: SliceOf): Layer {
   const { width, inner, deviations, route, shared } = init
@@ -56,8 +56,8 @@ export function feedForwardLayer(init: FeedForwardInit, name: string, slice: Sli
 }
 
 /**
- * A router and its experts, [n, width] -> the same shape.
- * @param expert makes the layer of one, from the name of its tensors
+ * Returns a router with its experts, [n, width] -> the same shape.
+ * @param expert makes one expert's layer from the prefix of its tensors' names
  */
 function routedLayer(init: FeedForwardInit, name: string, expert: (name: string) => Layer): Layer {
   const { width, deviations, experts: count = 0, topK = 1, capacity = 1, copyShare = defaultCopyShare(init) } = init

@@ -6,8 +6,9 @@ import { project, projections } from './projection.ts'
 import { sliceParameters } from './slices.ts'
 
 /**
- * A feed-forward layer whose units are gated, [batch, time, width] -> the same shape. A slice has some of them.
- * @param deviations of the initial weights of the projections from and to the residual stream
+ * Returns a gated feed-forward layer (SwiGLU or GeGLU), [batch, time, width] -> the same shape. Under tensor
+ * parallelism, a slice has some of its hidden units.
+ * @param deviations the standard deviations of the initial weights of the projections from and to the residual stream
  */
 export function gatedFeedForwardLayer(
   { feedForward: [into, out], activation }: BlockDescription,

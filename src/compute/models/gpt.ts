@@ -52,14 +52,14 @@ export function gpt(init: GptInit): SequenceModel {
   return { ...model, separable: init.route !== 'token' }
 }
 
-/** What its blocks have, before pruning. */
+/** Adds the sizes that a GPT's settings imply for its blocks before pruning. */
 export const gptSizes = <T extends { width: number; heads: number }>(model: T) => ({
   ...model,
   keyValueHeads: model.heads,
   inner: 4 * model.width,
 })
 
-/** Without its experts, if it has any. */
+/** Describes a GPT as plain data, leaving out any experts that it has. */
 export function describeGpt(settings: z.output<typeof options>, vocabulary: number): TransformerDescription {
   const { width, heads, context } = settings
   const dense = (name: string, inputs: number, outputs: number): Matrix => ({

@@ -10,9 +10,9 @@ import { rotate } from './rotary.ts'
 import { sliceParameters } from './slices.ts'
 
 /**
- * Causal grouped-query attention, [batch, time, width] -> the same shape. A slice has some of the keys' heads, with the queries that they
- * serve.
- * @param deviations of the initial weights of the projections from and to the residual stream
+ * Returns causal grouped-query attention, [batch, time, width] -> the same shape. Under tensor parallelism, a slice has
+ * some of the key-value heads, with the query heads that they serve.
+ * @param deviations the standard deviations of the initial weights of the projections from and to the residual stream
  */
 export function groupedAttentionLayer(
   { headSize, norm }: TransformerDescription,

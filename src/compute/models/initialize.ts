@@ -11,7 +11,7 @@ export const constant =
 export const zeros = constant(0)
 export const ones = constant(1)
 
-/** Normal with mean 0. */
+/** Returns an initializer that draws from a normal distribution with mean 0. */
 export const normal =
   (deviation: number): Initializer =>
   (values, random) => {
@@ -23,20 +23,25 @@ interface EmbeddingSizes {
   vocabulary: number
 }
 
-/** Initial gain of the norm before the head: 0.1 for bytes, and up to 1 for large vocabularies, whose embeddings are smaller. */
+/**
+ * Returns the initial gain of the norm before the head: 0.1 for bytes, and up to 1 for large vocabularies, whose
+ * embeddings are smaller.
+ */
 export const headGain = ({ vocabulary }: EmbeddingSizes): number =>
   Math.min(1, 0.1 * Math.sqrt(Math.max(1, vocabulary / 256)))
 
 /**
- * Standard deviation of a transformer's initial embeddings, with which the first logits have one of 0.4. GPT-2's 0.02 is about one step of
- * a small model: peers then overwrite their common start before they first exchange. Rare tokens get few steps and would keep large
- * initial values as noise. docs/internals/decisions/measured-defaults.md has the measurements.
+ * Returns the standard deviation of a transformer's initial embeddings, chosen so that the first logits have a
+ * deviation of 0.4. GPT-2's 0.02 is about one step of a small model: peers then overwrite their common start before
+ * they first exchange. Rare tokens get few steps, and would retain large initial values as noise.
+ * docs/internals/decisions/measured-defaults.md has the measurements.
  */
 export const embeddingDeviation = (sizes: EmbeddingSizes): number => 0.4 / headGain(sizes) / Math.sqrt(sizes.width)
 
 /**
- * Position embeddings [context, width] that begin as waves (Vaswani et al. 2017, arXiv:1706.03762), from 4 tokens to twice the context
- * long. One linear map then finds the previous token at all positions; random embeddings have to learn it for each.
+ * Initializes position embeddings [context, width] as sinusoids (Vaswani et al. 2017, arXiv:1706.03762), with
+ * wavelengths from 4 tokens to twice the context. One linear map then finds the previous token at all positions,
+ * whereas random embeddings have to learn it for each.
  */
 export const waves =
   (context: number, width: number, deviation: number): Initializer =>
@@ -52,9 +57,9 @@ export const waves =
   }
 
 /**
- * Standard deviations of the weights of a layer between its input and the residual stream. The first projection keeps the variance of its
- * input. Those into the stream follow its embeddings, and are so small that its variance does not grow with depth
- * (Radford et al. 2019, GPT-2).
+ * Returns the standard deviations of the initial weights of a layer's two projections. The first one preserves the
+ * variance of its input. The one back into the residual stream is scaled with the embeddings, and is so small that the
+ * stream's variance does not grow with depth (Radford et al. 2019, GPT-2).
  */
 export const residualDeviations = (
   sizes: EmbeddingSizes & { layers: number },
@@ -64,7 +69,7 @@ export const residualDeviations = (
 ]
 
 /**
- * Weight and bias of a layer between `shape[0]` and `shape[1]` units, the weight normal with mean 0.
+ * Returns the weight and bias of a layer from `shape[0]` to `shape[1]` units. The weight starts normal with mean 0.
  * @param matrices see `TensorSpec`
  */
 export const denseParameters = (
@@ -78,8 +83,8 @@ export const denseParameters = (
 ]
 
 /**
- * Weight and bias of a layer with ReLU; the last axis of the weight is its outputs. The initialisation of He et al.
- * 2015 (arXiv:1502.01852) preserves the variance of activations.
+ * Returns the weight and bias of a layer with ReLU; the last axis of the weight is its outputs. The initialisation of
+ * He et al. 2015 (arXiv:1502.01852) preserves the variance of activations.
  * @param matrices see `TensorSpec`
  */
 export function heParameters(

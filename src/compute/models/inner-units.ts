@@ -7,25 +7,26 @@ import { cutParameter } from './slices.ts'
 
 export interface InnerUnitsInit {
   width: number
-  /** Of the whole layer. */
+  /** The number of units in the whole layer. */
   units: number
-  /** Those that this slice has: [from, to). */
+  /** The units [from, to) that this slice has. */
   own: readonly [from: number, to: number]
-  /** Values that the first projection has for each unit, side by side: 3 for queries, keys and values. */
+  /** The number of values that the first projection has for each unit, side by side: 3 for queries, keys and values. */
   groups: 1 | 3
-  /** Of the initial weights of its two projections. */
+  /** The standard deviations of the initial weights of the two projections. */
   deviations: readonly [into: number, out: number]
 }
 
 interface InnerUnits extends Pick<ModelPart, 'parameters'> {
-  /** @param between [n, groups * own units] -> [n, own units] */
+  /** @param between the function between the projections, [n, groups * own units] -> [n, own units] */
   run(parameters: NamedTensors, x: tf.Tensor, between: (units: tf.Tensor) => tf.Tensor): tf.Tensor
 }
 
 /**
- * Two projections, [n, width] -> units -> [n, width], with something between them that can be computed for some of the units alone. The
- * outputs of all slices add up to the whole; the first one has the bias.
- * @param names of the projections' tensors
+ * Returns two projections, [n, width] -> units -> [n, width], around a function that can be computed for some of the
+ * units alone, such as attention or GELU. Under tensor parallelism the outputs of all slices add up to the whole
+ * layer's, and only the first slice has the output bias.
+ * @param names the prefixes of the two projections' tensors
  */
 export function innerUnits([into, out]: readonly [string, string], init: InnerUnitsInit): InnerUnits {
   const { width, units, own, groups, deviations } = init

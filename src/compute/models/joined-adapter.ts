@@ -6,7 +6,7 @@ import type { AdapterSettings } from './adapter.ts'
 
 type Tensors = readonly Pick<TensorSpec, 'name' | 'shape'>[]
 
-/** The settings of a shared adapter and its expert as one LoRA. The scale `alpha / rank` stays the same. */
+/** Returns the settings of a shared adapter and its expert as one LoRA. The scale `alpha / rank` stays the same. */
 export const joinedSettings = <Settings extends AdapterSettings>(settings: Settings): Settings => ({
   ...settings,
   rank: 2 * settings.rank,
@@ -15,7 +15,7 @@ export const joinedSettings = <Settings extends AdapterSettings>(settings: Setti
 
 const rankAxis = (name: string): number => (name.endsWith('.lora_A.weight') ? 0 : 1)
 
-/** The tensors of a LoRA with `factor` times the rank. */
+/** Returns the tensors of a LoRA with `factor` times the rank. */
 export const scaleRanks = <T extends Tensors[number]>(tensors: readonly T[], factor: number): T[] =>
   tensors.map(tensor => ({
     ...tensor,
@@ -38,7 +38,10 @@ export function joinAdapters(
   return into
 }
 
-/** The reverse for a gradient. The shared adapter's part replaces `shared`, and the expert's part is added to `expertSum`. */
+/**
+ * Splits the gradient of a joined adapter. The shared adapter's half replaces `shared`, and the expert's half is added
+ * to `expertSum`.
+ */
 export function splitGradient(
   tensors: Tensors,
   joined: Float32Array,

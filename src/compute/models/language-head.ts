@@ -6,16 +6,19 @@ interface LanguageHeadInit extends Pick<ModelPart, 'input'> {
   norm: Layer
   /** [vocabulary, width] */
   weight: Omit<ModelParameter, 'part'>
-  /** The weight is that of the token embedding, which another part has. */
+  /** Whether the weight is the token embedding's, and so belongs to another part. */
   tied: boolean
 }
 
-/** Computes norm(x) weight^T and nothing else: block-wise training relies on that to take the vocabulary in chunks. */
+/**
+ * A head that computes norm(x) weight^T and nothing else. Block-wise training relies on that to take the vocabulary in
+ * chunks.
+ */
 export type LanguageHead = ModelPart & Pick<LanguageHeadInit, 'norm' | 'weight'>
 
 export const isLanguageHead = (part: ModelPart): part is LanguageHead => 'weight' in part
 
-/** The last part of a language model, [batch, time, width] -> logits [batch, time, vocabulary]. */
+/** Returns the last part of a language model, [batch, time, width] -> logits [batch, time, vocabulary]. */
 export const languageHead = ({ input, norm, weight, tied }: LanguageHeadInit): LanguageHead => ({
   name: 'head',
   parameters: [...norm.parameters, ...(tied ? [] : [weight])],

@@ -5,7 +5,7 @@ import type { LayersModel, LayerVariable } from '@tensorflow/tfjs-layers'
 export interface LayerWeight {
   /** The name in tfjs, such as `dense_Dense1/kernel`, but numbered within this model. */
   name: string
-  /** `layers-0` is the first layer of the model. */
+  /** The part that the weight belongs to: `layers-0` for the model's first layer, and so on. */
   part: string
   variable: LayerVariable
   /** False for frozen weights and for statistics such as a moving mean. */
@@ -25,7 +25,7 @@ const fusedMatrices: Readonly<Record<string, number>> = {
   LSTM: 4,
 }
 
-/** The weights of a built model, layer by layer; shared weights occur once. */
+/** Returns the weights of a built model, layer by layer. Shared weights occur once. */
 export function layerWeights(model: LayersModel): LayerWeight[] {
   const trainable = new Set(model.trainableWeights.map(({ id }) => id))
   const rename = ownNumbers()
@@ -51,8 +51,8 @@ export function layerWeights(model: LayersModel): LayerWeight[] {
 }
 
 /**
- * Renumbers layers without explicit names: tfjs numbers them over the whole process, and here the n-th layer of its
- * kind in this model gets number n.
+ * Returns a function that renumbers layers without explicit names. tfjs numbers them over the whole process; here the
+ * n-th layer of its kind in this model gets number n.
  */
 function ownNumbers(): (part: string) => string {
   const given = new Map<string, string>()

@@ -55,8 +55,8 @@ export function layersModel(
 }
 
 /**
- * Text models return probabilities. Their logarithms are valid logits, because their softmax gives the same
- * probabilities.
+ * Returns a model's `logits` for text. Text models return probabilities, whose logarithms are valid logits, because
+ * their softmax gives the same probabilities.
  */
 const logarithms =
   (model: AdaptedLayersModel): NonNullable<Model['logits']> =>
@@ -135,7 +135,7 @@ class AdaptedLayersModel implements Model {
     })
   }
 
-  /** The model's only output in evaluation mode; often probabilities for a classifier. */
+  /** Returns the model's only output in evaluation mode, which for a classifier is often probabilities. */
   logits(parameters: NamedTensors, inputs: tf.Tensor): tf.Tensor {
     return this.#pass(parameters, () => {
       const outputs = this.#apply({ inputs }, false)
@@ -152,7 +152,7 @@ class AdaptedLayersModel implements Model {
     )
   }
 
-  /** The sum of the losses of all outputs and regularisers, as in `LayersModel.fit` and `evaluate`. */
+  /** Runs the model, and sums the losses of all outputs and regularisers, as `LayersModel.fit` and `evaluate` do. */
   #measure(batch: NamedTensors, training: boolean) {
     const { file } = this.#init
     const outputs = this.#apply(batch, training)
@@ -188,7 +188,10 @@ class AdaptedLayersModel implements Model {
     )
   }
 
-  /** Class indices for a sparse loss or a function, else one-hot vectors. */
+  /**
+   * Returns the targets in the form that the loss expects: class indices for a sparse loss or a function, else one-hot
+   * vectors.
+   */
   #targetsOf(batch: NamedTensors, outputs: readonly tf.Tensor[]): tf.Tensor[] {
     const { file, targets } = this.#init
     if (targets) return [callExport(file, 'targets', () => targets(batch))].flat()
@@ -218,7 +221,10 @@ class AdaptedLayersModel implements Model {
     throw moduleError(file, `its output has ${width} values, the data has ${classes} classes`)
   }
 
-  /** Zero, with a gradient that sets each statistic to the value that was written, and is 0 for unused ones. */
+  /**
+   * Returns a zero to add to the loss. Its gradient moves each statistic to the value that its layer wrote, and is 0
+   * for unused weights.
+   */
   #drift(parameters: NamedTensors, { read, written }: WeightPass): tf.Scalar {
     const moved = this.#weights.filter(({ trainable, variable }) => !trainable || !read.has(variable.id))
     if (moved.length === 0) return tf.scalar(0)
@@ -238,7 +244,7 @@ class AdaptedLayersModel implements Model {
   }
 }
 
-/** The same value without a gradient. */
+/** Returns the same value, through which no gradient flows. */
 const withoutGradient = (x: tf.Tensor): tf.Tensor =>
   tf.customGrad((...args: unknown[]) => {
     const value = tf.clone(args[0] as tf.Tensor)

@@ -1,7 +1,7 @@
 import * as tf from '@tensorflow/tfjs-core'
 import type { Measured } from './model.ts'
 
-/** x W + b: [n, in] x [in, out] + [out]. */
+/** Computes x W + b: [n, in] x [in, out] + [out]. */
 export function linear(x: tf.Tensor, weight: tf.Tensor, bias: tf.Tensor): tf.Tensor {
   return tf.add(tf.matMul(x, weight), bias)
 }
@@ -22,7 +22,9 @@ export function layerNorm(x: tf.Tensor, gain: tf.Tensor, bias: tf.Tensor): tf.Te
   return tf.add(tf.mul(normalize(x), gain), bias)
 }
 
-/** (x - mean) / deviation for each row. For result y and deviation s, dx = (dy - mean(dy) - y mean(dy y)) / s. */
+/**
+ * Computes (x - mean) / deviation for each row. For result y and deviation s, dx = (dy - mean(dy) - y mean(dy y)) / s.
+ */
 const normalize = (x: tf.Tensor): tf.Tensor =>
   tf.customGrad((...args: unknown[]) => {
     const [input, save] = args as [tf.Tensor, tf.GradSaveFunc]
@@ -43,7 +45,7 @@ export function rmsNorm(x: tf.Tensor, gain: tf.Tensor, epsilon: number): tf.Tens
   return tf.mul(scaled(x, epsilon), gain)
 }
 
-/** x / s with the root mean square s of each row. For result y, dx = (dy - y mean(dy y)) / s. */
+/** Computes x / s with the root mean square s of each row. For result y, dx = (dy - y mean(dy y)) / s. */
 const scaled = (x: tf.Tensor, epsilon: number): tf.Tensor =>
   tf.customGrad((...args: unknown[]) => {
     const [input, save] = args as [tf.Tensor, tf.GradSaveFunc]
@@ -96,10 +98,10 @@ export const swiglu = (gate: tf.Tensor, units: tf.Tensor): tf.Tensor =>
   })(gate, units)
 
 /**
- * Mean of -log softmax(logits)[target], in nats: logits [n, classes], targets int32 [n]. The custom gradient, (softmax
- * - one-hot) / n, needs fewer arrays of the size of the logits than that of tfjs. With a large vocabulary, these are
- * the largest arrays of the model.
- * @param weights [n], with the sum 1. @default equal ones
+ * Returns the mean of -log softmax(logits)[target], in nats: logits [n, classes], targets int32 [n]. The custom
+ * gradient, (softmax - one-hot) / n, needs fewer arrays of the size of the logits than that of tfjs. With a large
+ * vocabulary, these are the largest arrays of the model.
+ * @param weights the weight of each row, [n], with the sum 1. @default equal weights
  */
 export function crossEntropy(logits: tf.Tensor, targets: tf.Tensor, weights?: tf.Tensor): tf.Scalar {
   const [rows, classes] = logits.shape as [number, number]
@@ -122,9 +124,9 @@ export function crossEntropy(logits: tf.Tensor, targets: tf.Tensor, weights?: tf
 }
 
 /**
- * Mean of -sum(softmax(expected) log softmax(logits)), in nats: both [n, classes]. `expected` gets no gradient, and that of the logits is the
- * difference of the two softmaxes / n.
- * @param weights [n], with the sum 1. @default equal ones
+ * Returns the mean of -sum(softmax(expected) log softmax(logits)), in nats: both are [n, classes]. `expected` gets no
+ * gradient, and that of the logits is the difference of the two softmaxes / n.
+ * @param weights the weight of each row, [n], with the sum 1. @default equal weights
  */
 export function softCrossEntropy(logits: tf.Tensor, expected: tf.Tensor, weights?: tf.Tensor): tf.Scalar {
   const [rows] = logits.shape as [number]
@@ -146,12 +148,12 @@ export function softCrossEntropy(logits: tf.Tensor, expected: tf.Tensor, weights
   return mean(logits) as tf.Scalar
 }
 
-/** Share of rows in which the target has the largest logit: logits [n, classes], targets int32 [n]. */
+/** Returns the share of rows in which the target has the largest logit: logits [n, classes], targets int32 [n]. */
 export function accuracy(logits: tf.Tensor, targets: tf.Tensor): tf.Scalar {
   return tf.mean(tf.cast(tf.equal(tf.argMax(logits, -1), targets), 'float32')) as tf.Scalar
 }
 
-/** Loss and metrics of a classifier. */
+/** Returns the loss and metrics of a classifier. */
 export function classification(logits: tf.Tensor, targets: tf.Tensor): Measured {
   return { loss: crossEntropy(logits, targets), accuracy: accuracy(logits, targets) }
 }

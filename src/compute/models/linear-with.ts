@@ -3,8 +3,8 @@ import * as tf from '@tensorflow/tfjs-core'
 type Linear = (x: tf.Tensor, constants: readonly tf.Tensor[]) => tf.Tensor
 
 /**
- * A function that is linear in x, with its gradient. tfjs would derive another one with more operations, and follow the constants back
- * to where they came from, which may have no gradient.
+ * Applies a function that is linear in x, with `backward` as its gradient. tfjs would derive a gradient with more
+ * operations, and follow the constants back to where they came from, which may have no gradient.
  */
 export const linearWith = (x: tf.Tensor, constants: tf.Tensor[], forward: Linear, backward: Linear): tf.Tensor =>
   tf.customGrad((...args: unknown[]) => {

@@ -61,7 +61,8 @@ function* headProblems(model: LlamaSettings): Problems {
   const pairs = (rotarySize ?? size) / 2
   if (short.length !== pairs || long.length !== pairs)
     yield ['rotaryScaling', `a scaling with ${pairs} factors in each list`]
-  // Beyond it all positions turn differently, which would invalidate the KV cache in the middle of a text.
+  // Beyond the original context, longrope rotates all positions differently, which would invalidate the KV cache in the
+  // middle of a text.
   if (model.context > originalContext) yield ['context', `at most ${originalContext}, the original context of longrope`]
 }
 

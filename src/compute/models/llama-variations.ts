@@ -11,7 +11,10 @@ function optional<Schema extends z.ZodType>(schema: Schema, documentation: KeyDo
 
 const blocks = () => z.array(z.int().min(0).lt(MOST_LAYERS)).max(MOST_LAYERS)
 
-/** How Llama's descendants depart from it. All are absent by default, so that runs of a plain Llama keep their ids. */
+/**
+ * The settings in which Llama's descendants depart from it. All are absent by default, so that they do not change the
+ * ids of a plain Llama's runs.
+ */
 export const llamaVariations = {
   headSize: optional(count(4096), {
     description: 'Size of an attention head, if not `width` / `heads`.',
@@ -52,17 +55,22 @@ export const llamaVariations = {
 
 type Variation = keyof typeof llamaVariations
 
-/** Those that a model of any kind has. */
+/** Returns the variations that are set in the settings of a model of any kind. */
 export function variationsOf(settings: object): Variation[] {
   return Object.entries(settings).flatMap(([key, value]) => (value && key in llamaVariations ? (key as Variation) : []))
 }
 
-/** The setting that rules out tensor parallelism: these norms need all heads or their sum, and fused tensors have uneven groups. */
+/**
+ * Returns a setting that rules out tensor parallelism, if any. These norms need all heads or their sum, and fused
+ * tensors have uneven groups.
+ */
 export function obstacleToSlices(settings: object): Variation | undefined {
   return variationsOf(settings).find(key => key === 'qkNorm' || key === 'norms' || key === 'fused')
 }
 
-/** The setting that rules out pruning: GGUF has an architecture with uneven blocks for Llama alone. */
+/**
+ * Returns a setting that rules out pruning, if any. GGUF has an architecture with uneven blocks only for plain Llama.
+ */
 export function obstacleToPruning(settings: object): Variation | undefined {
   return variationsOf(settings).find(key => key !== 'rotaryScaling' && key !== 'declaredContext')
 }

@@ -11,18 +11,18 @@ export type ModuleExports = Readonly<Record<string, unknown>>
 
 /** The file of a run's model or averaging rule. */
 export interface ModuleFile {
-  /** Absolute. */
+  /** The file's absolute path. */
   path: string
   /** The hash in the run's specification, in hexadecimal; empty if it is not known yet. */
   sha256: string
-  /** For messages; also the flag that names it. @default 'model' */
+  /** What the file defines. It is used in messages, and is also the flag that names the file. @default 'model' */
   kind?: 'model' | 'rule'
 }
 
 /**
- * The absolute path of the file in a specification. The specification is untrusted input, so the file is not opened if
- * links lead out of the folder or into a `node_modules`.
- * @param module relative to `folder`
+ * Returns the absolute path of the file that a specification names. The specification is untrusted input, so the file
+ * is refused if links lead out of the folder or into a `node_modules`.
+ * @param module the file's path relative to `folder`
  * @throws MurmurError `MODEL_MISSING` if there is no such file in the folder
  */
 export function locateModule(module: string, folder: string): string {
@@ -36,7 +36,7 @@ export function locateModule(module: string, folder: string): string {
 }
 
 /**
- * The SHA-256 of a model's file.
+ * Checks a model's file against the run's hash, and returns its SHA-256.
  * @throws MurmurError `MODEL_MISSING` if it cannot be read, `MODEL_MISMATCH` if it is not the run's
  */
 export function verifyModule({ path, sha256, kind = 'model' }: ModuleFile): string {
@@ -82,7 +82,7 @@ export async function importModule(file: ModuleFile): Promise<ModuleExports> {
   }
 }
 
-/** Node gives the line of a syntax error only for TypeScript. */
+/** Returns a hint at where a syntax error is. Node gives its line only for TypeScript. */
 function placeOf(error: unknown): string {
   if (!(error instanceof SyntaxError)) return ''
   const line = /^.*:(\d+)\n/.exec(error.stack ?? '')?.[1]
@@ -91,7 +91,7 @@ function placeOf(error: unknown): string {
 
 const ownPackage = new RegExp(`^@tensorflow/|^(murmur-mesh|${FORMER_PACKAGE})$`)
 
-/** The specifier to resolve instead of the one in the model's file. */
+/** Returns the specifier to resolve in place of one in the model's file, and refuses imports of other local files. */
 function ownCopy(specifier: string, { path, kind = 'model' }: ModuleFile): string {
   if (specifier.startsWith('.') || specifier.startsWith('file:') || isAbsolute(specifier)) {
     throw moduleError(
@@ -114,7 +114,7 @@ function readModule(path: string, kind: string): Buffer {
   }
 }
 
-/** The path without links, in the spelling of the file system. */
+/** Returns the path without links, in the spelling of the file system. */
 function realPath(path: string, module: string): string {
   try {
     return realpathSync.native(path)

@@ -13,19 +13,20 @@ export interface Mixture {
   router: tf.Tensor
   /** Feed-forward layers, [n, width] -> [n, width] for any n. */
   experts: readonly ((x: tf.Tensor) => tf.Tensor)[]
-  /** Experts that each token passes. */
+  /** The number of experts that each token passes. */
   topK: number
-  /** Tokens for which an expert has room in training, relative to its share. */
+  /** The capacity factor: the tokens for which an expert has room in training, relative to its share. */
   capacity: number
   /** Tokens that each expert is to get in training, relative to an even spread: see `expertShares`. */
   shares: readonly number[]
 }
 
 /**
- * A layer in which every token passes the experts that the router prefers (Shazeer et al. 2017, arXiv:1701.06538), [n, width] ->
- * [n, width]. Training computes a fixed number of tokens for each expert, as the Switch Transformer does (Fedus et al. 2021,
- * arXiv:2101.03961); tokens without a place add nothing. Elsewhere no token is left out, for which every expert computes all of them.
- * @param penalties given in training: receives what the layer adds to the loss
+ * Computes a mixture of experts, in which every token passes the experts that the router prefers (Shazeer et al. 2017,
+ * arXiv:1701.06538), [n, width] -> [n, width]. Training computes a fixed number of tokens for each expert, as the
+ * Switch Transformer does (Fedus et al. 2021, arXiv:2101.03961); tokens without a place add nothing. Outside training
+ * no token is dropped, so every expert computes all of them.
+ * @param penalties given only in training: receives what the layer adds to the loss
  */
 export function mixture(x: tf.Tensor, layer: Mixture, penalties?: tf.Scalar[]): tf.Tensor {
   const { router, experts, topK, shares } = layer
@@ -38,7 +39,8 @@ export function mixture(x: tf.Tensor, layer: Mixture, penalties?: tf.Scalar[]): 
     const weights = tf.split(sumOfChoices(tf.mul(gates, marks), topK), experts.length, 1)
     return tf.addN(experts.map((expert, e) => tf.mul(expert(x), weights[e]!)))
   }
-  // Of the free choice: the router is to use all experts evenly, whichever of them this peer trains.
+  // The balance loss uses the unbiased choices: the router is to use all experts evenly, whichever of them this peer
+  // trains.
   penalties.push(unevenness(probabilities, marksOf(choicesFrom(logits, topK), experts.length)), sizeOf(logits))
   const { places, tokens, rooms } = seats(choices, marks, layer)
   const seated = tf.split(move(repeated(x, topK), tokens, places), rooms)
@@ -46,11 +48,14 @@ export function mixture(x: tf.Tensor, layer: Mixture, penalties?: tf.Scalar[]): 
   return sumOfChoices(tf.mul(move(passed, places, tokens), gates), topK)
 }
 
-/** All first choices, then all second ones, so that an expert without room for all turns second choices away. */
+/**
+ * Returns the chosen experts: all tokens' first choices, then all second ones, so that a full expert turns second
+ * choices away.
+ */
 const choicesFrom = (scores: tf.Tensor, topK: number): tf.Tensor =>
   tf.reshape(tf.transpose(tf.topk(scores, topK).indices), [-1])
 
-/** [choices, experts], 1 for the chosen one. */
+/** Returns the choices as one-hot rows, [choices, experts]. */
 const marksOf = (choices: tf.Tensor, experts: number): tf.Tensor =>
   tf.oneHot(choices as tf.Tensor1D, experts, 1, 0, 'float32')
 
@@ -59,7 +64,7 @@ interface Seats {
   places: tf.Tensor
   /** For each place its choice, counted from 1; 0 if it stays empty. */
   tokens: tf.Tensor
-  /** Places of each expert. */
+  /** The number of places at each expert. */
   rooms: number[]
 }
 
@@ -81,8 +86,9 @@ function seats(choices: tf.Tensor, marks: tf.Tensor, { topK, capacity, shares }:
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0)
 
 /**
- * The weight of each choice, [choices, 1]: its probability. Relative to the sum over a token's choices, or scaled to 1 for an even
- * spread, a tiny GPT with 4 experts learned less: 1.95 and 1.98 after 400 steps, against 1.83.
+ * Returns the weight of each choice, [choices, 1], which is its probability. With weights relative to the sum over a
+ * token's choices, or scaled to 1 for an even spread, a tiny GPT with 4 experts learned less: a loss of 1.95 and 1.98
+ * after 400 steps, against 1.83.
  */
 const gatesOf = (probabilities: tf.Tensor, marks: tf.Tensor, topK: number): tf.Tensor =>
   linearWith(
@@ -92,7 +98,7 @@ const gatesOf = (probabilities: tf.Tensor, marks: tf.Tensor, topK: number): tf.T
     (dy, [chosen]) => sumOfChoices(tf.mul(dy, chosen!), topK),
   )
 
-/** 0 if the experts are used evenly. */
+/** Returns the load-balancing loss, which is 0 if the experts are used evenly. */
 function unevenness(probabilities: tf.Tensor, marks: tf.Tensor): tf.Scalar {
   const experts = marks.shape[1]!
   const product = linearWith(
@@ -107,8 +113,8 @@ function unevenness(probabilities: tf.Tensor, marks: tf.Tensor): tf.Scalar {
 const sizeOf = (logits: tf.Tensor): tf.Scalar => tf.mul(tf.mean(tf.square(tf.logSumExp(logits, -1))), SMALL_LOGITS)
 
 /**
- * Row i of the result is row `from[i]` of x, counted from 1; 0 is a row of zeros.
- * @param to the inverse: where each row of x is in the result
+ * Rearranges rows: row i of the result is row `from[i]` of x, counted from 1, and 0 gives a row of zeros.
+ * @param to the inverse of `from`: where each row of x is in the result
  */
 const move = (x: tf.Tensor, from: tf.Tensor, to: tf.Tensor): tf.Tensor =>
   linearWith(
@@ -123,6 +129,6 @@ const rowsAt = (x: tf.Tensor, places: tf.Tensor): tf.Tensor =>
 
 const repeated = (x: tf.Tensor, times: number): tf.Tensor => tf.concat(Array.from({ length: times }, () => x))
 
-/** [topK n, ...] -> [n, ...] */
+/** Sums the rows of each token's choices: [topK * n, ...] -> [n, ...]. */
 const sumOfChoices = (x: tf.Tensor, topK: number): tf.Tensor =>
   tf.sum(tf.reshape(x, [topK, x.shape[0]! / topK, x.shape[1]!]), 0)

@@ -9,7 +9,7 @@ export type DataShape =
   | { kind: 'text'; vocabulary: number }
   | { kind: 'images'; shape: readonly [rows: number, columns: number, channels: number]; classes: number }
 
-/** A model that another one builds on. */
+/** A frozen model that an adapter builds on. */
 export interface BaseModel {
   model: SequenceModel
   memory: ModelMemory

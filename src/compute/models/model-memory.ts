@@ -6,7 +6,7 @@ export interface ModelMemory {
   parameters: Float32Array<SharedArrayBuffer>
 }
 
-/** The part of a parameter vector that holds a tensor. */
+/** Returns a view of one tensor's values in the parameter vector. */
 export function tensorOf({ layout, parameters }: ModelMemory, name: string): Float32Array {
   const { offset, length } = slotOf(layout, name)
   return parameters.subarray(offset, offset + length)

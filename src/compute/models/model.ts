@@ -18,24 +18,27 @@ export interface InputSpec {
  * the next.
  */
 export interface ModelPart {
-  /** `embedding`, `blocks-3`. */
+  /** The part's name, such as `embedding` or `blocks-3`. */
   readonly name: string
-  /** Parameters that belong to this part alone. Those of an expert name another part, which the expert has in all layers. */
+  /**
+   * The parameters that belong to this part alone. An expert's parameters set `part` to the expert's name, which groups
+   * them over all layers.
+   */
   readonly parameters: readonly (Omit<ModelParameter, 'part'> & Partial<Pick<ModelParameter, 'part'>>)[]
   /** Names of other parts' parameters that this part also reads. For example, a head may use the embedding. */
   readonly borrowed?: readonly string[]
   /** Shape and type of its input for one example. */
   readonly input: Pick<InputSpec, 'shape' | 'dtype'>
   /**
-   * [batch, ...input] -> [batch, ...output]. The last part returns logits.
-   * @param parameters its own and the shared ones
-   * @param training given in training alone
+   * Computes [batch, ...input] -> [batch, ...output]. The last part returns logits.
+   * @param parameters the part's own and borrowed parameters
+   * @param training given only in training
    * @param packing given where the input is one row of several examples
    */
   run(parameters: NamedTensors, input: Tensor, training?: PartTraining, packing?: Packing): Tensor
   /** Parts of a model with equal signatures compute the same function of their parameters, taken in order. */
   readonly signature?: string
-  /** What `run` consists of, if several peers can share each of its layers. */
+  /** The layers that `run` consists of, if tensor parallelism can split each of them among peers. */
   readonly layers?: readonly ResidualLayer[]
 }
 
@@ -48,7 +51,7 @@ interface ResidualLayer {
   branch(slice: SliceOf): ModelPart
 }
 
-/** One of `count` slices of about equal size, from 0. */
+/** One of `count` slices of about equal size under tensor parallelism. `index` counts from 0. */
 export interface SliceOf {
   index: number
   count: number
@@ -56,7 +59,7 @@ export interface SliceOf {
 
 /** Several examples in one row of tokens. */
 export interface Packing {
-  /** int32 [time]: of each token within its example. */
+  /** The position of each token within its example, int32 [time]. */
   positions: Tensor
   /** [time, time], added to the attention scores in place of the causal mask. It must hide later tokens too. */
   mask: Tensor
@@ -81,32 +84,33 @@ export interface Model {
    * function.
    */
   readonly parts?: readonly ModelPart[]
-  /** Part by part, in data-flow order. */
+  /** The trained parameters, part by part in data-flow order. */
   readonly parameters: readonly ModelParameter[]
   /**
-   * Parameters that training reads and never changes, such as those of a base model. `loss`, `evaluate` and `logits` get them by name
-   * beside the others. They are no part of the layout, of checkpoints or of what peers exchange.
+   * Parameters that training reads and never changes, such as those of a base model. `loss`, `evaluate` and `logits`
+   * get them by name beside the others. They are not in the layout, in checkpoints or in what peers exchange.
    */
   readonly frozen?: ModelMemory | undefined
   /**
-   * Whether `loss` is a mean over examples that do not affect each other, without random values. The engine may then compute parts of
-   * a batch separately. @default false
+   * Whether `loss` is a mean over examples that do not affect each other, without random values. The engine may then
+   * compute pieces of a batch separately. @default false
    */
   readonly separable?: boolean | undefined
-  /** The inputs in a batch of `batchSize` examples. */
+  /** Returns the inputs in a batch of `batchSize` examples. */
   inputs(batchSize: number): readonly InputSpec[]
   /**
-   * The mean loss over the batch, which training minimises, in nats per predicted symbol. Pure: creates no variables.
-   * @param trains names of the shards that get gradients, on which a model with experts depends. @default all
+   * Returns the mean loss over the batch, which training minimises, in nats per predicted symbol. It is pure, and
+   * creates no variables.
+   * @param trains the names of the shards that get gradients, on which a model with experts depends. @default all
    */
   loss(parameters: NamedTensors, batch: NamedTensors, trains?: readonly string[]): Scalar
   /**
-   * The loss in evaluation, without dropout and statistics of the batch, and metrics. All are means over the batch.
+   * Returns the loss in evaluation, without dropout and batch statistics, and metrics. All are means over the batch.
    */
   evaluate(parameters: NamedTensors, batch: NamedTensors): Measured
   /** Inference, if the model supports it: a batch's `inputs` -> logits, with the batch as the first axis. */
   logits?(parameters: NamedTensors, inputs: Tensor): Tensor
-  /** Number of predicted symbols in a batch of `batchSize` examples. */
+  /** Returns the number of predicted symbols in a batch of `batchSize` examples. */
   tokens(batchSize: number): number
 }
 
@@ -121,15 +125,18 @@ export interface SequenceModel extends Model {
   /** Longest sequence, in tokens. */
   readonly context: number
   readonly vocabulary: number
-  /** [batch, time] int32 tokens -> [batch, time, vocabulary] logits; with `packing`, which built-in models take, [n, vocabulary]. */
+  /**
+   * Maps int32 tokens [batch, time] to logits [batch, time, vocabulary]. With `packing`, which built-in models accept,
+   * the logits are [n, vocabulary].
+   */
   logits(parameters: NamedTensors, tokens: Tensor, packing?: Packing): Tensor
-  /** The training loss of a batch of `packedModel`. @default the cross-entropy of its targets */
+  /** Returns the training loss of a batch of `packedModel`. @default the cross-entropy of its targets */
   packedLoss?(parameters: NamedTensors, batch: NamedTensors, packing: Packing): Scalar
 }
 
 /** Which values of a tensor a slice has: the units [from, to) of an axis, or of each of its equal `groups`. */
 export interface Cut {
-  /** Of the whole tensor. */
+  /** The shape of the whole tensor. */
   shape: readonly number[]
   axis: number
   groups: number
@@ -138,9 +145,9 @@ export interface Cut {
 }
 
 export interface ModelParameter extends TensorSpec {
-  /** Of a slice. @default the whole tensor */
+  /** Which values of the whole tensor this parameter has, if it belongs to a slice. @default all */
   cut?: Cut
-  /** The weight of a dense layer: which of its two axes has the layer's inputs. */
+  /** For the weight of a dense layer, which of its two axes has the layer's inputs. */
   inputsAxis?: 0 | 1
   /** Fills a tensor of this parameter's size with its initial values. */
   initialize(values: Float32Array, random: Random): void

@@ -13,8 +13,8 @@ export function modelData(data: DataShape, context: number): ModelData {
 }
 
 /**
- * Inputs of a batch: images [batch, rows, columns, channels] in [0, 1] and their classes, or windows of tokens and the
- * next tokens.
+ * Returns the inputs of a batch: images [batch, rows, columns, channels] in [0, 1] and their classes, or windows of
+ * tokens and the next tokens.
  */
 export function dataInputs(data: ModelData, batchSize: number): InputSpec[] {
   return data.kind === 'images'

@@ -5,7 +5,7 @@ export function moduleError(file: string, problem: string, cause?: unknown, kind
   return new MurmurError({ code: 'MODEL_INVALID', message, details: { file }, cause })
 }
 
-/** Calls an export of a module; errors name the export. */
+/** Runs `task`, which calls an export of a user's model file, and names that export in any error. */
 export function callExport<T>(file: string, name: string, task: () => T): T {
   try {
     return task()
@@ -20,7 +20,10 @@ function isMissingKernel(error: unknown): boolean {
   return error instanceof Error && /kernel '\w+'|gradient function not found/i.test(error.message)
 }
 
-/** @throws MurmurError `MODEL_INVALID` if the module exports something else under that name */
+/**
+ * Returns the function that a module exports under a name, if any.
+ * @throws MurmurError `MODEL_INVALID` if the module exports something else under that name
+ */
 export function optionalFunction<T>(
   exports: Readonly<Record<string, unknown>>,
   name: string,

@@ -24,7 +24,7 @@ const options = settings(
   },
 )
 
-/** A model in a user's file. */
+/** The model kind `module`: a model that the user defines in a file. */
 export const modelInFile = Object.assign(
   configurable(
     options,

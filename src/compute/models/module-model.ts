@@ -31,17 +31,17 @@ type Metrics = (parameters: NamedTensors, batch: NamedTensors) => Readonly<Recor
 type Logits = (parameters: NamedTensors, tokens: Tensor) => Tensor
 
 export interface ModuleModelInit {
-  /** For messages. */
+  /** The path of the model's file, for messages. */
   file: string
   data: DataShape
-  /** Tokens in a window of text. */
+  /** The number of tokens in a window of text. */
   context: number
   /** Seed of the initial values of a LayersModel's layers. */
   seed: number
 }
 
 /**
- * The model in a user's file. The file is imported only if its hash matches the run's.
+ * Opens the model in a user's file. The file is imported only if its hash matches the run's.
  * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`, `MODEL_INVALID`
  */
 export async function openModule(file: ModuleFile, init: Omit<ModuleModelInit, 'file'>): Promise<Model> {
@@ -165,7 +165,9 @@ class PlainModel implements Model {
     )
   }
 
-  /** The parameters; reading one that `init` does not list throws. */
+  /**
+   * Wraps the parameters, so that reading one that `init` does not list throws. The names that are read go into `read`.
+   */
   #guarded(parameters: NamedTensors, read?: Set<string>): NamedTensors {
     return new Proxy(parameters, {
       get: (target, name) => {

@@ -3,7 +3,10 @@ import { constant, zeros } from './initialize.ts'
 import { layerNorm, overRows, rmsNorm } from './layers.ts'
 import type { Layer } from './model.ts'
 
-/** Normalises the last axis, which has `width` units. @param gain its initial value */
+/**
+ * Returns a LayerNorm or RMSNorm over the last axis, which has `width` units.
+ * @param gain the initial value of its weight
+ */
 export function normLayer(
   name: string,
   { norm, width }: Pick<TransformerDescription, 'norm' | 'width'>,

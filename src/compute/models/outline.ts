@@ -19,9 +19,12 @@ export const outlineSchema = z.object({
     )
     .min(1)
     .max(20_000),
-  /** In the class that config.json names, such as one with a vision tower, the layers' names begin otherwise. */
+  /**
+   * How layer names differ in the class that config.json names, such as one with a vision tower: they begin with
+   * `prefix` in place of `replaces`.
+   */
   declared: z.object({ prefix: moduleName, replaces: moduleName }).optional(),
-  /** transformers refuses its config.json if 30.0 becomes 30. */
+  /** Set if transformers refuses the model's config.json when a float such as 30.0 is written as 30. */
   needsFloats: z.literal(true).optional(),
 })
 
@@ -39,7 +42,10 @@ const refuse = (): never => {
   throw needsPytorch()
 }
 
-/** Enough of a model to lay out, initialize and export an adapter, and to cut it into stages. Its parts list the stored tensors. */
+/**
+ * Returns a model that cannot compute, but suffices to lay out, initialize and export an adapter, and to be cut into
+ * stages. Its parts list the stored tensors.
+ */
 export function outlinedModel(outline: ModelOutline, files?: ModelFiles): SequenceModel {
   const { context, vocabulary, layers } = outline
   const blocks = [...new Set(layers.map(({ block }) => block))]
@@ -62,7 +68,10 @@ export function outlinedModel(outline: ModelOutline, files?: ModelFiles): Sequen
   }
 }
 
-/** The head has all tensors outside the blocks, since the first stage holds it together with the embedding. */
+/**
+ * Groups the stored tensors into parts. The head gets all tensors outside the blocks, since the first stage holds it
+ * together with the embedding.
+ */
 function storedParts(outline: ModelOutline, files: ModelFiles): ModelPart[] {
   const { blocks, ends } = storedBlocks(outline, files)
   const width = streamWidth(outline, files)

@@ -3,8 +3,9 @@ import { crossEntropy } from './layers.ts'
 import type { Model, NamedTensors, Packing, SequenceModel } from './model.ts'
 
 /**
- * A transformer over one row of packed examples. Attention stays within each example, and the head, which is a fifth of a small model, runs
- * only where the loss counts. `weights` has 1 / n for each of the n real targets, and 0 for padding.
+ * Returns a transformer over one row of packed examples. Attention stays within each example, and the head, which is a
+ * fifth of a small model, runs only where the loss counts. A batch's `weights` has 1 / n for each of the n real
+ * targets, and 0 for padding.
  */
 export function packedModel(model: SequenceModel, { tokens, targets }: { tokens: number; targets: number }): Model {
   const packing = ({ positions, mask, rows }: NamedTensors): Packing => ({

@@ -5,8 +5,9 @@ import { withAdapter } from './low-rank.ts'
 import type { ModelParameter, NamedTensors } from './model.ts'
 
 /**
- * The tensors of a matrix without bias, [outputs, inputs] as in PyTorch.
- * @param widths of its outputs' groups, such as queries, keys and values. Each has a tensor, or one tensor has all.
+ * Returns the parameters of a matrix without bias, [outputs, inputs] as in PyTorch.
+ * @param widths the sizes of its groups of outputs, such as queries, keys and values. Each group has a tensor, or one
+ * tensor has all.
  */
 export function projections(
   { tensors, inputs, outputs }: Matrix,
@@ -22,7 +23,7 @@ export function projections(
   }))
 }
 
-/** [n, inputs] -> [n, width] for each group of outputs. */
+/** Multiplies x by a matrix and its LoRA adapter, if any: [n, inputs] -> [n, width] for each group of outputs. */
 export function project(p: NamedTensors, { tensors }: Matrix, x: tf.Tensor, widths?: number[]): tf.Tensor[] {
   const products = tensors.map(name =>
     withAdapter(p, name.replace(/\.weight$/, ''), x, tf.matMul(x, p[name]!, false, true)),

@@ -4,13 +4,13 @@ import type { BaseModel } from './model-kind.ts'
 import { tensorOf } from './model-memory.ts'
 import { promptSpec } from './soft-prompt.ts'
 
-/** BPE numbers its tokens roughly by frequency, so the first are common ones. */
+/** How many of the first tokens count as common. BPE numbers its tokens roughly by frequency. */
 const COMMON_TOKENS = 5000
 
 /**
- * A soft prompt to train. It starts as embeddings of real tokens, from which small models learn much better than from noise (Lester et
- * al. 2021, arXiv:2104.08691).
- * @param text tokens, repeated or cut to fit as in PEFT. @default random common ones
+ * Returns the parameter of a soft prompt to train. It starts as embeddings of real tokens, from which small models
+ * learn much better than from noise (Lester et al. 2021, arXiv:2104.08691).
+ * @param text the tokens to start from, repeated or cut to fit as in PEFT. @default random common ones
  */
 export function promptParameter(
   { model, memory }: BaseModel,

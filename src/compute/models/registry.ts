@@ -22,7 +22,10 @@ const models = {
   external: externalModel,
 }
 
-/** @throws MurmurError `SPECIFICATION_INVALID`, `MODEL_MISSING`, `MODEL_MISMATCH`, `MODEL_INVALID` */
+/**
+ * Returns the factory of the model that the settings' `kind` names.
+ * @throws MurmurError `SPECIFICATION_INVALID`, `MODEL_MISSING`, `MODEL_MISMATCH`, `MODEL_INVALID`
+ */
 export const createModel = oneOf('kind', models, 'gpt')
 
 export type ModelConfig = z.output<typeof createModel.settings>
@@ -30,10 +33,15 @@ export type ModelKind = keyof typeof models
 
 export const modelKinds = Object.keys(models) as ModelKind[]
 
-/** Experts to which sequences are sorted, of which a peer holds some; undefined for a model without. */
+/**
+ * Returns the number of experts if whole sequences are routed to them, so that a peer holds only some. Otherwise
+ * returns undefined.
+ */
 export const expertsOf = (model: ModelConfig): number | undefined => routed(model, 'sequence')?.experts
 
-/** The settings of a model whose tokens choose among experts, of which a peer holds all; undefined for another one. */
+/**
+ * Returns the settings if single tokens are routed to experts, so that a peer holds all. Otherwise returns undefined.
+ */
 export const mixtureOf = (model: ModelConfig): GptConfig | undefined => routed(model, 'token')
 
 /** Whether each site trains a pinned expert beside the shared LoRA adapter. */
@@ -49,15 +57,20 @@ const routed = (model: ModelConfig, route: GptConfig['route']): GptConfig | unde
 
 export type TransformerConfig = Extract<ModelConfig, { kind: 'gpt' | 'llama' }>
 
-/** The settings of a transformer over text, whose blocks several peers can share; undefined for another model. */
+/**
+ * Returns the settings of a transformer over text, whose blocks several peers can share; undefined for another model.
+ */
 export const transformerOf = (model: ModelConfig): TransformerConfig | undefined =>
   model.kind === 'gpt' || model.kind === 'llama' ? model : undefined
 
-/** The sizes of a transformer's blocks. */
+/** Returns the sizes of a transformer's blocks. */
 export const blocksOf = (model: TransformerConfig): BlockSizes[] =>
   blockSizes(model.kind === 'gpt' ? gptSizes(model) : model)
 
-/** Into how many slices the layers of a transformer can be cut, and the setting that says it: each slice has whole heads. */
+/**
+ * Returns into how many slices a transformer's layers can be cut, each with whole heads, and the setting that limits
+ * this.
+ */
 export function mostSlices(model: TransformerConfig): { setting: string; count: number } {
   const obstacle = obstacleToSlices(model)
   if (obstacle) return { setting: obstacle, count: 1 }
@@ -67,5 +80,5 @@ export function mostSlices(model: TransformerConfig): { setting: string; count: 
   }
 }
 
-/** The kind of data that a model is trained on; undefined if the user's code determines it. */
+/** Returns the kind of data that a model is trained on, or undefined if the user's code determines it. */
 export const dataKindOf = (kind: ModelKind): DataShape['kind'] | undefined => models[kind].data

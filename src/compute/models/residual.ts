@@ -2,7 +2,10 @@ import * as tf from '@tensorflow/tfjs-core'
 import type { Layer, ModelPart, SliceOf } from './model.ts'
 import { WHOLE } from './slices.ts'
 
-/** A part that consists of such layers, one after the other: x + after(branch(before(x))), with either norm or both. */
+/**
+ * Returns a part that applies residual layers one after the other: x + after(branch(before(x))), with either norm or
+ * both.
+ */
 export function residualBlock(
   part: Pick<ModelPart, 'name' | 'input'>,
   layers: readonly { before: Layer | undefined; branch(slice: SliceOf): Layer; after: Layer | undefined }[],
@@ -10,7 +13,7 @@ export function residualBlock(
   const paths = layers.map(({ before, branch, after }) =>
     [before, branch(WHOLE), after].filter(step => step !== undefined),
   )
-  // Behind a norm, the outputs of slices would not add up.
+  // Tensor parallelism sums the slices' outputs, which a norm after the branch would make wrong.
   const isSliceable = layers.every(({ before, after }) => before && !after)
   return {
     ...part,

@@ -2,16 +2,17 @@ import type { RotaryScaling } from './rotary-scaling.ts'
 
 /** Rotary position embeddings (RoPE). */
 export interface Rotary {
-  /** Of the wavelengths. */
+  /** The base of the wavelengths, `rope_theta` in transformers. */
   readonly base: number
-  /** The first units of a head, which are turned. */
+  /** The number of units at the start of each head that are rotated. */
   readonly size: number
   readonly scaling?: RotaryScaling | undefined
 }
 
 /**
- * Cosines and sines of the angles by which positions turn pairs of units, [time, pairs] both. Angles are rounded as in transformers, with
- * which models are trained: far from the start of a text, exact ones differ from them by more than float32's precision.
+ * Returns the cosines and sines of the angles by which positions rotate pairs of units, both [time, pairs]. Angles are
+ * rounded as in transformers, with which models are trained: far from the start of a text, exact angles differ from
+ * those by more than float32's precision.
  */
 export function rotaryTables(
   time: number,
@@ -33,10 +34,12 @@ export function rotaryTables(
   return [cosines, sines]
 }
 
-/** Turns in the original context between which YaRN blends (Peng et al. 2023, arXiv:2309.00071). */
+/**
+ * The numbers of rotations within the original context between which YaRN blends (Peng et al. 2023, arXiv:2309.00071).
+ */
 export const YARN_TURNS = { fast: 32, slow: 1 } as const
 
-/** By how much each pair's wavelength is stretched. */
+/** Returns the factor by which each pair's wavelength is stretched. */
 export function wavelengthFactors(scaling: RotaryScaling, base: number, pairs: number): number[] {
   if (scaling.type === 'longrope') return scaling.short
   return Array.from({ length: pairs }, (_, pair) => {
@@ -56,7 +59,7 @@ function stretchedShare(scaling: RotaryScaling, base: number, pairs: number, pai
   return (pair - first) / (last - first || 1)
 }
 
-/** Of the cosines and sines. */
+/** Returns the factor on the cosines and sines. */
 function amplitudeOf(scaling: RotaryScaling | undefined): number {
   if (scaling?.type === 'yarn') return 1 + 0.1 * Math.log(Math.max(1, scaling.factor))
   return scaling?.type === 'longrope' ? scaling.amplitude : 1

@@ -3,9 +3,10 @@ import { linearWith } from './linear-with.ts'
 import { type Rotary, rotaryTables } from './rotary-tables.ts'
 
 /**
- * Turns queries or keys, [..., time, size], by angles that grow with their position, so that their products depend on distances alone
- * (Su et al. 2021, arXiv:2104.09864). Unit i and unit i + size / 2 are a pair, as in Hugging Face's `rotate_half`.
- * @param positions int32 [time], each below `time`. @default 0, 1, 2, ...
+ * Applies RoPE: rotates queries or keys, [..., time, size], by angles that grow with their position, so that their
+ * products depend on distances alone (Su et al. 2021, arXiv:2104.09864). Unit i and unit i + size / 2 are a pair, as in
+ * Hugging Face's `rotate_half`.
+ * @param positions each token's position, int32 [time], below `time`. @default 0, 1, 2, ...
  */
 export function rotate(x: tf.Tensor, rotary: Rotary, positions?: tf.Tensor): tf.Tensor {
   const [time, size] = x.shape.slice(-2) as [number, number]
@@ -23,9 +24,9 @@ export function rotate(x: tf.Tensor, rotary: Rotary, positions?: tf.Tensor): tf.
       positions ? tf.gather(table, positions) : table,
     ),
     (rows, factors) => tf.add(...parts(rows, factors)),
-    (dy, factors) => tf.sub(...parts(dy, factors)), // back by the same angle
+    (dy, factors) => tf.sub(...parts(dy, factors)), // the gradient rotates back by the same angle
   )
 }
 
-/** Its halves in the other order. */
+/** Swaps the two halves of the last axis. */
 const swapped = (x: tf.Tensor): tf.Tensor => tf.concat(tf.split(x, 2, -1).toReversed(), -1)

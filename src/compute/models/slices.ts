@@ -3,13 +3,13 @@ import type { Cut, Model, ModelParameter, ModelPart, SliceOf } from './model.ts'
 
 export const WHOLE: SliceOf = { index: 0, count: 1 }
 
-/** The units [from, to) of a slice. */
+/** Returns the range [from, to) of a layer's units that a slice computes. */
 export const unitsOf = (units: number, { index, count }: SliceOf): readonly [from: number, to: number] => [
   Math.floor((units * index) / count),
   Math.floor((units * (index + 1)) / count),
 ]
 
-/** A parameter of which a slice has some values; those are initialised like the same ones of the whole tensor. */
+/** Returns a slice's share of a parameter. Its values are initialised like the same ones of the whole tensor. */
 export function cutParameter(
   parameter: Omit<ModelParameter, 'part'>,
   axis: number,
@@ -31,7 +31,7 @@ export function cutParameter(
   }
 }
 
-/** A slice's share of parameters whose `axis` consists of `units` equal pieces. */
+/** Returns a slice's share of parameters whose `axis` consists of `units` equal pieces. */
 export function sliceParameters(
   parameters: readonly Omit<ModelParameter, 'part'>[],
   axis: number,
@@ -50,7 +50,9 @@ export function placeSlice(whole: Float32Array, values: Float32Array, cut: Cut):
   for (const [place, { start, length }] of runs(cut)) whole.set(values.subarray(start, start + length), place)
 }
 
-/** Contiguous values of a slice: where they are in the whole tensor, and in the slice. */
+/**
+ * Yields each contiguous range of a slice's values: where it starts in the whole tensor, and where it is in the slice.
+ */
 function* runs({ axis, shape, groups, from, to }: Cut): Generator<[number, { start: number; length: number }]> {
   const inner = sizeOf(shape.slice(axis + 1))
   const units = shape[axis]! / groups
@@ -61,17 +63,20 @@ function* runs({ axis, shape, groups, from, to }: Cut): Generator<[number, { sta
 
 const sizeOf = (shape: readonly number[]): number => shape.reduce((product, size) => product * size, 1)
 
-/** What a peer computes of a model whose layers are shared by `count` peers. */
+/** What one peer computes under tensor parallelism, where several peers share each layer of a model. */
 export interface Slice {
-  /** All before the first shared layer. Slice 0 computes it, and the rest around the branches. */
+  /** The part before the first shared layer. Slice 0 computes it, and also the norms and the head. */
   readonly embedding: ModelPart
   readonly layers: readonly { norm: ModelPart; branch: ModelPart }[]
   readonly head: Model
-  /** What this slice has. */
+  /** The parameters that this slice holds. */
   readonly parameters: readonly ModelParameter[]
 }
 
-/** @throws RangeError if the model has no layers that can be shared */
+/**
+ * Cuts a model into `count` slices.
+ * @throws RangeError if the model has no layers that can be shared
+ */
 export const cutSlices = (model: Model, count: number): Slice[] =>
   Array.from({ length: count }, (_, index) => cutSlice(model, { index, count }))
 

@@ -27,7 +27,10 @@ export function withSoftPrompt(p: NamedTensors, embeddings: tf.Tensor): tf.Tenso
   return tf.concat([tf.add(tf.zeros([embeddings.shape[0]!, 1, 1]), prompt), embeddings], 1)
 }
 
-/** A transformer's parts behind a soft prompt. Only the residual stream is longer: tokens, packing and logits are those of the text. */
+/**
+ * Returns a transformer's parts for use behind a soft prompt. Only the residual stream is longer: tokens, packing and
+ * logits are those of the text.
+ */
 export function promptedParts(parts: readonly ModelPart[], virtualTokens: number): ModelPart[] {
   return parts.map(part => ({
     ...part,
@@ -43,7 +46,7 @@ export function promptedParts(parts: readonly ModelPart[], virtualTokens: number
   }))
 }
 
-/** All examples of a row attend to one copy of the prompt. */
+/** Extends a packing by a soft prompt of `count` tokens. All examples of the row attend to one copy of the prompt. */
 function promptedPacking({ positions, mask, rows }: Packing, count: number): Packing {
   const length = count + positions.size
   const causal = new Float32Array(count * length).map((_, i) => (i % length > i / length ? -1e9 : 0))

@@ -9,20 +9,20 @@ import type { InputSpec, Model, ModelParameter, ModelPart } from './model.ts'
  * the head, which share weights, are in one place.
  */
 export interface Stage {
-  /** Adjacent parts of the model. */
+  /** The consecutive parts of the model that the stage computes. */
   readonly row: readonly ModelPart[]
-  /** Their output for one example: the input of the next stage, or of the head. */
+  /** The row's output for one example, which is the input of the next stage or of the head. */
   readonly output: Pick<InputSpec, 'shape' | 'dtype'>
   /** The model's last part, with the loss. Only the first stage has it. */
   readonly head?: Model
-  /** All that it reads. */
+  /** The parameters of the stage's parts. */
   readonly parameters: readonly ModelParameter[]
 }
 
 /**
- * Cuts a model into stages that take about equal time. The first has at least the first and the last part, each other one at least
- * one between them.
- * @param blocks of a base in each stage, instead
+ * Cuts a model into pipeline stages that take about equal time. The first stage has at least the model's first and last
+ * part, and each other stage at least one part between them.
+ * @param blocks the number of a base's blocks in each stage, in place of cutting by time
  */
 export function cutStages(model: Model, count: number, blocks?: readonly number[]): Stage[] {
   const { parts = [] } = model
@@ -51,8 +51,8 @@ export function cutStages(model: Model, count: number, blocks?: readonly number[
 }
 
 /**
- * The parts of a base that each stage of a LoRA run reads.
- * @throws MurmurError `SPECIFICATION_INVALID` if it has too few blocks
+ * Returns the parts of a base that each stage of a LoRA run reads.
+ * @throws MurmurError `SPECIFICATION_INVALID` if the base has too few blocks
  */
 export function baseStages({ parts = [] }: Model, count: number, blocks?: readonly number[]): ModelPart[][] {
   return baseEnds(parts, count, blocks).map((end, i, ends) =>
@@ -60,7 +60,10 @@ export function baseStages({ parts = [] }: Model, count: number, blocks?: readon
   )
 }
 
-/** The base's weights determine the work. Each stage gets a block, because only blocks have an adapter to train. */
+/**
+ * Returns for each stage of a LoRA run the index of the part after its row. The base's weights determine the work. Each
+ * stage gets a block, because only blocks have an adapter to train.
+ */
 function baseEnds(parts: readonly ModelPart[], count: number, blocks?: readonly number[]): number[] {
   const layers = parts.length - 2
   if (count > layers) {
@@ -76,7 +79,7 @@ function baseEnds(parts: readonly ModelPart[], count: number, blocks?: readonly 
   return [...stageEnds(parts, parameters, count).map((end, i) => Math.max(end, i + 2)), parts.length - 1]
 }
 
-/** For each stage but the last, the index of the part after its row. */
+/** Returns for each stage but the last the index of the part after its row. */
 function stageEnds(parts: readonly ModelPart[], parameters: readonly ModelParameter[], count: number): number[] {
   const work = parts.map(part => multiplications(part, parameters))
   const ends: number[] = []
@@ -92,8 +95,8 @@ function stageEnds(parts: readonly ModelPart[], parameters: readonly ModelParame
 }
 
 /**
- * Weights that each position of a sequence is multiplied by, which a part's time is about proportional to. A table in which
- * embeddings are looked up costs nothing, unless the head borrows it.
+ * Returns the number of weights that a part multiplies each position by, to which its time is about proportional. A
+ * table in which embeddings are looked up costs nothing, unless the head borrows it.
  */
 function multiplications({ name, input, borrowed = [] }: ModelPart, parameters: readonly ModelParameter[]): number {
   const read = parameters.filter(({ part, shape, name: tensor }) =>

@@ -12,9 +12,9 @@ export interface ModelFiles {
 
 /** The names of the stored tensors of an architecture that only transformers knows. */
 export interface StoredBlocks {
-  /** Each block has a list. */
+  /** The names of each block's tensors. */
   blocks: string[][]
-  /** These tensors lie outside the blocks, such as the embedding and the head. */
+  /** The names of the tensors outside the blocks, such as the embedding and the head. */
   ends: string[]
 }
 
@@ -42,7 +42,10 @@ export function storedBlocks({ layers }: Outline, { tensors }: ModelFiles): Stor
   return found
 }
 
-/** The number of values that pass between two blocks for each token. The Python worker confirms it before a run in stages begins. */
+/**
+ * Returns the number of values that pass between two blocks for each token. The Python worker confirms it before a run
+ * in stages begins.
+ */
 export function streamWidth({ vocabulary }: Outline, { config, tensors }: ModelFiles): number {
   // Models with hyper-connections pass on `hc_mult` streams.
   const { hidden_size: width, hc_mult: streams = 1 } = { ...config, ...(config.text_config as typeof config) }

@@ -1,10 +1,15 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { maskRows } from './attention-mask.ts'
 
-/** Queries of a tile. Very long sequences get larger tiles, which bounds the size of the graph. */
+/**
+ * The queries in a tile, and the most tiles. Very long sequences get larger tiles, which bounds the size of the graph.
+ */
 const TILES = { queries: 128, most: 64 }
 
-/** From this many tokens on, memory counts for more than the few percent of time that keeping values would save. */
+/**
+ * From this many tokens on, activations are recomputed: memory counts for more than the few percent of time that
+ * storing them would save.
+ */
 export const LONG_SEQUENCE = 1024
 
 /** The queries [start, end), which see the keys [0, end). */
@@ -31,10 +36,14 @@ export function tiledAttention(queries: tf.Tensor, keys: tf.Tensor, values: tf.T
   return attend(tf.mul(queries, 1 / Math.sqrt(queries.shape[3]!)), keys, values)
 }
 
-/** With weights P, the scores' gradient is P (dy V^T - sum(dy y)). Those of K and V are summed transposed, so that P never is. */
+/**
+ * Returns the gradients of queries, keys and values. With attention weights P, the scores' gradient is P (dy V^T -
+ * sum(dy y)). Those of K and V are summed transposed, so that P never has to be transposed.
+ */
 function gradients(dy: tf.Tensor, saved: tf.Tensor[]): tf.Tensor[] {
   const [queries, keys, values, output, mask] = saved as [tf.Tensor, tf.Tensor, tf.Tensor, tf.Tensor, tf.Tensor?]
-  // Unless they depend on dy, the engine finds the forward pass's tiles equal to these, and keeps them all.
+  // Adding this zero makes the tiles depend on dy. Otherwise the engine would find them equal to the forward pass's
+  // tiles, and store them all.
   const zero = tf.mul(tf.slice(dy, [0, 0, 0, 0], [-1, 1, 1, 1]), 0)
   const [k, v] = queries.shape[2]! < LONG_SEQUENCE ? [keys, values] : [tf.add(keys, zero), tf.add(values, zero)]
   const along = tf.sum(tf.mul(dy, output), -1, true)
@@ -57,7 +66,7 @@ function gradients(dy: tf.Tensor, saved: tf.Tensor[]): tf.Tensor[] {
   return [tf.concat(dq, 2), tf.transpose(dk!, [0, 1, 3, 2]), tf.transpose(dv!, [0, 1, 3, 2])]
 }
 
-/** The last tile comes first: it is the largest, so the others fit into its memory. */
+/** Returns the tiles, the last one first: it is the largest, so the others fit into its memory. */
 function tilesOf(queries: tf.Tensor): Tile[] {
   const time = queries.shape[2]!
   const count = Math.min(TILES.most, Math.ceil(time / TILES.queries))
@@ -72,7 +81,7 @@ function weightsOf(queries: tf.Tensor, keys: tf.Tensor, { start, end }: Tile, ma
   return tf.reshape(tf.softmax(tf.add(byHead, hidden)), scores.shape)
 }
 
-/** A tile of x, with the heads that share keys below each other. */
+/** Returns a tile of x, with the heads that share keys stacked along the rows. */
 const grouped = (x: tf.Tensor, keys: tf.Tensor, { start, end }: Tile): tf.Tensor =>
   tf.reshape(tf.slice(x, [0, 0, start, 0], [-1, -1, end - start, -1]), [...keys.shape.slice(0, 2), -1, x.shape[3]!])
 
@@ -80,7 +89,7 @@ const ungrouped = (x: tf.Tensor, queries: tf.Tensor): tf.Tensor => tf.reshape(x,
 
 const upTo = (x: tf.Tensor, { end }: Tile): tf.Tensor => tf.slice(x, [0, 0, 0, 0], [-1, -1, end, -1])
 
-/** The term may be shorter along the last axis. */
+/** Adds a term to the start of a sum. The term may be shorter along the last axis. */
 function addToStart(sum: tf.Tensor | undefined, term: tf.Tensor): tf.Tensor {
   if (!sum) return term
   const missing = sum.shape.map((size, axis): [number, number] => [0, size - term.shape[axis]!])

@@ -11,7 +11,10 @@ import { withSoftPrompt } from './soft-prompt.ts'
 type Branch = (slice: SliceOf) => Layer
 type BranchesOf = (block: BlockDescription, index: number) => readonly [attention: Branch, feedForward: Branch]
 
-/** The training model of a description: embedding, blocks and head. Batches hold `inputs` and `targets`, int32 [batch, context]. */
+/**
+ * Builds the training model of a description: embedding, blocks and head. Batches hold `inputs` and `targets`, int32
+ * [batch, context].
+ */
 export function transformerFrom(description: TransformerDescription, branchesOf: BranchesOf): SequenceModel {
   const { context, vocabulary, width, embeddings, lastNorm } = description
   const input = { shape: [context, width], dtype: 'float32' } as const
@@ -43,7 +46,7 @@ function tokenTable(name: string, { vocabulary, width }: TransformerDescription)
   return { name, shape: [vocabulary, width], initialize: normal(embeddingDeviation({ vocabulary, width })) }
 }
 
-/** [batch, time] tokens -> [batch, time, width] */
+/** Returns the model's first part: tokens [batch, time] -> [batch, time, width]. */
 function embedding(description: TransformerDescription): ModelPart {
   const { context, width } = description
   const { tokens: table, positions, scale } = description.embeddings

@@ -1,7 +1,7 @@
 import type * as z from 'zod'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
 
-/** Models that were made for longer sequences are opened with this one. */
+/** The longest context, in tokens. Models that were made for longer sequences are opened with this one. */
 export const LONGEST_CONTEXT = 65_536
 
 export const MOST_LAYERS = 256

@@ -3,7 +3,7 @@ import { llama } from './llama.ts'
 import type { SequenceModel } from './model.ts'
 import type { TransformerConfig } from './registry.ts'
 
-/** A transformer over text, whose blocks several peers can share. */
+/** The settings and vocabulary of a transformer over text, whose blocks several peers can share. */
 export type TransformerInit = TransformerConfig & {
   /** Tokens are in [0, vocabulary). */
   vocabulary: number

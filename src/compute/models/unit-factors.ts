@@ -3,7 +3,7 @@ import { ones } from './initialize.ts'
 import type { Model, NamedTensors } from './model.ts'
 import type { ModelMemory } from './model-memory.ts'
 
-/** A tensor that consists of equal parts along an axis, one for each unit. */
+/** A tensor that consists of equal pieces along an axis, one for each unit. */
 export interface UnitsOfTensor {
   name: string
   axis: number
@@ -11,9 +11,10 @@ export interface UnitsOfTensor {
 }
 
 /**
- * A model whose only parameters are a factor on each unit of some tensors; its own are frozen. The derivative by such a factor of 1 is the
- * sum of weight x gradient over the unit.
- * @param length tokens in a sequence
+ * Returns a model whose only trained parameters are a factor on each unit of some tensors, while the original weights
+ * are frozen. At a factor of 1, its derivative is the sum of weight x gradient over the unit, by which pruning ranks
+ * units.
+ * @param length the number of tokens in a sequence
  */
 export function withUnitFactors(
   model: Model,
