@@ -68,7 +68,7 @@ interface UpdateInit {
   pooling: Pooling
 }
 
-/** Updates some ranges of vectors of equal length. */
+/** Applies one AdamW step to some ranges of vectors of equal length. */
 export function updateRanges(
   init: Moments,
   ranges: readonly DecayRange[],
@@ -96,8 +96,8 @@ export function updateRanges(
 const SMALLEST_NORMAL = 2 ** -126
 
 /**
- * m / (1 - beta1^t) / (sqrt(v / (1 - beta2^t)) + epsilon) = c m / (sqrt(v) + e): two corrections for all elements.
- * Returns e, and c times the learning rate.
+ * Folds the bias corrections into two numbers for all elements: m / (1 - beta1^t) / (sqrt(v / (1 - beta2^t)) + epsilon)
+ * = c m / (sqrt(v) + e). Returns e, and c times the learning rate.
  */
 export function adamwCorrections(
   { beta1, beta2, epsilon }: Moments,
@@ -155,7 +155,10 @@ function fastUpdate({ loops }: Simd): RangeUpdate {
     )
 }
 
-/** The reference: rounds to float32 after every operation, like the loop in assembly/loops.ts. */
+/**
+ * The update without SIMD, which is the reference. It rounds to float32 after every operation, like the loop in
+ * assembly/loops.ts.
+ */
 function plainUpdate(
   { parameters, gradients, moment1, moment2 }: AdamVectors,
   step: AdamStep,

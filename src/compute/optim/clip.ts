@@ -9,9 +9,10 @@ export interface Clipping {
 }
 
 /**
- * The factor that limits the gradient's Euclidean norm to `limit` (Pascanu et al. 2013, arXiv:1211.5063).
- * @param limit 0 disables clipping
- * @param norms given at one of several sites
+ * Returns the gradient's Euclidean norm, and the factor that limits it to `limit` (Pascanu et al. 2013,
+ * arXiv:1211.5063).
+ * @param limit the largest norm; 0 disables clipping
+ * @param norms the norms by which all sites clip alike, given only if there are several sites
  */
 export function clipping(gradients: Float32Array, limit: number, norms?: GradientNorms): Clipping {
   const norm = Math.sqrt(sumOfSquares(gradients))
@@ -20,8 +21,9 @@ export function clipping(gradients: Float32Array, limit: number, norms?: Gradien
 }
 
 /**
- * A gradient is scaled by `ceiling / max(norm, threshold)`. Below their thresholds, all sites have the same factor. If each clipped
- * by itself, the majority would outvote the site with the largest error (Crawshaw et al. 2023, EPISODE).
+ * Returns the bounds of clipping: a gradient is scaled by `ceiling / max(norm, threshold)`. Below their thresholds, all
+ * sites have the same factor. If each clipped by itself, the majority would outvote the site with the largest error
+ * (Crawshaw et al. 2023, EPISODE).
  */
 export function clipBounds(limit: number, norms?: GradientNorms): { threshold: number; ceiling: number } {
   const common = Math.max(limit, norms?.common ?? 0)

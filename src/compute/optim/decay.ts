@@ -7,13 +7,15 @@ export interface DecayRange {
   decays: boolean
 }
 
-/** Weight decay applies to matrices, not to biases and gains of norms. */
+/**
+ * Returns whether weight decay applies to a tensor. It applies to trained matrices, not to biases and gains of norms.
+ */
 export const decays = ({ shape, statistic, frozen }: Pick<TensorSpec, 'shape' | 'statistic' | 'frozen'>): boolean =>
   shape.length >= 2 && !statistic && !frozen
 
 /**
- * The ranges with and without weight decay, which applies to matrices only, as in the training of GPT-2 and nanoGPT.
- * Adjacent tensors with the same setting share a range.
+ * Returns the ranges with and without weight decay, which applies to matrices only, as in the training of GPT-2 and
+ * nanoGPT. Adjacent tensors with the same setting share a range.
  */
 export function decayRanges(layout: ParameterLayout): DecayRange[] {
   const ranges: DecayRange[] = []

@@ -16,9 +16,10 @@ const options = settings(
 )
 
 /**
- * For the matrices between layers (Jordan et al. 2024, with the scale and weight decay of Liu et al. 2025,
- * arXiv:2502.16982): m <- beta1 m + (1 - beta1) g, w <- w - rate (orthogonal(beta1 m + (1 - beta1) g) + decay w). They
- * have no second moment. The other parameters are updated as in adamw.ts.
+ * The Muon optimizer, for the matrices between layers (Jordan et al. 2024, with the scale and weight decay of Liu et
+ * al. 2025, arXiv:2502.16982):
+ * m <- beta1 m + (1 - beta1) g, w <- w - rate (orthogonal(beta1 m + (1 - beta1) g) + decay w).
+ * These matrices have no second moment. The other parameters are updated as in adamw.ts.
  */
 export const muon = configurable(
   options,
@@ -70,7 +71,7 @@ function partOf(vectors: Vectors, { offset, length }: { offset: number; length: 
   return { parameters: part(vectors.parameters), gradients: part(vectors.gradients), moment1: part(vectors.moment1) }
 }
 
-/** AdamW's state, without second moments of the matrices. */
+/** Returns the layouts of Muon's state, which is AdamW's without second moments for the matrices. */
 function muonState(layout: ParameterLayout): { moment1: ParameterLayout; moment2: ParameterLayout } {
   return { moment1: layout, moment2: layoutParameters(layout.tensors.filter(({ matrices }) => !matrices)) }
 }

@@ -1,7 +1,7 @@
 /** How one step of Adam estimates the second moment of several sites' pooled batch. See `StepScaling.pooledSites`. */
 export interface Pooling {
   sites: number
-  /** Whether what the second moment already holds is converted too. */
+  /** Whether pooling begins with this step, so that what the second moment already holds is converted too. */
   begins: boolean
 }
 
@@ -13,11 +13,11 @@ export const UNPOOLED: Pooling = { sites: 1, begins: false }
  */
 const FIRST_STEP = 20
 
-/** @param step counted from 1 */
+/** Returns the pooling for a step, counted from 1. */
 export const poolingAt = (step: number, sites: number): Pooling =>
   step < FIRST_STEP ? UNPOOLED : { sites, begins: step === FIRST_STEP }
 
-/** The factors of v <- keep2 v + gain2 g^2 + meanGain m^2. With one site, they are Adam's own. */
+/** Returns the factors in v <- keep2 v + gain2 g^2 + meanGain m^2. With one site, they are Adam's own. */
 export function secondMomentGains(
   { beta1, beta2 }: Record<'beta1' | 'beta2', number>,
   age: number,

@@ -11,12 +11,12 @@ export const createOptimizer = oneOf('kind', { muon, adamw, sgd }, 'muon')
 
 export type OptimizerConfig = z.output<typeof createOptimizer.settings>
 
-/** The state vectors of an optimizer: see `Optimizer.state`. */
+/** Returns the layouts of an optimizer's state vectors: see `Optimizer.state`. */
 export function optimizerState(config: OptimizerConfig, layout: ParameterLayout): Optimizer['state'] {
   return createOptimizer(config)(layout, { orthogonalize: () => Promise.reject(new Error('There is no graph')) }).state
 }
 
-/** Whether one optimizer can continue with the state of the other. */
+/** Returns whether one optimizer can continue with the state of the other. */
 export const sharesState = (one: OptimizerConfig, other: OptimizerConfig): boolean =>
   one.kind === other.kind && hasMomentum(one) === hasMomentum(other)
 

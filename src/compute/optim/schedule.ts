@@ -5,7 +5,7 @@ import { keyDocumentation, settings } from '../../core/settings/setting.ts'
 /** Maps the number of finished local steps to a factor of the peak learning rate, in [0, 1]. */
 type Schedule = (step: number) => number
 
-/** @param steps total of local steps */
+/** @param steps the total number of local steps */
 type ScheduleFactory = (steps: number) => Schedule
 
 const warmup = (standard: number) =>
@@ -21,7 +21,8 @@ const final = (standard: number) =>
   })
 
 /**
- * Decays from the peak at the first step after the warm-up to `final` at the last step, then stays there.
+ * Makes a schedule that decays from the peak at the first step after the warm-up to `final` at the last step, and then
+ * stays there.
  * @param shape falls from 1 to 0 as the progress goes from 0 to 1
  */
 const decay =

@@ -40,7 +40,10 @@ export const sgd = configurable(options, ({ momentum }) => (layout: ParameterLay
   }
 })
 
-/** The reference: rounds to float32 after every operation, like the loop in assembly/loops.ts. */
+/**
+ * The update without SIMD, which is the reference. It rounds to float32 after every operation, like the loop in
+ * assembly/loops.ts.
+ */
 function plainUpdate(
   parameters: Float32Array,
   gradients: Float32Array,

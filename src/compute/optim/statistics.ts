@@ -1,6 +1,9 @@
 import type { ParameterLayout } from '../../core/layout.ts'
 
-/** Updates the tensors of a parameter vector that the optimizer must not update (`TensorSpec.statistic`). */
+/**
+ * Updates the tensors that hold statistics, such as a moving mean, which the optimizer must not update
+ * (`TensorSpec.statistic`). Call `take` before the optimizer's step, and `apply` after it.
+ */
 export class Statistics {
   readonly #ranges: readonly { offset: number; taken: Float32Array }[]
 
@@ -10,7 +13,7 @@ export class Statistics {
       .map(({ offset, length }) => ({ offset, taken: new Float32Array(length) }))
   }
 
-  /** Moves their gradients out of the vector and leaves zeros, which affect neither clipping nor moments. */
+  /** Moves the statistics' gradients out of the vector and leaves zeros, which affect neither clipping nor moments. */
   take(gradients: Float32Array): void {
     for (const { offset, taken } of this.#ranges) {
       taken.set(gradients.subarray(offset, offset + taken.length))
