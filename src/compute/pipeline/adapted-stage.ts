@@ -17,16 +17,24 @@ interface SequencePass {
   inputs: Elements
   packing: PassPacking
   trains: boolean
-  /** Replace the adapter in this pass, but not in its backward pass. */
+  /** Predicted weights that replace the adapter's in this pass, but not in its backward pass. */
   predicted: Float32Array | undefined
 }
 
-/** How a backend computes a stage's blocks. A row of packed examples has a numbered slot between its two passes. */
+/**
+ * How a backend computes the blocks of a pipeline stage in a LoRA run. A row of packed examples occupies a numbered
+ * slot between its forward and its backward pass.
+ */
 export interface SequenceGraphs extends Pick<StageRow, 'collect' | 'release'> {
   forward(slot: number, pass: SequencePass, output: Float32Array): Promise<void>
-  /** @param counts see `BackwardPass` @param gradient filled with that of the input */
+  /**
+   * @param counts whether the gradients count: see `BackwardPass`
+   * @param gradient receives the gradient of the input
+   */
   backward(slot: number, outputGradient: Float32Array, counts: boolean, gradient?: Float32Array): Promise<void>
-  /** Used only in the first stage. A batch has `inputs`, and the `targets` of some of their `rows`. */
+  /**
+   * The model's head, which only the first stage uses. A batch has `inputs`, and the `targets` of some of their `rows`.
+   */
   head: HeadGraph | undefined
 }
 
@@ -41,12 +49,12 @@ export interface SequenceLoad {
   trained: number
 }
 
-/** What all stages of a base know from the run, and which of them this one is. */
+/** What all stages of a LoRA run know from its specification, and which of them this one is. */
 interface PackedRowInit extends Pick<OpenStageInit, 'arena' | 'batchSize' | 'index' | 'count'> {
   backend: BackendName
   context: number
   width: number
-  /** Where a simulation sends narrower rows than the model has. @default `width` */
+  /** The model's real width, where a simulation sends narrower rows. @default `width` */
   modelWidth?: number
 }
 
@@ -83,7 +91,7 @@ export async function openAdaptedStage<Plan>(
   }
 }
 
-/** What a `StageGraph` needs to send packed passes through a backend's graphs. */
+/** Returns what a `StageGraph` needs to send packed passes through a backend's graphs. */
 export function packedRow(
   graphs: SequenceGraphs,
   init: PackedRowInit,
@@ -111,8 +119,9 @@ export function packedRow(
 }
 
 /**
- * Tokens of a pass, given those of its batch. Small passes keep all stages busy. But PyTorch takes as long to dispatch a block as a GPU
- * takes for about 2^31 / width^2 tokens, so smaller passes would only multiply the operations.
+ * Returns the usual number of tokens in a pass, given those of its batch. Small passes keep all stages busy. But
+ * PyTorch takes as long to dispatch a block as a GPU takes for about 2^31 / width^2 tokens, so smaller passes would
+ * only multiply the operations.
  */
 function usualTokens(tokens: number, { backend, width, modelWidth = width, count }: PackedRowInit): number {
   const within = (least: number, value: number, most: number) => Math.max(least, Math.min(value, most))
@@ -121,22 +130,22 @@ function usualTokens(tokens: number, { backend, width, modelWidth = width, count
 
 interface SlotInit {
   index: number
-  /** The most tokens of an example, and of a pass. */
+  /** The most tokens of an example. `capacity` is the most of a pass. */
   context: number
   capacity: number
   width: number
-  /** Whether its output goes to the head, which needs only the trained rows. */
+  /** Whether this is the last stage, whose output goes to the head, which needs only the trained rows. */
   isLast: boolean
 }
 
-/** A row of examples between its forward and its backward pass. */
+/** Holds a row of packed examples between its forward and its backward pass. */
 class PackedSlot implements StageSlot {
   output: Values
   outputGradient: Values
   readonly #graphs: SequenceGraphs
   readonly #init: SlotInit
   readonly #room: readonly [Values, Values]
-  /** Values of the whole row, and the rows that were sent on, if not all. */
+  /** The number of values in the latest pass, and the rows that were sent on, unless all were. */
   #pass: { size: number; sent: readonly number[] | undefined } = { size: 0, sent: undefined }
 
   constructor(graphs: SequenceGraphs, init: SlotInit, arena: Arena) {

@@ -15,7 +15,10 @@ const SHORT = [32, 64, 96, 128, 192]
 /** Rows up to this length get a mask even for one example, so that each of them is compiled once. */
 const MASKED = 256
 
-/** The lengths to which rows are padded, ascending. Each is compiled, so a caller must not be able to choose others. */
+/**
+ * Returns the lengths to which rows are padded, ascending. Each is compiled, so a caller must not be able to choose
+ * others.
+ */
 function paddedLengths(most: number): number[] {
   const lengths = SHORT.filter(length => length < most)
   for (let length = 256; length < most; length *= 2) lengths.push(length)
@@ -29,7 +32,7 @@ function padded<T extends Elements>(values: T, length: number): T {
   return longer as T
 }
 
-/** Pads the targets, with weights of 0, to one of few counts. */
+/** Wraps a head so that the targets are padded, with weights of 0, to one of a few counts. */
 function paddedHead(head: HeadGraph, lengths: readonly number[]): HeadGraph {
   const pad = ({ inputs, rows, targets }: Batch): Batch => {
     const { length } = targets!
@@ -44,7 +47,10 @@ function paddedHead(head: HeadGraph, lengths: readonly number[]): HeadGraph {
   }
 }
 
-/** A stage's blocks of a base, on the built-in engine. @throws MurmurError see `prepareBase` */
+/**
+ * Loads a pipeline stage's blocks of a base, and returns their graphs on the built-in engine.
+ * @throws MurmurError see `prepareBase`
+ */
 export async function loadBlockwiseStage(
   model: BlockwiseModel,
   stage: Stage,
@@ -60,7 +66,7 @@ export async function loadBlockwiseStage(
     parts: head ? [...own, head] : own,
     shapes: lengths.map(time => ({ rows: 1, time, packed: time <= MASKED })),
     tapes: slots,
-    // Activations and their gradient, both as they arrive and as they leave.
+    // Each slot holds activations and their gradient, both as they arrive and as they leave.
     reservedBytes: init.reservedBytes + 4 * slots * capacity * width * Float32Array.BYTES_PER_ELEMENT,
   })
   const components = { engine, memory, plan }

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 
-/** In the order of their urgency: a backward pass frees memory, and lets another peer go on. */
+/** The kinds of passes, the most urgent first: a backward pass frees memory, and lets another peer go on. */
 const passes = ['head', 'backward', 'forward'] as const
 type Pass = (typeof passes)[number]
 export type Computation = Pass | 'update'
@@ -8,7 +8,10 @@ export type Computation = Pass | 'update'
 /** Runs one computation, and may make it take virtual time. */
 export type Compute = <T>(kind: Computation, task: () => Promise<T>) => Promise<T>
 
-/** Runs passes one at a time, the most urgent one first. Messages can arrive between two of them. */
+/**
+ * Runs the passes of a stage or slice one at a time, the most urgent one first. Messages can arrive between two of
+ * them.
+ */
 export class ComputingQueue {
   /** Milliseconds of computing so far. */
   busyMs = 0
@@ -22,7 +25,7 @@ export class ComputingQueue {
     this.#compute = compute
   }
 
-  /** Computes at once. */
+  /** Runs a computation at once, without queueing it, and counts its time. */
   async compute<T>(kind: Computation, task: () => Promise<T>): Promise<T> {
     const start = this.#clock.now()
     const result = await this.#compute(kind, task)

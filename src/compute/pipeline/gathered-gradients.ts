@@ -4,10 +4,13 @@ import { allFinite, blend } from '../../core/vector.ts'
 import type { ComputingQueue } from './computing-queue.ts'
 import { RecentCalls } from './recent-calls.ts'
 
-/** Shares of a step add up to 1 within this. */
+/** The tolerance within which the shares of a step add up to 1. */
 const ROUNDING = 1e-6
 
-/** Steps' worth of gradients after which a step no longer waits for a late micro-batch, which then counts for nothing. */
+/**
+ * Once this many steps' worth of gradients has gathered, a step stops waiting for a late micro-batch, whose gradient is
+ * then dropped.
+ */
 const PATIENCE = 16
 
 /** The sum of some micro-batches' shares of a step, and the sum of their losses weighted by those shares. */
@@ -19,39 +22,43 @@ interface Gathered {
 /** A micro-batch between its forward and its backward pass. */
 export interface OpenPass {
   readonly share: number
-  /** Steps that had ended before its forward pass. */
+  /** The number of steps that had ended before its forward pass. */
   readonly step: number
-  /** Whether those before it complete a step, so that its gradient will be one step stale. */
+  /** Whether the open passes before it complete a step, so that its gradient will be one step stale. */
   readonly isAhead: boolean
 }
 
 interface GatheredGradientsComponents {
   clock: Pick<Clock, 'now'>
-  /** Computes them. */
+  /** The queue that computes the gradients. */
   queue: Pick<ComputingQueue, 'busyMs'>
   /** See `StageRow`. */
   collect?: (() => Promise<void>) | undefined
 }
 
 /**
- * The gradients of micro-batches, added up until there are enough of them for a step. None is ever more than one step stale: a step waits
- * for all whose forward pass came before the previous one.
+ * Adds up the gradients of micro-batches at a stage or slice until there are enough for an optimizer step. No gradient
+ * is ever more than one step stale: a step waits for all micro-batches whose forward pass came before the previous
+ * step.
  */
 export class GatheredGradients {
-  /** Milliseconds of all steps so far in which there was nothing to compute. */
+  /** The milliseconds of all steps so far in which there was nothing to compute. */
   waitedMs = 0
   readonly #c: GatheredGradientsComponents
   readonly #gradients: Float32Array
-  /** Micro-batches that were added already: another attempt must not add them again. */
+  /** The micro-batches that were added already, which a retry must not add again. */
   readonly #added = new RecentCalls()
   readonly #microBatches: number
   readonly #open = new Set<OpenPass>()
   #steps = 0
   #gathered: Gathered = { share: 0, loss: 0 }
-  /** The share that the step under way still lacks. What a step has too much counts towards the next, so that steps keep to batches. */
+  /**
+   * The share of a batch that the current step still lacks. A step's surplus counts towards the next, so that steps
+   * stay aligned with batches.
+   */
   #lacking = 1
   #waiting: PromiseWithResolvers<Gathered> | undefined
-  /** Came while no step waited: it ends the next one. */
+  /** A failure that came while no step was waiting. It ends the next step. */
   #failure: { error: unknown } | undefined
   /** Pending while an optimizer reads the gradients. */
   #update = Promise.resolve()
@@ -69,17 +76,19 @@ export class GatheredGradients {
   }
 
   /**
-   * Resolves with the mean loss of at least a batch, when the gradients hold their mean. They stay so until `updated`.
+   * Waits until at least a batch is gathered, turns the sum of the gradients into their mean, and returns the mean
+   * loss. The gradients then stay unchanged until `updated` is called.
    * @throws the signal's reason; the error given to `fail`
    */
   async step(signal?: AbortSignal): Promise<number> {
     const gathered = await this.#gather(signal)
     await this.#c.collect?.().catch((error: unknown) => {
-      this.updated() // or passes would wait for ever
+      this.updated() // otherwise passes would wait for ever
       throw error
     })
     blend(this.#gradients, 1 / (gathered.share * this.#microBatches), this.#gradients, 0)
-    // Values of another peer can make them overflow, which costs a step. A model that has diverged shows it in its loss.
+    // Another peer's values can make the gradients overflow, which costs one step. A model that has diverged shows it
+    // in its loss.
     if (!allFinite(this.#gradients)) this.#gradients.fill(0)
     return gathered.loss / gathered.share
   }
@@ -104,25 +113,31 @@ export class GatheredGradients {
     }
   }
 
-  /** Ends the step that waits, or else the next one. */
+  /** Fails the step that is waiting, or else the next one. */
   fail(error: unknown): void {
     if (this.#waiting) this.#waiting.reject(error)
     else this.#failure = { error }
   }
 
+  /** Clears the gradients and lets passes go on. Call it when the optimizer has finished with a `step`. */
   updated(): void {
     this.#gradients.fill(0)
     this.#endUpdate()
   }
 
-  /** Whether the gradients of this micro-batch are to be added now; never again afterwards. */
+  /**
+   * Returns whether this micro-batch's gradients are to be added: true at the first call for an id, and false later.
+   */
   claim(id: string): boolean {
     if (this.#added.has(id)) return false
     this.#added.add(id)
     return true
   }
 
-  /** Runs what adds gradients, as soon as no optimizer reads them. @param isCounted false leaves the sums as they were */
+  /**
+   * Runs a computation that adds gradients, as soon as no optimizer reads them.
+   * @param isCounted if false, the sums are restored afterwards
+   */
   async add<T>(isCounted: boolean, compute: () => Promise<T>): Promise<T> {
     await this.#update
     const before = isCounted ? undefined : this.#gradients.slice()
@@ -131,7 +146,10 @@ export class GatheredGradients {
     return result
   }
 
-  /** Runs a forward pass as soon as no optimizer changes the parameters. The caller must `close` what it is given. */
+  /**
+   * Runs a forward pass as soon as no optimizer changes the parameters. The caller must `close` the `OpenPass` that it
+   * is given.
+   */
   async open(share: number, forward: (pass: OpenPass) => Promise<void>): Promise<void> {
     await this.#update
     const before = this.#open.values().reduce((sum, pass) => sum + pass.share, 0)
@@ -140,17 +158,17 @@ export class GatheredGradients {
     await forward(pass)
   }
 
-  /** Whether steps have gone on without it. */
+  /** Returns whether steps have gone on without a pass, so that its gradient would be more than one step stale. */
   isTooLate({ step }: OpenPass): boolean {
     return this.#steps - step > 1
   }
 
-  /** A micro-batch has been given up, or counted. */
+  /** Stops waiting for a micro-batch that has been given up, or counted. */
   close(pass: OpenPass): void {
     if (this.#open.delete(pass)) this.#endStep()
   }
 
-  /** A micro-batch is complete. */
+  /** Counts a micro-batch whose gradients have all been added. */
   count(loss: number, pass?: OpenPass): void {
     const share = pass?.share ?? 1 / this.#microBatches
     if (pass) this.#open.delete(pass)
@@ -160,12 +178,12 @@ export class GatheredGradients {
     this.#endStep()
   }
 
-  /** The next step takes a whole batch, besides what has been gathered. */
+  /** Makes the next step wait for a whole batch, in addition to what has been gathered. */
   startAnew(): void {
     this.#lacking = 1
   }
 
-  /** Gives the step under way the gradients, if there are enough micro-batches. */
+  /** Gives the waiting step the gradients, if there are enough micro-batches. */
   #endStep(): void {
     const gathered = this.#gathered
     if (!this.#waiting || this.#lacking > ROUNDING) return

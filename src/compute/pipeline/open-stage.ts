@@ -20,11 +20,11 @@ import { ownRow } from './stage-row.ts'
 export interface OpenStageInit
   extends Pick<OpenReplicaInit, 'layout' | 'parameters' | 'arena' | 'batchSize' | 'optimizer' | 'gradientClip'> {
   clock: Clock
-  /** From 0, and how many there are. */
+  /** The index of this stage, from 0. `count` is the number of stages. */
   index: number
   count: number
   threads: number
-  /** Wraps each computation. @default it runs as it is */
+  /** Wraps each computation, so that a simulation can give it virtual time. @default it runs as it is */
   compute?: Compute | undefined
   /** Cancels the opening. */
   signal?: AbortSignal | undefined
@@ -36,19 +36,23 @@ export interface OpenedStage {
 }
 
 /**
- * Micro-batches of a peer between their forward and their backward pass, at most: three for each stage, so that all have work while others
- * are on the network or wait in a queue. They come from at most two batches.
- * @param microBatches the most that a batch has
+ * Returns the most micro-batches that a peer has between their forward and their backward pass: three for each stage,
+ * so that all stages have work while some micro-batches are on the network or in a queue. They come from at most two
+ * batches.
+ * @param microBatches the most micro-batches that a batch has
  */
 export const slotsFor = (stages: number, microBatches: number): number => Math.min(3 * stages, 2 * microBatches)
 
 /**
- * Micro-batches of a step, if the batch can be divided so. The first and the last of a step leave some stages idle: the more there are, the
- * less that counts, but small ones compute slowly.
+ * The number of micro-batches in a step, if the batch can be divided so. The first and the last of a step leave some
+ * stages idle: the more there are, the less that counts, but small ones compute slowly.
  */
 const MOST_MICRO_BATCHES = 16
 
-/** Follows from the run, so that every peer knows the size of what passes between stages. */
+/**
+ * Returns into how many equal micro-batches a batch is divided. This follows from the run's settings alone, so that
+ * every peer knows the size of what passes between stages.
+ */
 export function microBatchesOf(batchSize: number, most = MOST_MICRO_BATCHES): number {
   let count = Math.min(batchSize, most)
   while (batchSize % count !== 0) count--
@@ -80,7 +84,7 @@ export async function openStage(
   return await assembleStage(stage, { memory, row, head }, { ...init, ...passes })
 }
 
-/** The replica around a stage's graphs. A device rehearses the `largest` micro-batch. */
+/** Builds the replica around a stage's graphs. Any backend but `cpu` first tries out the `largest` micro-batch. */
 export async function assembleStage(
   stage: Stage & Pick<StageHost, 'layouts'>,
   graphs: Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { memory: TrainingMemory },

@@ -4,23 +4,31 @@ import type { Example } from '../data/examples/encode-conversation.ts'
 import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { Batch } from '../engine/engine.ts'
 
-/** Tokens of a pass with several examples, padding included: always allowed, and never exceeded. */
+/**
+ * Limits on the tokens of a pass with several examples, padding included: `least` is always allowed, and `most` is
+ * never exceeded.
+ */
 const PACKED = { least: 512, most: 1024 }
 
-/** A part of a batch that makes its way through the stages. */
+/** A piece of a batch that makes its way through the stages of a pipeline. */
 export interface MicroBatch {
-  /** `inputs`, and what the head needs. */
+  /** The tensor `inputs`, and what the head needs. */
   batch: Batch
   /** This pass's share of the batch's loss. */
   share: number
   packing?: PassPacking
 }
 
-/** The most tokens of a pass. It follows from the run, so that every stage has room for them. */
+/**
+ * Returns the most tokens of a pass. This follows from the run's settings alone, so that every stage has room for them.
+ */
 export const passCapacity = (context: number, batch: number): number =>
   Math.max(context, Math.min(PACKED.least, Math.ceil(batch / 2) * context))
 
-/** PyTorch pads every example of a pass to the longest, and the built-in engine needs a mask for all pairs of tokens. */
+/**
+ * Returns whether examples fit into one pass. PyTorch pads every example of a pass to the longest, and the built-in
+ * engine needs a mask for all pairs of tokens.
+ */
 const fits = (examples: number, longest: number, capacity: number): boolean =>
   examples * longest <= (examples === 1 ? capacity : Math.min(capacity, PACKED.most))
 
@@ -28,11 +36,14 @@ const total = (values: readonly number[]): number => values.reduce((sum, value) 
 
 export const rowsOf = ({ prefix, sizes }: PassPacking): number => prefix + total(sizes)
 
-/** The rows of a pass that go to the head, ascending. */
+/** Returns the rows of a pass that go to the head, ascending. */
 export const headRows = ({ spans }: PassPacking): number[] =>
   spans.flatMap(([start, end]) => Array.from({ length: end - start }, (_, i) => start + i))
 
-/** @throws MurmurError `MESSAGE_INVALID` unless it describes so many rows, for which a stage has room */
+/**
+ * Checks the packing that came with a pass.
+ * @throws MurmurError `MESSAGE_INVALID` unless it describes exactly `rows` rows, for which a stage has room
+ */
 export function requirePacking(
   packing: PassPacking | undefined,
   rows: number,
@@ -50,8 +61,9 @@ export function requirePacking(
 }
 
 /**
- * Divides examples into passes of about equal size, each one row without padding. Examples of similar length share a pass.
- * @param tokens what a pass should have at most
+ * Divides examples into passes of about equal size, each one row without padding. Examples of similar length share a
+ * pass.
+ * @param tokens the most tokens that a pass should have
  */
 export function packPasses(examples: readonly Example[], tokens: number, capacity: number): MicroBatch[] {
   const sizeOf = (example: Example): number => example.tokens.length - 1
@@ -69,7 +81,7 @@ export function packPasses(examples: readonly Example[], tokens: number, capacit
   return passes.map(({ batch, packing, ...pass }) => ({ batch, packing, share: pass.trained / trained }))
 }
 
-/** The head's `rows` count among those that it is sent. */
+/** Packs a group of examples into one pass. The batch's `rows` are indices into the rows that the head is sent. */
 function passOf(group: readonly Example[]): { batch: Batch; packing: PassPacking; trained: number } {
   const prefix = group.length > 1 ? sharedPrefix(group) : 0
   const inputs = group[0]!.tokens.slice(0, prefix)
@@ -86,7 +98,7 @@ function passOf(group: readonly Example[]): { batch: Batch; packing: PassPacking
       else spans.push([row, row + 1])
     }
   }
-  // With more runs than a call can list, the untrained rows between them travel too.
+  // With more spans than a call can list, the untrained rows between them travel too.
   const isListed = spans.length <= MOST_SPANS
   if (!isListed) spans = [[rows[0]!, rows.at(-1)! + 1]]
   return {

@@ -8,7 +8,7 @@ import type { StageRow } from './stage-row.ts'
 
 export interface PartGraphComponents {
   clock: Pick<Clock, 'now' | 'turn'>
-  /** Wraps each computation. @default it runs as it is */
+  /** Wraps each computation, so that a simulation can give it virtual time. @default it runs as it is */
   compute?: Compute | undefined
   orthogonalizers: Pick<Orthogonalizers, 'run' | 'release'>
   /** Computations add up gradients here, and a step leaves their mean. */
@@ -17,14 +17,20 @@ export interface PartGraphComponents {
 }
 
 export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'activations' | 'layouts'> {
-  /** A step's micro-batches if they are equal, else 1. Each one's gradient is that of its mean loss, times this and its share. */
+  /**
+   * The number of a step's micro-batches if they are equal, else 1. Each one's gradient is that of its mean loss, times
+   * this number and its share.
+   */
   microBatches: number
   threads: number
   /** @default 'cpu' */
   backend?: BackendName | undefined
 }
 
-/** What the training graphs of a stage and of a slice share: a queue of computations, and gradients that add up to those of a step. */
+/**
+ * The base class of the training graphs of a pipeline stage and of a tensor-parallel slice. It has a queue of
+ * computations, and adds up the gradients of micro-batches to those of a step.
+ */
 export class PartGraph {
   readonly backend: BackendName
   readonly threads: number
@@ -37,7 +43,7 @@ export class PartGraph {
   protected readonly gathered: GatheredGradients
   readonly #c: PartGraphComponents
 
-  /** @param places micro-batches for which it has room */
+  /** @param places the number of micro-batches for which it has room */
   constructor(components: PartGraphComponents, init: PartGraphInit, places: number) {
     const { clock, memory, compute = (_, task) => task() } = components
     this.#c = components
@@ -69,6 +75,7 @@ export class PartGraph {
   }
 
   orthogonalize(vector: Float32Array, layout = this.#c.memory.layout): Promise<void> {
-    return this.queue.compute('update', () => this.#c.orthogonalizers.run(vector, layout)) // the queue may wait for this update
+    // This bypasses the queue, whose passes may be waiting for this very update.
+    return this.queue.compute('update', () => this.#c.orthogonalizers.run(vector, layout))
   }
 }

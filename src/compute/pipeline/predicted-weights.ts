@@ -2,8 +2,9 @@ import type { Arena } from '../../core/arena.ts'
 import { addScaled, blend } from '../../core/vector.ts'
 
 /**
- * Where the next update will probably take a stage's parameters: as far again as the last one did (PipeOptim, Guan et al. 2023,
- * arXiv:2312.00839). A forward pass whose gradient will arrive after that update is computed there. It takes no memory until one is.
+ * Predicts a stage's parameters after the next update, which is assumed to move them as the last one did (PipeOptim,
+ * Guan et al. 2023, arXiv:2312.00839). A forward pass whose gradient will arrive after that update uses the prediction.
+ * No memory is allocated until the first such pass.
  */
 export class PredictedWeights {
   readonly #parameters: Float32Array
@@ -16,7 +17,7 @@ export class PredictedWeights {
     this.#arena = arena
   }
 
-  /** Undefined until an update has followed the first call. */
+  /** Returns the predicted weights, or undefined until an update has followed the first call. */
   read(): Float32Array | undefined {
     this.#values ??= this.#arena.floats(this.#parameters.length)
     return this.#state === 'known' ? this.#values : undefined
@@ -34,12 +35,12 @@ export class PredictedWeights {
     this.#state = 'known'
   }
 
-  /** An exchange moves the prediction as it moves the parameters. */
+  /** Moves the prediction by the same delta that an exchange adds to the parameters. */
   add(offset: number, delta: Float32Array, scale: number): void {
     if (this.#values) addScaled(this.#values.subarray(offset, offset + delta.length), delta, scale)
   }
 
-  /** The parameters have been replaced. */
+  /** Drops the prediction. Call it when the parameters are replaced. */
   forget(): void {
     this.#state = 'unknown'
   }

@@ -1,7 +1,7 @@
-/** Ids that are remembered. A call is repeated within minutes or never. */
+/** The number of ids that are remembered. A call is repeated within minutes or never. */
 const MOST = 4096
 
-/** The ids of the latest calls. */
+/** Remembers the ids of the latest calls, so that a repeated call can be recognised. */
 export class RecentCalls {
   readonly #ids = new Set<string>()
 

@@ -17,19 +17,23 @@ import type { BackwardPass, Pass, StageRow, StageSlot, Turn } from './stage-row.
 
 export interface StageGraphComponents extends PartGraphComponents {
   row: StageRow
-  /** Only in the first stage. */
+  /** The model's head, which only the first stage has. */
   head: HeadGraph | undefined
-  /** @param inFlight see `StagePace`. @default equal shares of the batch */
+  /**
+   * Divides a batch into micro-batches.
+   * @param inFlight see `StagePace`
+   * @default equal shares of the batch
+   */
   divide?(batch: Batch, inFlight: number): MicroBatch[]
-  /** Without it, stale passes read the parameters as they are. */
+  /** The predicted weights for stale passes. Without them, such passes read the parameters as they are. */
   prediction?: PredictedWeights
 }
 
 /** A micro-batch of this peer's own text that is on its way through the other stages. */
 interface OwnMicroBatch extends MicroBatch {
-  /** How many activations come back to the head. */
+  /** Returns how many activations come back to the head. */
   values(): number
-  /** Once the way has led to the head. */
+  /** The result, once the micro-batch has reached the head. */
   measured?: Measurement
 }
 
@@ -50,22 +54,23 @@ interface Passing {
 }
 
 /**
- * The training graph of a peer that computes one stage of a model. The first stage sends its own micro-batches on their way; a step of
- * any other one ends when it has got a batch's worth from other peers.
- *
- * With a staleness of 1, the first stage sends each batch before the gradient of the previous one is back (PipeDream-2BW, Narayanan et al.
- * 2021, arXiv:2006.09503). Later stages need not be told: each sees by itself which passes will come back after its next update.
+ * The training graph of a peer that computes one stage of a model under pipeline parallelism. The first stage sends its
+ * own micro-batches through the others and back to its head. A step of any other stage ends when it has got a batch's
+ * worth from other peers.
+ * With a staleness of 1, the first stage sends each batch before the gradient of the previous one is back
+ * (PipeDream-2BW, Narayanan et al. 2021, arXiv:2006.09503). Later stages need not be told: each sees by itself which
+ * passes will come back after its next update.
  */
 export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   readonly activationBytes: number
-  /** No batch is sent ahead of the run's last step, as only the other stages would learn from it. */
+  /** Whether this is the run's last step. No batch is then sent ahead, as only the other stages would learn from it. */
   isLastStep = false
   readonly #c: StageGraphComponents
   readonly #microBatches: number
   readonly #places: Semaphore
   readonly #free: StageSlot[]
   readonly #own = new Map<string, OwnMicroBatch>()
-  /** Oldest first. */
+  /** This peer's unfinished steps, oldest first. */
   #steps: OwnStep[] = []
   #pace: StagePace = { staleness: 0, inFlight: 0 }
   #next: StageLink | undefined
@@ -92,7 +97,8 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   }
 
   /**
-   * Runs all passes of a micro-batch without other peers, while another backend can still take over. It leaves no gradients.
+   * Runs all passes of a micro-batch without other peers, to find a failure while another backend can still take over.
+   * It leaves no gradients.
    * @throws MurmurError `BACKEND_UNAVAILABLE`
    */
   async rehearse({ batch, packing }: MicroBatch, signal: AbortSignal = this.#stop.signal): Promise<void> {
@@ -126,7 +132,10 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     super.updated()
   }
 
-  /** A step brings one batch, and a stale one needs two. So the first stale step takes its batch twice, and later ones lag by a batch. */
+  /**
+   * Queues a step's batch, and sends those that are due. A step brings one batch, but a stale pipeline needs two under
+   * way. So the first stale step takes its batch twice, and later ones lag by a batch.
+   */
   #begin(given: Batch): void {
     const batch = Object.fromEntries(Object.entries(given).map(([name, values]) => [name, values.slice()]))
     const underWay = this.isLastStep ? 1 : 1 + this.#pace.staleness
@@ -145,6 +154,7 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
         if (!this.#c.row.isShared) await abortable(step.turn.promise, signal)
         await this.#finish(passing, loss)
       }).catch((error: unknown) => {
+        // After an abort the error does not matter, because `#cancel` has given up the step already.
         if (!signal.aborted) this.gathered.fail(error)
       })
       this.#onTheirWay.add(way)
@@ -176,7 +186,10 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     )
   }
 
-  /** Sends one of this peer's own micro-batches through all stages. @param then called while the slot is still taken */
+  /**
+   * Sends one of this peer's own micro-batches through all stages.
+   * @param then called with the result while the slot is still taken
+   */
   async #send<T>(
     part: MicroBatch,
     trains: boolean,
@@ -218,7 +231,10 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     })
   }
 
-  /** The end of the way: the loss of this peer's own text. */
+  /**
+   * Computes the loss of one of this peer's own micro-batches when it comes back to the head, and in training the
+   * gradient of `inputs`.
+   */
   async #measure(call: StageCall, inputs: Float32Array, gradient: Float32Array): Promise<number> {
     const { head } = this.#c
     const own = this.#own.get(call.id)
@@ -248,7 +264,7 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     })
   }
 
-  /** Forward pass, and all that comes after it. */
+  /** Runs this stage's forward pass, hands its output to the next stage, and returns the loss that comes back. */
   async #handOn(passing: Passing, inputs: Batch[string]): Promise<number> {
     if (!this.#next) throw new Error('Expected `connect` before the first micro-batch')
     const { call, slot, signal } = passing
@@ -269,8 +285,8 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   }
 
   /**
-   * Backward pass. The gradients of the parameters count in the step under way.
-   * @param gradient filled with that of the activations. @default not needed
+   * Runs the backward pass. The gradients of the parameters count in the step under way.
+   * @param gradient receives the gradient of the incoming activations. @default not needed
    */
   async #finish({ call, slot, signal, open }: Passing, loss: number, gradient?: Float32Array): Promise<void> {
     const pass = this.#pass('backward', true, signal)
@@ -298,7 +314,10 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     return { turn, trains, signal }
   }
 
-  /** A device that fails ends the peer. To refuse every call instead would keep others from taking over its stage. */
+  /**
+   * Runs a computation so that a device's failure ends the peer. Refusing every call instead would prevent others from
+   * taking over its stage.
+   */
   async #onDevice<T>(task: () => Promise<T>): Promise<T> {
     if (this.backend === 'cpu') return await task()
     return await rehearse(this.backend, 'float32', task).catch((error: unknown) => {

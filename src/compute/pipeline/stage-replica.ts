@@ -6,7 +6,7 @@ import type { StageGraph } from './stage-graph.ts'
 
 interface StageReplicaComponents extends HostReplicaComponents {
   graph: StageGraph
-  /** Without it, stale passes read the parameters as they are. */
+  /** The predicted weights for stale passes. Without them, such passes read the parameters as they are. */
   prediction?: PredictedWeights
 }
 

@@ -6,21 +6,26 @@ import type { RowGraph, RowSlot } from '../engine/stage/row-graph.ts'
 export type Turn = (task: () => Promise<void>) => Promise<void>
 
 export interface Pass {
-  /** For each computation. */
+  /** Runs each computation of the pass when it has its turn. */
   turn: Turn
-  /** False measures the loss alone: no backward pass follows. */
+  /** Whether a backward pass follows. If not, only the loss is measured. */
   trains: boolean
   signal: AbortSignal
 }
 
 export interface ForwardPass extends Pass {
   packing?: PassPacking | undefined
-  /** To be called within the turn: the weights for this pass, unless those are the parameters themselves. */
+  /**
+   * Returns predicted weights for this pass, or undefined to use the parameters themselves. Call it within the turn.
+   */
   predicted(): Float32Array | undefined
 }
 
 export interface BackwardPass extends Pass {
-  /** For the last computation: the gradients of the micro-batch are complete. They do not count if it is a replay. */
+  /**
+   * Replaces `turn` for the last computation, which completes the micro-batch's gradients. `counts` is false if the
+   * micro-batch is a replay or too late.
+   */
   lastTurn(task: (counts: boolean) => Promise<void>): Promise<void>
   loss: number
 }
@@ -29,7 +34,7 @@ export interface BackwardPass extends Pass {
 export interface StageSlot extends Pick<RowSlot, 'output' | 'outputGradient'> {
   /** Fills `output`. The input must stay as it is until the backward pass. */
   forward(input: Elements, pass: ForwardPass): Promise<void>
-  /** @param gradient filled with that of the input, unless those are integers. @default not needed */
+  /** @param gradient receives the gradient of the input, unless the input is integers. @default not needed */
   backward(pass: BackwardPass, gradient: Float32Array | undefined): Promise<void>
 }
 
@@ -41,7 +46,7 @@ export interface StageRow extends Pick<RowGraph, 'keptBytes' | 'release'> {
   collect?: (() => Promise<void>) | undefined
 }
 
-/** A row that the peer computes alone: each pass takes one turn. */
+/** Wraps a row that the peer computes alone, so that each pass takes one turn. */
 export const ownRow = (row: RowGraph): StageRow => ({
   keptBytes: row.keptBytes,
   release: row.release,
