@@ -1,6 +1,7 @@
 /**
- * How much a peer reveals about one example of its data by noisy gradients: Rényi differential privacy of the sampled Gaussian
- * mechanism (Mironov, Talwar & Zhang 2019, arXiv:1908.10530), converted to epsilon and delta (Balle et al. 2020, arXiv:1905.09982).
+ * Accounts for how much a peer reveals about one example of its data by noisy gradients: Rényi differential privacy of
+ * the sampled Gaussian mechanism (Mironov, Talwar & Zhang 2019, arXiv:1908.10530), converted to epsilon and delta
+ * (Balle et al. 2020, arXiv:1905.09982).
  */
 
 /** A step on examples drawn by Poisson sampling. */
@@ -19,10 +20,10 @@ export interface PrivateSteps extends PrivateStep {
 /** Rényi divergences, one for each of `ORDERS`. Those of several steps add up. */
 export type Divergences = readonly number[]
 
-/** Small orders decide where much is revealed, large ones where little is. */
+/** The Rényi orders that are tried. Small orders decide where much is revealed, and large ones where little is. */
 const ORDERS: readonly number[] = [...Array.from({ length: 127 }, (_, i) => i + 2), 160, 192, 256, 384, 512, 1024]
 
-/** ln n!, which is lgamma(n + 1). */
+/** A table of ln n!, which is lgamma(n + 1). */
 const logFactorials = [0]
 for (let n = 1; n <= ORDERS.at(-1)!; n++) logFactorials.push(logFactorials[n - 1]! + Math.log(n))
 
@@ -35,7 +36,7 @@ export function totalDivergences(spent: readonly PrivateSteps[]): Divergences {
   return ORDERS.map((_, i) => parts.reduce((sum, { steps, divergences }) => sum + steps * divergences[i]!, 0))
 }
 
-/** The smallest epsilon that the divergences prove for this delta. */
+/** Returns the smallest epsilon that the divergences prove for this delta. */
 export function epsilonOf(divergences: Divergences, delta: number): number {
   const candidates = ORDERS.map((order, i) => {
     const conversion = Math.log1p(-1 / order) - (Math.log(delta) + Math.log(order)) / (order - 1)
@@ -44,7 +45,10 @@ export function epsilonOf(divergences: Divergences, delta: number): number {
   return divergences.every(each => each === 0) ? 0 : Math.max(0, Math.min(...candidates))
 }
 
-/** ln A / (order - 1), with A = sum_i C(order, i) (1 - q)^(order - i) q^i e^((i^2 - i) / (2 sigma^2)). */
+/**
+ * Returns one step's Rényi divergence at an order: ln A / (order - 1), with A = sum_i C(order, i) (1 - q)^(order - i)
+ * q^i e^((i^2 - i) / (2 sigma^2)).
+ */
 function divergence({ rate, noise }: PrivateStep, order: number): number {
   if (rate === 1) return order / (2 * noise ** 2)
   const terms = Array.from({ length: order + 1 }, (_, i) => {

@@ -1,9 +1,15 @@
 import { isUsedUp, noiseFor, type PrivacyPlan } from './privacy-plan.ts'
 
-/** Of `batch * sqrt(steps) / noise`: the run's clipped gradients, if they all agreed, over its noise. docs/reference/results.md has the measurements. */
+/**
+ * The least `batch * sqrt(steps) / noise` at which a run can learn. That is the ratio of the run's clipped gradients,
+ * if they all agreed, to its noise. docs/reference/results.md has the measurements.
+ */
 const LEAST_SIGNAL = 300
 
-/** Says that noise will drown a fine-tuning run, and what would help; undefined if it has a chance. */
+/**
+ * Returns a warning that the privacy noise will drown a fine-tuning run, with what would help, or undefined if the run
+ * has a chance.
+ */
 export function noiseWarning(
   { epsilon, delta, noise, rate, examples, earlier }: PrivacyPlan,
   steps: number,
@@ -17,7 +23,7 @@ export function noiseWarning(
   const problem = 'The privacy noise will probably keep the model from learning'
   const best = signalOf(examples)
   if (best < LEAST_SIGNAL) {
-    // Twice the bare minimum, which would take all examples in every step.
+    // Suggest twice the bare minimum, because the minimum would take all examples in every step.
     const needed = Number(((2 * examples * LEAST_SIGNAL) / best).toPrecision(1))
     return `${problem}: ${examples} examples are too few for epsilon ${epsilon}. Use about ${needed} or more, or a larger epsilon`
   }

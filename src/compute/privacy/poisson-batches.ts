@@ -3,8 +3,9 @@ import type { BatchSource } from '../data/batches.ts'
 import type { Examples } from '../data/open-data.ts'
 
 /**
- * Batches to which each example belongs with probability `rate`, independently: their size varies, and can be 0. The accountant's
- * claim holds for no other way to draw them, and as long as nobody knows who was drawn.
+ * Returns batches for DP-SGD, to which each example belongs independently with probability `rate`. Their size varies,
+ * and can be 0. The accountant's guarantee holds only for this way of drawing, and only as long as nobody knows which
+ * examples were drawn.
  */
 export function poissonBatches(
   { examples, close }: { examples: Examples; close(): void },
@@ -20,7 +21,7 @@ export function poissonBatches(
   }
 }
 
-/** Jumps from one drawn example to the next: the gaps have a geometric distribution. */
+/** Draws the indices of a batch by jumping from one to the next: the gaps have a geometric distribution. */
 function draw(count: number, rate: number, random: SecretRandom): number[] {
   const drawn: number[] = []
   const gap = () => (rate === 1 ? 0 : Math.floor(Math.log(random.next()) / Math.log1p(-rate)))

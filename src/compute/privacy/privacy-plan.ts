@@ -8,7 +8,7 @@ import {
 } from './accountant.ts'
 import { checkPrivacy, type PrivacyOptions, type PrivacySettings, unsuited } from './privacy-settings.ts'
 
-/** The settings for some data and a run's length. */
+/** The settings of differential privacy, resolved for a peer's data and a run's length. */
 export interface PrivacyPlan extends Required<Omit<PrivacySettings, 'rounds'>>, PrivateStep {
   /** Number of examples that the peer trains on. */
   examples: number
@@ -18,15 +18,18 @@ export interface PrivacyPlan extends Required<Omit<PrivacySettings, 'rounds'>>, 
 
 export interface PrivacyPlanInit extends Pick<PrivacyPlan, 'earlier'> {
   examples: number
-  /** Examples that a step trains on, in the mean. */
+  /** The mean number of examples in a step. */
   batch: number
-  /** The run's length. */
+  /** The run's length in steps. */
   steps: number
 }
 
 const MOST_NOISE = 1000
 
-/** @throws MurmurError `USAGE` if the data or the run is too small or too large for the settings */
+/**
+ * Works out the sampling rate, delta and noise with which DP-SGD stays within a peer's privacy budget.
+ * @throws MurmurError `USAGE` if the data or the run is too small or too large for the settings
+ */
 export function planPrivacy(
   options: PrivacyOptions,
   { examples, batch, steps, earlier }: PrivacyPlanInit,
@@ -39,7 +42,8 @@ export function planPrivacy(
   }
   const rate = batch / examples
   const cost = (noise: number, count: number) => epsilonOf(scaled(divergencesOf({ rate, noise }), count), delta)
-  // The last crumbs of a budget would buy a whole round of pure noise. With the usual noise, the peer stops instead.
+  // Spreading a nearly spent budget over a round would make it pure noise. With the usual noise, the peer stops
+  // instead.
   const counted = isUsedUp({ epsilon, delta, earlier }) ? [] : earlier
   const ofShare = (): number => (rounds > 1 ? noiseFor({ epsilon, delta, rate }, rounds * steps) : 0)
   const { noise = Math.max(ofShare(), noiseFor({ epsilon, delta, rate, earlier: counted }, steps)) } = settings
@@ -53,11 +57,14 @@ export function planPrivacy(
 
 type Budget = Pick<PrivacyPlan, 'epsilon' | 'delta' | 'earlier'>
 
-/** Whether earlier rounds left next to nothing. */
+/** Returns whether earlier rounds left next to nothing of the budget. */
 export const isUsedUp = ({ epsilon, delta, earlier = [] }: Budget): boolean =>
   epsilonOf(totalDivergences(earlier), delta) > 0.95 * epsilon
 
-/** The least noise that suffices, to a thousandth; `MOST_NOISE` if none does. */
+/**
+ * Returns the least noise that stays within the budget for `steps` steps, to a thousandth, or `MOST_NOISE` if none
+ * does.
+ */
 export function noiseFor({ epsilon, delta, rate, earlier = [] }: Budget & { rate: number }, steps: number): number {
   let [low, high] = [0.01, MOST_NOISE]
   while (high / low > 1.001) {
@@ -70,7 +77,7 @@ export function noiseFor({ epsilon, delta, rate, earlier = [] }: Budget & { rate
 
 const scaled = (divergences: Divergences, steps: number): Divergences => divergences.map(each => steps * each)
 
-/** Upwards, so that the value that a message asks for is enough. */
+/** Formats a value rounded up to three digits, so that the value that a message asks for is enough. */
 function rounded(value: number): string {
   const unit = 10 ** (Math.floor(Math.log10(value)) - 2)
   return String(Number((Math.ceil(value / unit) * unit).toPrecision(3)))

@@ -12,7 +12,7 @@ import { onnxEngine } from '../engine/onnx-engine.ts'
 import type { Model } from '../models/model.ts'
 import type { PrivacyPlan } from './privacy-plan.ts'
 
-/** What makes gradients private. */
+/** The plan and the secret source of noise that make gradients private. */
 export interface Protection {
   plan: PrivacyPlan
   random: SecretRandom
@@ -21,21 +21,23 @@ export interface Protection {
 export interface ClippedSumsInit {
   backend: BuiltInBackend
   threads?: number | undefined
-  /** Examples in a batch, in the mean; exactly as many in one of an evaluation. */
+  /** The mean number of examples in a training batch, and the exact number in an evaluation batch. */
   batchSize: number
-  /** Number of parts into which a batch is divided to save memory. */
+  /** The number of micro-batches into which a batch is divided to save memory. */
   microBatches: number
   /** Largest norm of an example's gradient. */
   clip: number
 }
 
-/** Most values of the gradients that are computed together, one gradient for each example: more would not fit into a processor's cache. */
+/**
+ * The most values in the per-example gradients that are computed together. More would not fit into a processor's cache.
+ */
 const MOST_VALUES = 2 ** 22
 
 /**
- * Compiles a graph for `privateGraph`.
- * @throws MurmurError `USAGE` for a model that keeps statistics of its batches, which no noise would cover; `KERNEL_UNSUPPORTED`,
- * `BACKEND_UNAVAILABLE`
+ * Compiles a graph for `privateGraph`, whose gradient is the sum of the examples' clipped gradients.
+ * @throws MurmurError `USAGE` for a model that stores statistics of its batches, which no noise would cover;
+ * `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`
  */
 export async function compileClippedSums(
   model: Model,
@@ -53,9 +55,10 @@ export async function compileClippedSums(
 }
 
 /**
- * DP-SGD (Abadi et al. 2016, arXiv:1607.00133): the sum of the clipped gradients gets normal noise before it is divided by the expected
- * number of examples. What is made of it later, such as an optimizer's update or an average with other peers, reveals no more.
- * @param graph its gradient is the sum of those of the examples, each clipped to a norm of `plan.clip`
+ * Wraps a graph for DP-SGD (Abadi et al. 2016, arXiv:1607.00133): the sum of the clipped gradients gets normal noise
+ * before it is divided by the expected number of examples. What is made of it later, such as an optimizer's update or
+ * an average with other peers, reveals no more.
+ * @param graph a graph whose gradient is the sum of the examples' own, each clipped to a norm of `plan.clip`
  */
 export function privateGraph(
   graph: TrainingGraph,
@@ -70,12 +73,13 @@ export function privateGraph(
       const loss = await graph.lossAndGradients(batch, init)
       for (const { offset, length, frozen } of gradientTensors(memory)) {
         const gradient = memory.gradients.subarray(offset, offset + length)
-        // The guarantee must not depend on a backend that leaves this gradient out.
+        // A frozen tensor gets no noise, so its gradient is cleared: the guarantee must not depend on a backend leaving
+        // it out.
         if (frozen) gradient.fill(0)
         else random.addNormal(gradient, plan.noise * plan.clip)
         for (let i = 0; i < length; i++) gradient[i] = gradient[i]! / expected
       }
-      // An empty batch has no loss, but its noise counts as any other.
+      // An empty batch has no loss, so the latest one is repeated. Its noise counts like any other.
       if (Object.values(batch)[0]!.length > 0) latest = loss
       return latest
     },
