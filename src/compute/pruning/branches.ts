@@ -3,7 +3,10 @@ import { obstacleToPruning } from '../models/llama-variations.ts'
 import type { Cut, Model } from '../models/model.ts'
 import { blocksOf, type TransformerConfig } from '../models/registry.ts'
 
-/** What can be removed from a block of a transformer: heads of keys and values with the queries that they serve, or feed-forward units. */
+/**
+ * What pruning can remove from a transformer's block: key-value heads with the query heads that they serve, or
+ * feed-forward units.
+ */
 export const branchKinds = ['heads', 'inner'] as const
 export type BranchKind = (typeof branchKinds)[number]
 
@@ -16,10 +19,16 @@ export interface Branch {
   tensors: readonly UnitTensor[]
 }
 
-/** Along `axis` lie `groups` rows of units one after the other, such as those for queries, keys and values. */
+/**
+ * A tensor with values for each unit. Along `axis` it has `groups` consecutive sets of all units, such as those for
+ * queries, keys and values.
+ */
 export type UnitTensor = { name: string } & Pick<Cut, 'shape' | 'axis' | 'groups'>
 
-/** The branches of all blocks: attention, then the feed-forward layer. @throws MurmurError `USAGE` for a model that cannot be pruned */
+/**
+ * Returns the branches of all blocks: for each block its attention, then its feed-forward layer.
+ * @throws MurmurError `USAGE` for a model that cannot be pruned
+ */
 export function branchesOf(settings: TransformerConfig, { parts = [] }: Model): Branch[] {
   const setting = obstacleToPruning(settings)
   if (setting) {
@@ -32,7 +41,7 @@ export function branchesOf(settings: TransformerConfig, { parts = [] }: Model): 
     .flatMap(({ layers = [] }, block) =>
       layers.map(({ branch }, i) => {
         const { keyValueHeads, inner } = sizes[block]!
-        // A slice says of each tensor which of its values belong to units.
+        // Cutting a slice reveals, for each tensor, along which axis its units lie.
         const { parameters } = branch({ index: 0, count: 2 })
         const tensors = parameters.flatMap(({ name, cut }) => (cut ? [{ name, ...cut }] : []))
         return { kind: branchKinds[i]!, block, units: i === 0 ? keyValueHeads : inner, tensors }

@@ -1,13 +1,13 @@
 import { type Branch, type BranchKind, branchKinds } from './branches.ts'
 import type { KeptUnits } from './prune-model.ts'
 
-/** Units that go together: integer weights are in blocks of 32 inputs. */
+/** The number of units that are removed together. Quantized weights are in blocks of 32 inputs. */
 const AT_ONCE: Readonly<Record<BranchKind, number>> = { heads: 1, inner: 32 }
 
 /**
- * The units that stay when a share of all heads, and the same share of all feed-forward units, is removed: the least important ones of all
- * blocks. Every block keeps some.
- * @param importance of the units of each branch
+ * Returns the units that stay when pruning removes a share of all heads, and the same share of all feed-forward units.
+ * The least important ones of all blocks go, but every block retains some.
+ * @param importance the importance of each branch's units
  */
 export function chooseUnits(
   branches: readonly Branch[],
@@ -31,7 +31,7 @@ export function chooseUnits(
   }))
 }
 
-/** The largest share that can be removed: every block keeps some heads and units. */
+/** Returns the largest share that can be removed while every block retains some heads and units. */
 export function largestShare(branches: readonly Branch[]): number {
   const shares = branchKinds.map(kind => {
     const own = branches.filter(branch => branch.kind === kind)
@@ -43,10 +43,12 @@ export function largestShare(branches: readonly Branch[]): number {
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
 
-/** Fewer in tiny models. */
+/** Returns how many of a branch's units are removed together, which is fewer in tiny models. */
 const atOnceOf = ({ kind, units }: Branch): number => Math.min(AT_ONCE[kind], Math.max(1, Math.floor(units / 4)))
 
-/** The units of a branch that may go, the least important ones together. */
+/**
+ * Groups the units of a branch that may be removed, from the least important on. The most important are in no group.
+ */
 function groupsOf(branch: Branch, scores: Float64Array): { branch: Branch; units: number[]; score: number }[] {
   const atOnce = atOnceOf(branch)
   const ranked = Array.from(scores.keys()).sort((a, b) => scores[a]! - scores[b]!)

@@ -19,7 +19,7 @@ export interface KeptUnits {
   units: readonly number[]
 }
 
-/** The same model without some heads and feed-forward units. */
+/** Returns a copy of a model with only the heads and feed-forward units in `kept`. */
 export function pruneModel({ settings, model, memory }: Transformer, kept: readonly KeptUnits[]): Transformer {
   const served = settings.kind === 'llama' ? settings.heads / settings.keyValueHeads : 1
   const countsOf = (kind: BranchKind, scale: number) =>
@@ -45,7 +45,7 @@ export function pruneModel({ settings, model, memory }: Transformer, kept: reado
   return { settings: smaller, model: own, memory: { layout, parameters } }
 }
 
-/** Copies what a tensor has of some units. */
+/** Copies a tensor's values for the given `units`, out of `count`. */
 function copyUnits(
   from: Float32Array,
   into: Float32Array,

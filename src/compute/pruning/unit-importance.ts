@@ -15,8 +15,9 @@ export interface ImportanceInit {
 }
 
 /**
- * How much the loss would change without each unit, for each branch: the sum over texts of (sum of weight x gradient)^2 (Molchanov et al.
- * 2019, arXiv:1906.10771), over the weights that project the unit to the residual stream.
+ * Estimates for each branch how much the loss would change without each unit, so that pruning can rank them. The
+ * estimate is the sum over texts of (sum of weight x gradient)^2 (Molchanov et al. 2019, arXiv:1906.10771), over the
+ * weights that project the unit to the residual stream.
  */
 export async function unitImportance(
   engine: Engine,
