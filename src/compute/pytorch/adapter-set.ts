@@ -2,16 +2,19 @@ import { MurmurError } from '../../core/errors.ts'
 import type { AdapterChanges } from '../models/adapter-changes.ts'
 import type { LoadBaseInit } from './load-base.ts'
 
-/** The LoRA adapters that one worker generates with. Zeros pad each to the highest rank and to the layers of all, so they can take turns. */
+/**
+ * The LoRA adapters that one Python worker generates with. Each is padded with zeros to the highest rank and to the
+ * layers of all, so that they can take turns.
+ */
 export class AdapterSet {
-  /** What the worker must be loaded with. B has been scaled already, so alpha equals the rank. */
+  /** The LoRA settings that the worker must be loaded with. B has been scaled already, so alpha equals the rank. */
   readonly lora: LoadBaseInit['lora']
   readonly #own: AdapterChanges | undefined
   readonly #named: ReadonlyMap<string, AdapterChanges>
-  /** One change of each matrix, for its sizes. */
+  /** One adapter's change to each adapted matrix, from which only the sizes are read. */
   readonly #matrices: AdapterChanges
 
-  /** @param own that of requests which name none */
+  /** @param own the adapter of requests that name none */
   constructor(own: AdapterChanges | undefined, named: ReadonlyMap<string, AdapterChanges> = new Map()) {
     const changes = [own ?? [], ...named.values()].flatMap(adapter => [...adapter])
     const rank = changes.reduce((highest, [, change]) => Math.max(highest, change.rank), 0)
@@ -26,7 +29,10 @@ export class AdapterSet {
     return this.#named.size > 0 && this.lora !== undefined
   }
 
-  /** An adapter as the worker's flat vector. @throws MurmurError `USAGE` for an unknown name */
+  /**
+   * Returns an adapter as the worker's flat vector, or undefined if the set has no adapters.
+   * @throws MurmurError `USAGE` for an unknown name
+   */
   valuesOf(name: string | undefined): Float32Array | undefined {
     const adapter = name === undefined ? this.#own : this.#named.get(name)
     if (name !== undefined && !adapter)

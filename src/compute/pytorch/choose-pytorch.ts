@@ -6,10 +6,10 @@ import type { BackendProbe } from '../engine/choose-backend.ts'
 import type { BackendChoice } from '../engine/engine.ts'
 import { PythonWorker } from './python-worker.ts'
 
-/** Of NVIDIA's driver, Jetson, ROCm and WSL. */
+/** The device files that reveal a GPU on Linux: those of NVIDIA's driver, Jetson, ROCm and WSL. */
 const GPU_DEVICES = ['/dev/nvidiactl', '/dev/nvmap', '/dev/kfd', '/dev/dxg']
 
-/** Importing torch from a network drive can take minutes. */
+/** The deadline of the probe. Importing torch from a network drive can take minutes. */
 const PROBE_MS = 300_000
 
 /** Why torch cannot use this machine's GPU. */
@@ -20,7 +20,7 @@ export interface GpuProblem {
 
 export interface DeviceReport {
   problem?: GpuProblem | null
-  /** Of a GPU with memory of its own. */
+  /** The free memory of a GPU that has memory of its own. */
   freeBytes?: number | null
 }
 
@@ -47,15 +47,16 @@ export async function probePytorch(signal?: AbortSignal): Promise<Omit<BackendPr
 }
 
 export interface PytorchChoice {
-  /** No other backend can take over. */
+  /** Whether PyTorch must work, because no other backend can take over. */
   isRequired: boolean
-  /** A sentence for the user, unless they asked for it. */
+  /** A sentence that tells the user why PyTorch was chosen. Absent if they asked for it. */
   why?: string
 }
 
 /**
- * Undefined where a built-in backend computes a pretrained model.
- * @param model `isBuiltIn` if the engine knows its architecture, `suits` if PyTorch supports all that is asked of it
+ * Decides whether PyTorch computes a pretrained model, and returns undefined if a built-in backend does.
+ * @param model has `isBuiltIn` if the engine knows its architecture, and `suits` if PyTorch supports all that is asked
+ * of it
  */
 export async function choosePytorch(
   backend: BackendChoice | undefined,
@@ -73,7 +74,10 @@ export async function choosePytorch(
   return accelerated ? { isRequired: false, why: 'torch has found a GPU.' } : undefined
 }
 
-/** Spares most machines without one the seconds that importing torch takes. */
+/**
+ * Returns whether this machine may have a GPU. The check spares most machines without one the seconds that importing
+ * torch takes.
+ */
 export function mayHaveGpu(): boolean {
   const { existsSync } = process.getBuiltinModule('node:fs')
   return process.platform !== 'linux' || Boolean(process.env.MURMUR_PYTHON) || GPU_DEVICES.some(existsSync)

@@ -5,18 +5,21 @@ import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
 import { INSTALL_PYTORCH, PythonWorker } from './python-worker.ts'
 
 export interface LoadBaseInit {
-  /** Its parameters are A and B of each layer in turn. */
+  /** The adapter to add. Its parameters are A and B of each layer in turn. */
   lora?: { rank: number; alpha: number; layers: readonly string[]; frozen?: boolean } | undefined
-  /** Loads only these blocks, with room for `slots` micro-batches in flight. Without `rows`, they generate. */
+  /**
+   * Loads only these blocks, with room for `slots` micro-batches in flight. Without `rows`, they are loaded for
+   * generation.
+   */
   stage?: { blocks: readonly number[]; slots: number }
   /** Whether requests will choose among several adapters. @default false */
   switchesAdapters?: boolean
   threads: number
-  /** Bytes of the device's memory. @default all that are free */
+  /** The bytes of the device's memory that may be used. @default all that are free */
   memory?: number | undefined
-  /** @default what the device and its memory allow */
+  /** The format in which to hold the base. @default what the device and its memory allow */
   weights?: 'float32' | 'bfloat16' | 'int4' | undefined
-  /** For training: most examples in a micro-batch, and the tokens of the longest. */
+  /** For training, the most examples in a micro-batch. `tokens` is the length of the longest. */
   rows?: number
   tokens?: number
   /** Most tokens of an example that the loss counts. @default all */
@@ -33,13 +36,16 @@ export interface LoadedBase {
   summary: string
   /** The format in which the base is held. */
   weights: string
-  /** What a GPU with memory of its own had free before. */
+  /** The memory that was free before loading, on a GPU that has memory of its own. */
   deviceBytes?: number | undefined
 }
 
 type LoadReply = Omit<LoadedBase, 'worker'> & DeviceReport
 
-/** Starts a worker with a model. @throws MurmurError `BACKEND_UNAVAILABLE`, `CHECKPOINT_INVALID`, `MODEL_MISMATCH` */
+/**
+ * Starts a Python worker, and loads a pretrained model into it.
+ * @throws MurmurError `BACKEND_UNAVAILABLE`, `CHECKPOINT_INVALID`, `MODEL_MISMATCH`
+ */
 export async function loadBase(
   model: TransformersModel | undefined,
   { memory: limit, signal, trained, float16, onWarning, switchesAdapters, ...init }: LoadBaseInit,

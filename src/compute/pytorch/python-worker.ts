@@ -12,17 +12,23 @@ import { type MemoryAddress, openShared, readShared, writeShared } from './share
 export const INSTALL_PYTORCH =
   'run `pip install "./python[finetune]"` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it'
 
-/** As in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
+/** The protocol's version, as in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
 const PROTOCOL = 1
 
-/** For a device that hangs. One step of a large model on a CPU can take most of an hour. */
+/** The deadline of a request, in case a device hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000
 const HELLO_MS = 60_000
 
-/** A C++ stack trace follows its cause. */
+/**
+ * The number of characters retained from the end of stderr. It is large because a C++ stack trace follows the error's
+ * message.
+ */
 const LOG_LENGTH = 16_000
 
-/** Unlike `-m`, it imports nothing from the current folder, which may be a downloaded model's. */
+/**
+ * The program for `python -c`. Unlike `-m`, it imports nothing from the current folder, which may be a downloaded
+ * model's.
+ */
 const PROGRAM =
   'import sys; sys.path[:] = filter(None, sys.path); from murmur_mesh._worker.__main__ import main; main()'
 
@@ -36,9 +42,9 @@ interface Hello {
 }
 
 interface RequestInit {
-  /** The adapter's parameters. @default they stay as they are */
+  /** The values sent with the request, such as the adapter's parameters. @default none: the adapter stays as it is */
   values?: Float32Array | undefined
-  /** Takes the reply's first values, even after an abort. The reply then holds the rest. */
+  /** Receives the reply's first values, even after an abort. The reply then holds the rest. */
   into?: Float32Array | undefined
   signal?: AbortSignal | undefined
 }
@@ -51,20 +57,21 @@ export class PythonWorker implements AsyncDisposable {
   isOpen = true
   readonly #child: ChildProcessWithoutNullStreams
   readonly #chunks: AsyncIterator<Uint8Array>
-  /** Resolves with the cause. */
+  /** Resolves with the cause when the process has ended. */
   readonly #ended: Promise<string>
   readonly #turn = new Semaphore(1)
   #shared: FileHandle | undefined
   #unread: Uint8Array = new Uint8Array(0)
 
   private constructor(python: string) {
-    // Not imported, because browser peers bundle the trainer too.
+    // The module is not imported, because browser peers bundle the trainer too.
     const child = process.getBuiltinModule('node:child_process').spawn(python, ['-c', PROGRAM], { windowsHide: true })
     let log = ''
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       log = (log + text).slice(-LOG_LENGTH)
     })
-    child.stdin.on('error', () => {}) // reading the reply reports it
+    // A write fails only if the process has ended, which reading the reply reports.
+    child.stdin.on('error', () => {})
     this.#child = child
     this.#chunks = child.stdout[Symbol.asyncIterator]()
     this.#ended = new Promise<string>(resolve => {
@@ -78,7 +85,10 @@ export class PythonWorker implements AsyncDisposable {
     })
   }
 
-  /** Is quick, as torch is not imported yet. @throws MurmurError `BACKEND_UNAVAILABLE` with the install line */
+  /**
+   * Starts a worker with the first Python that has murmur-mesh. This is quick, as torch is not imported yet.
+   * @throws MurmurError `BACKEND_UNAVAILABLE` with the command that installs it
+   */
   static async start(signal?: AbortSignal): Promise<PythonWorker> {
     const { MURMUR_PYTHON } = process.env
     const failures: string[] = []
@@ -106,7 +116,11 @@ export class PythonWorker implements AsyncDisposable {
     throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message, details: { backend: 'pytorch', failures } })
   }
 
-  /** An aborted request is still computed, and its reply dropped. @throws MurmurError that the worker reports, or if it ends */
+  /**
+   * Sends a request, and returns the reply. A request that is aborted after it was sent is still computed, and its
+   * reply dropped.
+   * @throws MurmurError the error that the worker reports, or one if it ends
+   */
   async request<Fields>(
     task: string,
     fields: object = {},
@@ -118,7 +132,7 @@ export class PythonWorker implements AsyncDisposable {
     )
   }
 
-  /** The worker has nothing to save. */
+  /** Kills the process, which has nothing to save. */
   async close(): Promise<void> {
     this.#child.kill('SIGKILL')
     for (const stream of this.#child.stdio) stream?.destroy()
@@ -168,6 +182,7 @@ export class PythonWorker implements AsyncDisposable {
   }
 
   async #nextChunk(): Promise<Uint8Array> {
+    // A failed read means that the process has ended, which the error below reports with its cause.
     const next = await this.#chunks.next().catch(() => undefined)
     if (next?.value) return next.value
     throw new MurmurError({
@@ -177,7 +192,10 @@ export class PythonWorker implements AsyncDisposable {
   }
 }
 
-/** The last exception of Python or C++. CUDA follows its errors with lines of advice. */
+/**
+ * Finds why the process ended: the last exception of Python or C++ in its log. That need not be the last line, because
+ * CUDA follows its errors with lines of advice.
+ */
 function causeOfEnd(log: string, code: number | null, signal: string | null): string {
   const lines = log.trim().split(/\s*\n\s*/)
   const error = lines.findLast(line => /^([\w.]*(Error|Exception)|what\(\)):/.test(line))?.slice(0, 400)
@@ -185,7 +203,7 @@ function causeOfEnd(log: string, code: number | null, signal: string | null): st
   return error ?? (lines.at(-1)!.slice(-400) || `exit code ${code}`)
 }
 
-/** One request to a process of its own. */
+/** Starts a worker for a single request, and returns the reply. */
 export async function askPython<Fields>(task: string, fields: object, signal?: AbortSignal): Promise<Fields> {
   await using worker = await PythonWorker.start(signal)
   return await worker.request<Fields>(task, fields, { signal })

@@ -6,7 +6,10 @@ import type { AdapterSet } from './adapter-set.ts'
 import type { LoadedBase } from './load-base.ts'
 import type { PythonWorker } from './python-worker.ts'
 
-/** Gets logits from a worker and samples here, so that penalties and constraints work as on any backend. */
+/**
+ * Generates with PyTorch. It gets logits from a Python worker and samples here, so that penalties and constraints work
+ * as on any backend.
+ */
 export class PytorchGenerator implements TokenGenerator {
   readonly context: number
   /** See `LoadedBase`. */
@@ -14,7 +17,7 @@ export class PytorchGenerator implements TokenGenerator {
   readonly #worker: PythonWorker
   readonly #limits: GenerationLimits & { sequences: number }
   readonly #adapters: AdapterSet
-  /** The adapters that the worker has. */
+  /** The names of the adapters whose values the worker has received. */
   readonly #sent = new Set<string | undefined>()
 
   constructor({ worker, weights }: LoadedBase, adapters: AdapterSet, limits: GenerationLimits & { sequences: number }) {

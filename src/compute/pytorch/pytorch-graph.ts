@@ -8,11 +8,14 @@ interface PytorchGraphInit {
   threads: number
   /** See `CompileGraphInit`. */
   clip: number | undefined
-  /** Called when the worker has had to change its plan, with the summary of the new one. */
+  /** Called when the worker has had to change how it fits the model into memory, with a summary of the new plan. */
   onNotice(message: string, summary: string | undefined): void
 }
 
-/** A training graph over a worker that has loaded a base. It takes whole batches, and closes the worker. */
+/**
+ * Returns a training graph that a Python worker computes, which must have loaded a base. The graph takes whole batches,
+ * and its `release` closes the worker.
+ */
 export function pytorchGraph(
   worker: PythonWorker,
   memory: TrainingMemory,

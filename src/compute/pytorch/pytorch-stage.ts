@@ -4,9 +4,10 @@ import type { SequenceGraphs } from '../pipeline/adapted-stage.ts'
 import type { PythonWorker } from './python-worker.ts'
 
 /**
- * The passes of a worker that has loaded a stage, which they close. The adapter and its prediction go to the device only when they have changed, and the
- * gradient comes back once a step.
- * @param onNotice called when the worker has had to change its plan
+ * Returns the passes of a pipeline stage that a Python worker has loaded. Their `release` closes the worker. The
+ * adapter and its predicted weights go to the device only when they have changed, and the gradient comes back once a
+ * step.
+ * @param onNotice called when the worker has had to change how it fits the model into memory
  */
 export function pytorchStage(
   worker: PythonWorker,
@@ -18,7 +19,8 @@ export function pytorchStage(
     if (reply.notice) onNotice(reply.notice)
     return reply.values
   }
-  // Steps, exchanges and recovery all write the parameters.
+  // Steps, exchanges and recovery all write the parameters, so changes are found by comparing with a copy of what was
+  // sent.
   const onDevice: { adapter?: Float32Array; predicted?: Float32Array } = {}
   const send = async (kind: keyof typeof onDevice, values: Float32Array): Promise<void> => {
     const known = onDevice[kind]
