@@ -20,16 +20,19 @@ export interface CompileGraphInit {
   precision?: Precision
   batchSize: number
   microBatches: number
-  /** Largest norm of each example's gradient: the graph gives their sum. @default it gives their mean */
+  /**
+   * The largest norm of each example's gradient. The graph then gives their clipped sum. @default it gives their mean
+   */
   clip?: number | undefined
-  /** Where batches hold examples of any length. */
+  /** How to pack examples. Present if batches hold examples of any length. */
   packing?: ExamplePacking | undefined
   /** Computes a LoRA model block by block. @default as one graph */
   plan?: Pick<BasePlan, 'weights' | 'recomputes' | 'isOneGraph'> | undefined
 }
 
 /**
- * The training graph for a run's kind of batches. With `clip` or `packing` it takes a whole batch and divides it itself; else a micro-batch.
+ * Compiles the training graph for a run's kind of batches. With `clip` or `packing` the graph takes a whole batch and
+ * divides it itself; otherwise it takes a micro-batch.
  * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`, `USAGE`
  */
 export async function compileGraph(

@@ -35,9 +35,9 @@ export interface DeviceReplicaInit {
 }
 
 /**
- * A replica in a device's memory. Parameters and optimizer state stay on the device, and the graph includes the update:
- * a step transfers only the loss and the gradient norm back.
- * @param parameters the initial ones
+ * Opens a replica in a device's memory. Parameters and optimizer state stay on the device, and the graph includes the
+ * update: a step transfers only the loss and the gradient norm back.
+ * @param parameters the initial parameters
  * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`
  */
 export async function deviceReplica(
@@ -80,7 +80,7 @@ class DeviceReplica implements Replica {
   readonly #sessions: StepSessions
   readonly #parameters: DeviceVector
   readonly #frozen: DeviceVector | undefined
-  /** The optimizer's, by name. */
+  /** The optimizer's state vectors, by name. */
   readonly #state: Readonly<Record<string, DeviceVector>>
 
   constructor(backend: TracedBackend, init: DeviceReplicaInit, update: UpdateExpression, sessions: StepSessions) {
@@ -101,7 +101,7 @@ class DeviceReplica implements Replica {
     )
   }
 
-  /** To be called once, before anything is computed. */
+  /** Moves the frozen parameters to the device. Call it once, before anything is computed. */
   async settleFrozen(): Promise<void> {
     await this.#frozen?.settle()
   }
@@ -221,7 +221,7 @@ class DeviceReplica implements Replica {
     return [this.#parameters, ...Object.values(this.#state)]
   }
 
-  /** The gradient sums of one micro-batch are inputs of the next one. */
+  /** Returns the gradient sums after one micro-batch as inputs of the next one. */
   #sumFeeds(sums: DeviceResults['device']): DeviceFeeds {
     return Object.fromEntries(
       this.layout.tensors.flatMap(({ name }) => {

@@ -17,22 +17,25 @@ import {
   valueName,
 } from '../engine/resident/transfer-graphs.ts'
 
-/** To main memory, to the device, or to values on the device. */
+/** The kinds of transfer: `copy` to main memory, `move` to the device, and `add` to values on the device. */
 type Transfer = 'copy' | 'move' | 'add'
 
 /** Size of the cache of compiled transfers. Peers transfer whole shards, and there are few of them. */
 const kept = 16
 
-/** A vector in a device's memory, with one tensor for each of its layout: the parameters, or some of the optimizer's state. */
+/**
+ * A vector in a device's memory, held as one device tensor for each tensor of its layout. It is the parameters, or a
+ * vector of the optimizer's state.
+ */
 export class DeviceVector {
   readonly #backend: TracedBackend
   readonly #layout: ParameterLayout
   readonly #nameOf: (tensor: string) => string
-  /** In the layout's order. Tensors that the device has not read yet are in main memory. */
+  /** The tensors in the layout's order. Those that the device has not read yet are in main memory. */
   #tensors: (DeviceTensor | Float32Array)[] = []
   readonly #sessions = new Map<string, DeviceSession>()
 
-  /** @param nameOf the name of a tensor as an input of a step's graphs */
+  /** @param nameOf returns the name of a tensor as an input of a step's graphs */
   constructor(backend: TracedBackend, layout: ParameterLayout, nameOf: (tensor: string) => string) {
     this.#backend = backend
     this.#layout = layout
@@ -45,7 +48,7 @@ export class DeviceVector {
     this.#tensors = this.#layout.tensors.map(({ offset, length }) => values.slice(offset, offset + length))
   }
 
-  /** Transfers the tensors to the device at once, for those that no step replaces. */
+  /** Transfers the tensors to the device at once. Frozen ones need this, because no step replaces them. */
   async settle(): Promise<void> {
     const parts = this.#parts(0, this.#layout.length)
     const session = await this.#session('move', parts)
@@ -55,7 +58,7 @@ export class DeviceVector {
     for (const [place, { at }] of parts.entries()) this.#replace(at, device[resultName(place)]!)
   }
 
-  /** The inputs of a step's graph. */
+  /** Returns the tensors as inputs of a step's graph. */
   feeds(): DeviceFeeds {
     return Object.fromEntries(this.#layout.tensors.map(({ name }, at) => [this.#nameOf(name), this.#tensors[at]!]))
   }
@@ -119,7 +122,7 @@ export class DeviceVector {
     if ('release' in former) former.release()
   }
 
-  /** The tensors that overlap a range. */
+  /** Returns the overlap of a range with each tensor that it touches. */
   #parts(offset: number, count: number): Part[] {
     return this.#layout.tensors.flatMap((tensor, at) => {
       const from = tensor.offset - offset
@@ -134,7 +137,7 @@ export class DeviceVector {
     const key = `${kind} ${parts[0]?.at} ${parts.length}`
     const session = this.#sessions.get(key) ?? (await this.#open(kind, parts))
     this.#sessions.delete(key)
-    this.#sessions.set(key, session) // the newest last
+    this.#sessions.set(key, session) // moves it to the end, so that the least recently used comes first
     for (const [oldest, unused] of this.#sessions) {
       if (this.#sessions.size <= kept) break
       this.#sessions.delete(oldest)
@@ -155,7 +158,7 @@ export class DeviceVector {
 interface Part {
   /** Index of the tensor in the layout. */
   at: number
-  /** Elements of the tensor. */
+  /** The number of elements in the whole tensor. */
   length: number
   /** Start of the tensor relative to the range; negative if it is before the range. */
   from: number

@@ -13,13 +13,20 @@ import { clipping } from '../optim/clip.ts'
 
 export interface ExamplePacking {
   lengths: ExampleLengths
-  /** Its shape is compiled at once, so that a backend that does not work fails before training. Others follow when they are needed. */
+  /**
+   * A batch whose shape is compiled at once, so that a backend that does not work fails before training. Other shapes
+   * are compiled when they are needed.
+   */
   sample: Batch
   /** Room for the gradient of one pass. */
   scratch: Float32Array<SharedArrayBuffer>
 }
 
-/** Undefined for data whose batches are the model's inputs. @param values length of a gradient */
+/**
+ * Returns what packing a data set's examples needs, or undefined for data whose batches are the model's inputs as they
+ * are.
+ * @param values the length of a gradient
+ */
 export const packingOf = (
   { lengths, validation }: OpenData,
   arena: Arena,
@@ -33,7 +40,10 @@ interface ExampleGraphInit extends ExamplePacking {
   clip?: number | undefined
 }
 
-/** A training graph for batches of examples. Every trained token has the same weight, however the batch is divided into passes. */
+/**
+ * Returns a training graph for batches of examples of any length, which it packs into passes of a few fixed shapes.
+ * Every trained token has the same weight, however the batch is divided into passes.
+ */
 export async function exampleGraph(
   engine: Pick<Engine, 'compileTraining'>,
   model: Model,
@@ -52,7 +62,7 @@ export async function exampleGraph(
     const graph =
       graphs.get(shape) ??
       (await engine.compileTraining(packedModel(model as SequenceModel, shape), 1, { ...memory, gradients: scratch }))
-    // Each compiled shape may keep its activations, and only the largest alone is known to fit.
+    // Each compiled shape may hold on to its activations, and only the largest alone is known to fit.
     if (!graphs.has(shape) && (graph.activationBytes ?? 0) > obtainableMemory()) await release()
     graphs.set(shape, graph)
     return graph
@@ -84,7 +94,7 @@ export async function exampleGraph(
         packs.map(({ trained }) => trained),
       )
       if (!mean.best) return mean
-      // Packing has reordered and padded them.
+      // Packing has reordered and padded the predicted tokens, so put them back into the examples' order.
       const best = new Map(
         packs.flatMap((pack, i) => {
           const tokens = [...parts[i]!.best!]

@@ -7,28 +7,34 @@ import type { TrainingGraph } from '../engine/engine.ts'
 interface ExpertFeedbackComponents {
   layout: ParameterLayout
   parameters: Float32Array
-  /** Memory for the sums. */
+  /** The arena from which the sums of gradients are allocated. */
   arena: Arena
   orthogonalize: TrainingGraph['orthogonalize']
 }
 
-/** As for a step of Muon. */
+/** The settings of a step by feedback, which mean the same as in Muon. */
 interface FeedbackStep {
   learningRate: number
   weightDecay: number
 }
 
-/** An expert that feedback has moved within so many steps has this factor of the learning rate for its own steps. */
+/**
+ * An expert that feedback has moved within the last `steps` steps takes its own steps at `factor` times the learning
+ * rate.
+ */
 const SHARED_RATE = { steps: 50, factor: 0.5 }
 
 /**
- * Lets an expert learn from the tokens that pass its copies. A peer with a copy adds up the gradients, and the peer that trains the
- * expert takes a step against their sum. Only signs travel, and those of a plain sum teach nothing (docs/internals/decisions/measured-defaults.md). So the sum is
- * orthogonalised first, as Muon does with its momentum.
+ * Lets an expert of a mixture learn from the tokens that pass its read-only copies at other peers. A peer with a copy
+ * adds up the gradients, and the peer that trains the expert takes a step against their sum. Only signs travel, and
+ * those of a plain sum teach nothing (docs/internals/decisions/measured-defaults.md). So the sum is orthogonalised
+ * first, as Muon does with its momentum.
  */
 export class ExpertFeedback {
   readonly #c: ExpertFeedbackComponents
-  /** Of all experts that were ever copies: an arena frees no memory. */
+  /**
+   * The sum of the gradients of each expert that has ever been a copy. None is removed, as an arena frees no memory.
+   */
   readonly #sums = new Map<string, Float32Array>()
   /** The value of `#steps` when feedback last moved an expert. */
   readonly #moved = new Map<string, number>()
@@ -39,7 +45,7 @@ export class ExpertFeedback {
     this.#c = components
   }
 
-  /** @param shards names of those that this peer trains from now on */
+  /** @param shards the names of the shards that this peer trains from now on. All other experts are copies. */
   train(shards: readonly string[]): void {
     const { layout, arena } = this.#c
     this.#copies = layout.shards.filter(({ name }) => isExpert(name) && !shards.includes(name))
@@ -47,7 +53,11 @@ export class ExpertFeedback {
     for (const { name, length } of this.#copies) if (!this.#sums.has(name)) this.#sums.set(name, arena.floats(length))
   }
 
-  /** Once a step. @param gradients of the whole model @param scale the factor that clips them */
+  /**
+   * Adds the copies' gradients to their sums. Call it once in each step.
+   * @param gradients the gradients of the whole model
+   * @param scale the factor that clips them
+   */
   collect(gradients: Float32Array, scale: number): void {
     this.#steps += 1
     for (const { name, offset, length } of this.#copies) {
@@ -55,7 +65,7 @@ export class ExpertFeedback {
     }
   }
 
-  /** Factor of the optimizer's learning rate for a shard. */
+  /** Returns the factor on the optimizer's learning rate for a shard. */
   rateOf(shard: string): number {
     return this.#steps - (this.#moved.get(shard) ?? -Infinity) <= SHARED_RATE.steps ? SHARED_RATE.factor : 1
   }
@@ -70,9 +80,9 @@ export class ExpertFeedback {
   }
 
   /**
-   * Moves the matrices of an expert against the signs of another peer's feedback. They are orthogonalised again, so that no sender can
-   * make the step longer or put it all into one direction. A copy stays as it is.
-   * @param feedback is overwritten
+   * Moves the matrices of an expert against the signs of another peer's feedback. The signs are orthogonalised again,
+   * so that no sender can make the step longer or put it all into one direction. A copy stays as it is.
+   * @param feedback the other peer's feedback, which is overwritten
    */
   async apply(expert: string, feedback: Float32Array, { learningRate, weightDecay }: FeedbackStep): Promise<void> {
     if (this.#copies.some(({ name }) => name === expert)) return

@@ -7,20 +7,22 @@ import type { BackendName, Batch } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { Replica, ReplicaVectors, UpdateInit, UpdateReport } from './replica.ts'
 
-/** A range of a vector: in the path that is loaded, or on the shelf. */
+/** A piece of a range of parameters, which lies either in the loaded path or on the shelf: see `ExpertReplica`. */
 interface Piece {
   on: 'path' | 'shelf'
-  /** Where it begins there. */
+  /** Where the piece begins in the path or on the shelf. */
   offset: number
   length: number
-  /** Where it begins in the whole range. */
+  /** Where the piece begins in the whole range. */
   at: number
 }
 
 /**
- * The trunk and some experts of a model, over a replica of one path. Each batch goes to its expert. With one hosted expert this
- * costs what the model without experts does. With several, parameters and optimizer state of the others wait on a shelf: they
- * take memory, but no activations and no gradients, and an expert is copied when a batch needs it.
+ * The replica of a peer that hosts some experts of a model that routes whole sequences. It wraps the replica of one
+ * path, which is the shared trunk with a single expert, and sends each batch to its expert. With one hosted expert this
+ * costs what the model without experts does. With several, the parameters and optimizer state of the others wait in a
+ * store called the shelf: they take memory, but no activations and no gradients, and an expert is copied into the path
+ * when a batch needs it.
  */
 export class ExpertReplica implements Replica {
   readonly layout: ParameterLayout
@@ -36,12 +38,12 @@ export class ExpertReplica implements Replica {
   readonly #copy: ReplicaVectors | undefined
   /** The place of the loaded expert among the hosted ones. */
   #loaded = 0
-  /** Around a step in which the trunk has a lower learning rate. */
+  /** The trunk's parameters before and after a step in which it has a lower learning rate. */
   #trunk: { before: Float32Array; after: Float32Array } | undefined
 
   /**
-   * All experts begin with the values of the one in the path.
-   * @param hosted indices of the experts, at least one
+   * Opens the replica. All experts begin with the values of the one in the path.
+   * @param hosted the indices of the experts, at least one
    */
   static async open(path: Replica, hosted: readonly number[], arena: Arena): Promise<ExpertReplica> {
     const replica = new ExpertReplica(path, hosted, arena)
@@ -87,7 +89,7 @@ export class ExpertReplica implements Replica {
     await this.#load(expert)
     const { trunkRate = 1 } = init
     if (trunkRate === 1) return await this.#path.update(inputs, init)
-    // Taking part of the step back works with every optimizer and backend.
+    // Undoing a share of the trunk's step works with every optimizer and backend.
     const { trunk } = this.#sizes[PARAMETERS]!
     this.#trunk ??= { before: new Float32Array(trunk), after: new Float32Array(trunk) }
     const { before, after } = this.#trunk
@@ -159,7 +161,7 @@ export class ExpertReplica implements Replica {
     await this.#take(this.#copy, true)
   }
 
-  /** Copies the loaded path, and its expert to the shelf. */
+  /** Saves the loaded path into `copy`, and its expert to the shelf. */
   async #shelve(copy: ReplicaVectors): Promise<void> {
     await this.#path.save(copy)
     for (const [name, values] of vectorsOf(copy)) {
@@ -177,7 +179,7 @@ export class ExpertReplica implements Replica {
     await this.#path.restore(copy.parameters, withState ? copy.optimizer : undefined)
   }
 
-  /** Where the parameters of a range are. */
+  /** Returns where the parameters of a range are, piece by piece. */
   #pieces(offset: number, length: number): Piece[] {
     const { trunk, expert } = this.#sizes[PARAMETERS]!
     const end = offset + length
@@ -199,7 +201,7 @@ export class ExpertReplica implements Replica {
   }
 }
 
-/** A name that no vector of an optimizer has. */
+/** The key of the parameters among the vectors, which no vector of an optimizer has. */
 const PARAMETERS = '#parameters'
 
 function vectorsOf({ parameters, optimizer }: ReplicaVectors): Map<string, Float32Array> {

@@ -22,15 +22,15 @@ import type { SiteExpert } from './site-expert.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
 export interface HostReplicaComponents {
-  /** Compiled for a micro-batch. */
+  /** The training graph, compiled for a micro-batch. */
   graph: TrainingGraph
-  /** Compiles it for other shards. Needed for `train`. */
+  /** Compiles the graph again when `train` changes the trained shards. */
   compile?: (memory: TrainingMemory) => Promise<TrainingGraph>
   optimizer: OptimizerFactory
   memory: TrainingMemory
   /** Memory for optimizer state and sums. The SIMD loops need the arena of `memory`. */
   arena: Arena
-  /** The expert that `graph` computes with. */
+  /** The site's pinned expert that `graph` computes with, if any. */
   expert?: SiteExpert | undefined
 }
 
@@ -55,7 +55,10 @@ export class HostReplica implements Replica {
   #graph: TrainingGraph
   #memory: TrainingMemory
   readonly #statistics: Statistics
-  /** A copy of the last gradient, which the optimizer may overwrite. Kept from the first question for a slope. */
+  /**
+   * A copy of the last gradient, since the optimizer may overwrite the original. It is stored only from the first call
+   * of `slope` on.
+   */
   #lastGradient: Float32Array | undefined
   /** Sum of the micro-batches' gradients, if there are several. */
   readonly #sum: Float32Array<SharedArrayBuffer> | undefined

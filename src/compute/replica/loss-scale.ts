@@ -14,6 +14,7 @@ export class LossScale {
   #steps = 0
 
   /**
+   * Runs a step, and repeats it with a smaller scale until its gradient is finite or the scale is 1.
    * @param attempt computes and applies a step's gradient with a given scale, or changes nothing if it is not finite
    */
   async step(attempt: (scale: number) => Promise<UpdateReport>): Promise<UpdateReport> {

@@ -1,6 +1,6 @@
 import type { StateVector } from './replica.ts'
 
-/** The values of each tensor of a vector, by its name: views. */
+/** Returns a view of each tensor's values in a vector, by name. */
 export function tensorValues({ tensors, values }: StateVector): Map<string, Float32Array> {
   let end = 0
   return new Map(

@@ -28,7 +28,7 @@ import type { SiteExpert } from './site-expert.ts'
 export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   model: Model
   layout: ParameterLayout
-  /** Initial parameters, in the arena. */
+  /** The initial parameters, which must lie in `arena`. */
   parameters: Float32Array<SharedArrayBuffer>
   arena: Arena
   /** Examples in a batch. */
@@ -38,7 +38,7 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   optimizer: OptimizerConfig
   /** Largest Euclidean norm of the gradient; 0 disables clipping. */
   gradientClip: number
-  /** Whether updates will be given `reduce`. @default false */
+  /** Whether peers average their gradients, so that updates will be given `reduce`. @default false */
   averagesGradients?: boolean | undefined
   /** Precision of traced graphs; tfjs's own backends compute in float32. */
   precision: Precision
@@ -48,19 +48,22 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   feedback?: boolean | undefined
   /** CPU threads. Must be >= 1. @default the machine's cores, shared with its other peers */
   threads?: number
-  /** Where batches hold examples of any length. */
+  /** How to pack examples. Present if batches hold examples of any length. */
   packing?: ExamplePacking | undefined
   /** The forward pass sees the weights rounded to this format. @default as they are */
   quantization?: WeightFormat | undefined
   /** Makes the gradients private. @default they are exact */
   protection?: Protection | undefined
-  /** With an expert, `model` and `packing` have its rank too, but `layout` and `parameters` do not. */
+  /**
+   * The site's pinned expert. If there is one, `model` and `packing` include its rank, but `layout` and `parameters` do
+   * not.
+   */
   expert?: SiteExpert | undefined
 }
 
 /**
- * Opens a replica on a backend: in the device's memory if ONNX Runtime can keep tensors there (`webgpu`, as one graph), else in main
- * memory.
+ * Opens a replica on a backend: in the device's memory if ONNX Runtime can hold tensors there (`webgpu`, as one graph),
+ * else in main memory.
  * @throws MurmurError `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`, `USAGE`
  */
 export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit): Promise<Replica> {
@@ -112,7 +115,10 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
   )
 }
 
-/** Writes only gradients, so parameters and optimizer state need no restoring. */
+/**
+ * Tries a graph on one batch, and releases it if that fails. This writes only gradients, so parameters and optimizer
+ * state need no restoring.
+ */
 async function runOnce(graph: TrainingGraph, init: OpenReplicaInit): Promise<TrainingGraph> {
   const { model, batchSize, microBatches, packing, protection } = init
   const batch = packing?.sample ?? zeroBatch(model.inputs(protection ? batchSize : batchSize / microBatches))

@@ -16,7 +16,7 @@ export async function quantizedGraph(
 ): Promise<TrainingGraph> {
   const rounded = { ...memory, parameters: sharedFloats(memory.layout.length) }
   const graph = await compile(rounded)
-  // Before every pass, since exchanges and restored checkpoints change the parameters too.
+  // The parameters are rounded before every pass, since exchanges and restored checkpoints change them too.
   const round = (): void => fakeQuantize(model, weights, memory, rounded)
   return {
     backend: graph.backend,

@@ -4,13 +4,22 @@ import { blend, sumOfSquares } from '../../core/vector.ts'
 import type { OptimizerConfig } from '../optim/registry.ts'
 import type { Replica } from './replica.ts'
 
-/** @param own part of a state vector @param shared the same part of `Moments` @param bias own values over bias-corrected ones */
+/**
+ * @param own a range of one of the optimizer's state vectors
+ * @param shared the same range of `Moments`
+ * @param bias the ratio of the optimizer's own values to bias-corrected ones
+ */
 type Visit = (own: Float32Array, shared: Float32Array, bias: number, kind: keyof Moments) => void
 
-/** The floor of `ParameterHost.addMoments`. */
+/**
+ * The floor under the second moment in `ParameterHost.addMoments`: `kept` of itself, and `cover` of the square of the
+ * first moment's delta.
+ */
 const LEAST = { kept: 1 / 4, cover: 1 / 8 }
 
-/** Translates between a replica's optimizer state and the moments that partners share. */
+/**
+ * Translates between a replica's optimizer state and the bias-corrected moments that peers average with their partners.
+ */
 export class ReplicaMoments {
   readonly #replica: Replica
   readonly #optimizer: OptimizerConfig
@@ -20,7 +29,11 @@ export class ReplicaMoments {
     this.#optimizer = optimizer
   }
 
-  /** @param age updates since the state was zero */
+  /**
+   * Copies the bias-corrected moments of the parameters from `offset`, and returns whether there are any. A tensor
+   * without a second moment gets the mean square of its first.
+   * @param age the number of updates since the state was zero
+   */
   async read(offset: number, into: Moments, age: number): Promise<boolean> {
     let found = false
     into.second.fill(0)

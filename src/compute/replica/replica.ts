@@ -13,7 +13,7 @@ export interface StateVector {
 
 /** Copies of a replica's vectors. */
 export interface ReplicaVectors {
-  /** In the layout's order. */
+  /** The parameters, in the layout's order. */
   parameters: Float32Array
   /** The vectors named in `Replica.optimizerState`. */
   optimizer: Readonly<Record<string, StateVector>>
@@ -27,11 +27,11 @@ export interface StateRange {
 }
 
 export interface UpdateInit {
-  /** Both are given at one of several sites. */
+  /** The norms by which all sites clip alike. They and `pooling` are given if the run has several sites. */
   norms?: GradientNorms | undefined
   pooling?: Pooling | undefined
   learningRate: number
-  /** Its factor for the trunk of sequence-routed experts, in [0, 1]. @default 1 */
+  /** The factor on the learning rate for the trunk of sequence-routed experts, in [0, 1]. @default 1 */
   trunkRate?: number
   /** Updates made since the optimizer's state was zero. */
   age: number
@@ -39,7 +39,7 @@ export interface UpdateInit {
   seed: number
   /** May change the batch's gradient before clipping and the update. Not called if the gradient is not finite. */
   reduce?: (gradient: Float32Array<SharedArrayBuffer>) => Promise<void>
-  /** Called when the gradient is there, before the parameters change; not if they do not. */
+  /** Called when the gradient is ready, just before the parameters change. Not called if they stay unchanged. */
   beforeChange?: () => void
   /** Whether the run ends with this step. @default false */
   isLast?: boolean
@@ -48,7 +48,7 @@ export interface UpdateInit {
 }
 
 export interface UpdateReport {
-  /** Mean over the batch. */
+  /** The mean loss over the batch. */
   loss: number
   /** Euclidean norm of the gradient before clipping. */
   gradientNorm: number
@@ -61,25 +61,26 @@ export interface UpdateReport {
 export interface Replica {
   /** The backend that computes the updates. */
   readonly backend: BackendName
-  /** CPU threads. */
+  /** The number of CPU threads. */
   readonly threads: number
   readonly layout: ParameterLayout
   /** See `Optimizer.state`. */
   readonly optimizerState: Readonly<Record<string, ParameterLayout>>
-  /** To be read only. Absent where they are not in main memory, in one piece. */
+  /** The parameters, for reading only. Absent where they are not one array in main memory. */
   readonly parameters?: Float32Array<SharedArrayBuffer>
-  /** Absent where the run has none, and where gradients are in a device's memory. */
+  /** The feedback for copied experts. Absent where the run has none, and where gradients are in a device's memory. */
   readonly feedback?: Pick<ExpertFeedback, 'take' | 'apply'> | undefined
   /** True while an update waits for other peers. `read`, `add` and `evaluate` may be called meanwhile. @default false */
   readonly isWaiting?: boolean
   /** Milliseconds for which all updates so far have waited for other peers, with nothing to compute. @default 0 */
   readonly waitedMs?: number
   /**
-   * One step of the optimizer. Where the loss or the gradient is not finite, nothing changes and the report says so.
+   * Makes one step of the optimizer. Where the loss or the gradient is not finite, nothing changes and the report says
+   * so.
    * @throws MurmurError `USAGE` if `reduce` is given and the gradient is in a device's memory
    */
   update(batch: Batch, init: UpdateInit): Promise<UpdateReport>
-  /** Loss and metrics of the current parameters. */
+  /** Returns the loss and metrics of the current parameters on a batch. */
   evaluate(batch: Batch): Promise<Measurement>
   /** Copies `into.length` parameters from `offset`. */
   read(offset: number, into: Float32Array): Promise<void>
@@ -88,8 +89,8 @@ export interface Replica {
   /** Adds `scale * delta` to the parameters from `offset`. */
   add(offset: number, delta: Float32Array, scale: number): Promise<void>
   /**
-   * The product of a delta of the parameters from `offset` with the last gradient. `undefined` for the first question, from which on
-   * gradients are kept. Absent where they are out of reach.
+   * Returns the dot product of the last gradient with a delta of the parameters from `offset`. The first call returns
+   * undefined, because gradients are stored only from then on. Absent where gradients are out of reach.
    */
   slope?(offset: number, delta: Float32Array): number | undefined
   /** Shows `visit` a range of a vector of `optimizerState`, which it may change if `writes` is set. */
@@ -97,8 +98,8 @@ export interface Replica {
   /** Copies parameters and optimizer state. */
   save(into: ReplicaVectors): Promise<void>
   /**
-   * Updates these shards alone from now on, and has optimizer state for them alone: `optimizerState` changes. That of new ones is
-   * zero. Absent where all are updated always.
+   * Updates only these shards from now on, and holds optimizer state only for them, so `optimizerState` changes. The
+   * state of newly trained shards is zero. Absent where all shards are always updated.
    */
   train?(shards: readonly string[]): Promise<void>
   /** Sets parameters and optimizer state; without optimizer vectors, the state is reset to zero. */

@@ -9,12 +9,15 @@ const LOOK_MS = 5000
 
 export interface SharingGraphComponents {
   clock: Pick<Clock, 'now'>
-  /** This peer's present share of the machine's cores. */
+  /** Returns how many of the machine's cores this peer may use at present. */
   share(): Promise<number>
   compile(threads: number): Promise<TrainingGraph>
 }
 
-/** A training graph that shares the machine's cores with other peers: compiled anew when its share changes, between two steps. */
+/**
+ * A training graph that shares the machine's cores with other peers. When its share changes, it is compiled anew
+ * between two steps.
+ */
 export class SharingGraph implements TrainingGraph {
   readonly #c: SharingGraphComponents
   /** While a step replaces the graph there is none, so other calls wait. */
@@ -66,7 +69,8 @@ export class SharingGraph implements TrainingGraph {
     const threads = await share()
     if (threads !== this.#graph.threads) {
       await this.#graph.release()
-      collectGarbage() // else the new graph would keep the workspace of the former one, however little of it it needs
+      // Otherwise the new graph would take over the former one's workspace, however little of it it needs.
+      collectGarbage()
       this.#graph = await compile(threads)
     }
     this.#nextLook = clock.now() + LOOK_MS

@@ -13,12 +13,17 @@ import { TrainedRanges } from './trained-ranges.ts'
 /** An expert's share of the run's learning rate. docs/internals/decisions/measured-defaults.md has the measurements. */
 const EXPERT_RATE = 0.5
 
-/** An expert has the tensors of the shared adapter. An optimizer of age 0 needs no state. */
+/**
+ * The state of a pinned expert, which has the same tensors as the shared adapter. An optimizer of age 0 needs no state.
+ */
 export interface ExpertState extends ReplicaVectors {
   optimizerAge: number
 }
 
-/** The present, the time before the trainer's first step, or its last call of `save` or `score`. Only `saved` has the optimizer's state. */
+/**
+ * A moment at which an expert's state can be read: the present, before the trainer's first step, or at its last call of
+ * `save` or `score`. Only `saved` has the optimizer's state.
+ */
 export type ExpertMoment = 'now' | 'first' | 'saved' | 'scored'
 
 interface SiteExpertComponents {
@@ -45,7 +50,7 @@ export class SiteExpert {
   readonly parameters: Float32Array<SharedArrayBuffer>
   readonly #init: SiteExpertInit
   readonly #joined: TrainingMemory
-  /** The sum over the micro-batches of a step. */
+  /** The expert's gradient, summed over the micro-batches of a step. */
   readonly #gradients: Float32Array<SharedArrayBuffer>
   readonly #trained: TrainedRanges
   readonly #kept: Partial<Record<ExpertMoment, ExpertState>> = {}
@@ -67,7 +72,10 @@ export class SiteExpert {
       initializers.get(name)!(this.parameters.subarray(offset, offset + length), stream.fork(name))
   }
 
-  /** A graph over the shared adapter's memory, which computes with both adapters. @param compile gets the memory of the joined one */
+  /**
+   * Returns a graph that reads and writes the shared adapter's memory, but computes with both adapters.
+   * @param compile compiles a graph over the memory of the joined adapter
+   */
   async graph(
     shared: TrainingMemory,
     compile: (joined: TrainingMemory) => Promise<TrainingGraph>,
@@ -99,7 +107,10 @@ export class SiteExpert {
     this.#gradients.fill(0)
   }
 
-  /** Follows this site's own gradient, clipped by itself. @param learningRate that of the shared adapter in this step */
+  /**
+   * Updates the expert by this site's own gradient, which is clipped separately from the shared adapter's.
+   * @param learningRate the shared adapter's learning rate in this step
+   */
   async update(learningRate: number, microBatches: number): Promise<void> {
     const { gradientClip, expertRate = EXPERT_RATE } = this.#init
     const { norm, scale } = clipping(this.#gradients, gradientClip * microBatches)
@@ -111,7 +122,7 @@ export class SiteExpert {
     )
   }
 
-  /** Remembers the present state. Steps go on while the model of this moment is judged and written to the disk. */
+  /** Remembers the present state, because steps go on while the model of this moment is scored and written to disk. */
   keep(moment: Exclude<ExpertMoment, 'now'>): void {
     this.#kept[moment] = this.#copy(moment)
   }

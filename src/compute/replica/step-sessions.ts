@@ -23,12 +23,12 @@ export class StepSessions {
     this.#init = init
   }
 
-  /** For every micro-batch of a step but the last. */
+  /** Returns the session for every micro-batch of a step but the last. `continues` is false for the first. */
   accumulation(continues: boolean): Promise<DeviceSession> {
     return this.#session(`accumulation ${continues}`, () => accumulationGraph({ ...this.#init, continues }))
   }
 
-  /** For the last micro-batch of a step, with the update. */
+  /** Returns the session for the last micro-batch of a step, which includes the update. */
   update(): Promise<DeviceSession> {
     const { update, gradientClip, microBatches } = this.#init
     return this.#session('update', () =>
@@ -42,6 +42,7 @@ export class StepSessions {
   }
 
   async release(): Promise<void> {
+    // A session that failed to compile has nothing to release, and its caller has got the error.
     for (const session of this.#open.values()) await (await session.catch(() => undefined))?.release()
     this.#open.clear()
   }

@@ -11,35 +11,38 @@ interface TrainedRangesComponents {
   /** Memory for optimizer state. */
   arena: Arena
   orthogonalize: TrainingGraph['orthogonalize']
-  /** Factor of the learning rate for the range that begins with this shard. @default 1 */
+  /** Returns the factor on the learning rate for the range that begins with this shard. @default 1 */
   rateOf?(shard: string): number
 }
 
 /** Neighbouring shards that the optimizer updates together. */
 interface TrainedRange {
-  /** Name of the first. */
+  /** The name of the first shard. */
   shard: string
   offset: number
   length: number
   optimizer: Optimizer
-  /** In the order of `optimizer.state`. */
+  /** The state vectors, in the order of `optimizer.state`. */
   state: readonly Float32Array[]
-  /** The replica's age when the state was last zero. `undefined` until the next update. */
+  /**
+   * The replica's optimizer age when this range's state was last zero. For a new range, undefined until its first
+   * update.
+   */
   born: number | undefined
 }
 
 /**
- * What the optimizer updates of a parameter vector: all of it, or some shards. The others stay as they are and have no state. An
- * expert is a range of its own, as a peer may train others later.
+ * Runs the optimizer over the trained ranges of a parameter vector: all of it, or some shards. The other shards stay as
+ * they are and have no optimizer state. An expert is a range of its own, as a peer may train other experts later.
  */
 export class TrainedRanges {
   readonly #c: TrainedRangesComponents
-  /** All that there have ever been, by the names of their shards: an arena frees no memory. */
+  /** Every range that was ever made, by the names of its shards. They are reused, because an arena frees no memory. */
   readonly #made = new Map<string, TrainedRange>()
-  /** In the order of the layout. */
+  /** The ranges that are trained at present, in the order of the layout. */
   #ranges: readonly TrainedRange[] = []
 
-  /** @param shards names. @default all */
+  /** @param shards the names of the trained shards. @default all */
   constructor(components: TrainedRangesComponents, shards: readonly string[] | undefined) {
     this.#c = components
     if (shards) this.train(shards)
@@ -85,7 +88,7 @@ export class TrainedRanges {
     }
   }
 
-  /** A state vector in place; undefined where it is in several pieces. */
+  /** Returns a state vector without copying it, or undefined if it is in several pieces. */
   vector(name: string): Float32Array | undefined {
     const [only, ...others] = this.#ranges
     return others.length > 0 ? undefined : only?.state[Object.keys(only.optimizer.state).indexOf(name)]
@@ -95,7 +98,7 @@ export class TrainedRanges {
     this.#each((name, values, start) => into[name]!.values.set(values, start))
   }
 
-  /** Without vectors, the state is reset to zero. */
+  /** Sets the optimizer's state. Without vectors, it is reset to zero. */
   restore(from: ReplicaVectors['optimizer'] | undefined): void {
     for (const range of this.#ranges) range.born = 0
     this.#each((name, values, start) => {
@@ -104,7 +107,10 @@ export class TrainedRanges {
     })
   }
 
-  /** @param visit `start` is the place of `values` in the vector of that name */
+  /**
+   * Visits each range's piece of each state vector.
+   * @param visit gets as `start` the offset of `values` in the whole vector of that name
+   */
   #each(visit: (name: string, values: Float32Array, start: number) => void): void {
     const ends = new Map<string, number>()
     for (const { optimizer, state } of this.#ranges) {
