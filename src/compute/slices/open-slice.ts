@@ -13,11 +13,14 @@ import { HostReplica } from '../replica/host-replica.ts'
 import { SliceGraph } from './slice-graph.ts'
 import { SlicedRow } from './sliced-row.ts'
 
-/** Micro-batches of a step, both under way at once: while the values of one travel, the slices compute the other. */
+/**
+ * The number of micro-batches in a step. Both are under way at once: while the values of one travel, the slices compute
+ * the other.
+ */
 export const SLICED_MICRO_BATCHES = 2
 
 /**
- * Opens the replica of a peer that hosts one slice of a model.
+ * Opens the replica of a peer that hosts one slice of a model under tensor parallelism.
  * @throws MurmurError `KERNEL_UNSUPPORTED`
  */
 export async function openSlice(
@@ -46,10 +49,11 @@ export async function openSlice(
   for (const { norm, branch } of slice.layers) layers.push({ norm: await open(norm), branch: await open(branch) })
   const row = new SlicedRow({ embedding: await open(slice.embedding), layers, arena })
   const head = await openHead(slice.head, memory, { batchSize, threads })
-  // A pipeline of one stage, whose row other peers help to compute.
+  // The first slice runs as a pipeline of one stage, whose row other peers help to compute.
   const graph = new StageGraph({ ...components, row, head }, place)
   graph.connect(graph)
-  // Slices cannot predict their weights, and need links so fast that a stale step would only cost loss.
+  // Steps are never stale: slices cannot predict their weights, and need links so fast that staleness would only raise
+  // the loss.
   graph.pace({ staleness: 0, inFlight: 0 })
   const host: SliceHost = {
     ...place,

@@ -8,7 +8,7 @@ import type { RowGraph } from '../engine/stage/row-graph.ts'
 import { PartGraph, type PartGraphComponents, type PartGraphInit } from '../pipeline/part-graph.ts'
 
 export interface SliceGraphComponents extends PartGraphComponents {
-  /** This peer's slice of each branch. */
+  /** This peer's slice of each branch, that is, of each attention and feed-forward layer. */
   branches: readonly RowGraph[]
   arena: Arena
 }
@@ -19,7 +19,10 @@ interface Open {
   leave(): void
 }
 
-/** The training graph of a peer that computes a slice of each layer for others. A step ends when it has got enough micro-batches. */
+/**
+ * The training graph of a later slice under tensor parallelism, which computes its share of each layer when the first
+ * slice calls it. A step ends when it has got enough micro-batches.
+ */
 export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
   readonly activationBytes: number
   readonly layers: number
@@ -27,7 +30,7 @@ export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
   readonly #room: Semaphore
   readonly #free: number[]
   readonly #open = new Map<string, Open>()
-  /** For each branch and slot: its input must stay as it is until the backward pass. */
+  /** A copy of the input for each branch and slot, which must stay as it is until the backward pass. */
   readonly #inputs: readonly Float32Array[][]
 
   constructor(components: SliceGraphComponents, init: PartGraphInit) {
@@ -43,7 +46,7 @@ export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
     this.layers = branches.length
   }
 
-  /** It calls nobody. */
+  /** Does nothing, because a later slice calls no other peer. */
   connect(): void {}
 
   async lossAndGradients(_: unknown, { signal }: GradientInit = {}): Promise<number> {
@@ -85,7 +88,7 @@ export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
     this.#open.set(id, { slot: this.#free.pop()!, leave })
   }
 
-  /** Gradients of a micro-batch that ends early stay in the sum. */
+  /** Frees a micro-batch's slot. If it ends early, the gradients that it has added stay in the sum. */
   #end(id: string): void {
     const open = this.#open.get(id)
     if (!open) return

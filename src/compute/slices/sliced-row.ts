@@ -8,14 +8,17 @@ import type { RowGraph } from '../engine/stage/row-graph.ts'
 import type { BackwardPass, Pass, StageRow, StageSlot } from '../pipeline/stage-row.ts'
 
 export interface SlicedRowComponents {
-  /** What comes before the layers. */
+  /** The embedding, which comes before the sliced layers. */
   embedding: RowGraph
-  /** This peer's slice of each branch, and what its input passes first. */
+  /** This peer's slice of each attention and feed-forward layer, and the norm that its input passes first. */
   layers: readonly { norm: RowGraph; branch: RowGraph }[]
   arena: Arena
 }
 
-/** A row of layers of which this peer computes one slice, and others the rest. */
+/**
+ * The layers of a model under tensor parallelism, as the first slice runs them. This peer computes the embedding, the
+ * norms and its own slice of each layer, and adds what the other slices return.
+ */
 export class SlicedRow implements StageRow {
   readonly isShared = true
   readonly keptBytes: number
@@ -44,7 +47,7 @@ export class SlicedRow implements StageRow {
   }
 }
 
-/** At a micro-batch that is only measured. */
+/** The most attempts at a micro-batch that is only evaluated. */
 const ATTEMPTS = 3
 
 type Values = Float32Array<SharedArrayBuffer>
@@ -59,7 +62,7 @@ class SlicedSlot implements StageSlot {
   /** The sum over all other slices. */
   readonly #others: Values
   readonly #link: SliceLink['pass']
-  /** The micro-batch for which the other slices keep activations. */
+  /** The id of the micro-batch for which the other slices hold activations. */
   #open: string | undefined
 
   constructor({ embedding, layers, arena }: SlicedRowComponents, slot: number, link: SliceLink['pass']) {
@@ -73,7 +76,10 @@ class SlicedSlot implements StageSlot {
     this.#link = link
   }
 
-  /** Begins again with other peers if one of them fails. @throws MurmurError `PEER_UNREACHABLE` where nothing is trained: training waits */
+  /**
+   * Runs the forward pass, and begins again with other peers if one of them fails.
+   * @throws MurmurError `PEER_UNREACHABLE` only in evaluation; training waits instead
+   */
   async forward(input: Elements, pass: Pass): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       await this.end()
@@ -103,7 +109,7 @@ class SlicedSlot implements StageSlot {
     }
   }
 
-  /** If a peer fails here, the layers before get no gradient of this micro-batch. */
+  /** Runs the backward pass. If a peer fails here, the earlier layers get no gradient from this micro-batch. */
   async backward({ turn, lastTurn, loss, signal }: BackwardPass): Promise<void> {
     const id = this.#open!
     const gradient = this.outputGradient
@@ -127,7 +133,7 @@ class SlicedSlot implements StageSlot {
     await lastTurn(async () => void (await this.#embedding.backward()))
   }
 
-  /** All slices compute at the same time. */
+  /** Calls the other slices while this one computes its own share, and waits for both even if one fails. */
   async #together(call: SliceCall, values: Values, signal: AbortSignal, own: () => Promise<void>): Promise<void> {
     const results = await Promise.allSettled([this.#link(call, values, this.#others, signal), own()])
     for (const result of results) if (result.status === 'rejected') throw result.reason
