@@ -16,8 +16,9 @@ import type { Trainer, TrainerDescription } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
 /**
- * A site's loss on its own answers nears zero, where ratios mean nothing: learning another site's answers multiplies it. A model that a
- * Byzantine peer has wrecked is several nats worse.
+ * The nats by which an honest peer may raise a site's loss. A site's loss on its own answers nears zero, where ratios
+ * mean nothing: learning another site's answers multiplies it. A model that a Byzantine peer has wrecked is several
+ * nats worse.
  */
 const EXAMPLE_TOLERANCE = 0.5
 
@@ -29,7 +30,7 @@ export interface AssembleTrainerComponents {
   arena: Arena
   clock: Clock
   /**
-   * Position of the next step on the learning-rate schedule, in steps.
+   * Returns the position of the next step on the learning-rate schedule, in steps.
    * @default the steps that this trainer has made
    */
   position?: () => number
@@ -42,7 +43,7 @@ export interface AssembleTrainerComponents {
 }
 
 /**
- * The step loop over a replica and data that are open already.
+ * Builds the step loop over a replica and data that are open already.
  * @param stream distinguishes peers that share a partition
  */
 export function assembleTrainer(
@@ -52,7 +53,7 @@ export function assembleTrainer(
   const description = data.describe()
   const { experts } = config.own
   const tokensPerStep = stepTokens(config, model, data)
-  // A budget of the swarm has the schedule of one peer that trains on all of it.
+  // A run whose length is the swarm's tokens has the schedule of one peer that trains on all of them.
   const length = stepsOf(config, tokensPerStep)
   const scheduleOf = createSchedule(config.schedule)
   return new LocalTrainer(
@@ -105,12 +106,18 @@ export function assembleTrainer(
   )
 }
 
-/** Examples in a step. Private fine-tuning has a large default batch, so a site with fewer examples takes all of them. */
+/**
+ * Returns the mean number of examples in a step. Private fine-tuning has a large default batch, so a site with fewer
+ * examples takes all of them.
+ */
 export function meanBatch({ batch, model, own }: TrainerConfig, { examples }: OpenData): number {
   return own.privacy && examples && model.kind === 'adapter' ? Math.min(batch, examples.count) : batch
 }
 
-/** A peer publishes this number, so under privacy it is estimated from the validation examples, which the guarantee does not cover. */
+/**
+ * Returns the tokens in a step. A peer publishes this number, so under differential privacy it is estimated from the
+ * validation examples, which the guarantee does not cover.
+ */
 export function stepTokens(config: TrainerConfig, model: Model, data: OpenData): number {
   const batch = meanBatch(config, data)
   if (!data.lengths) return model.tokens(batch)
@@ -119,12 +126,15 @@ export function stepTokens(config: TrainerConfig, model: Model, data: OpenData):
   return batch * Math.round(sizes.reduce((sum, size) => sum + size - 1, 0) / sizes.length)
 }
 
-/** Of a peer that trains alone, where the run's length is in tokens. */
+/** Returns the run's length in steps. If it is given in tokens, these are the steps of a peer that trains alone. */
 export function stepsOf({ steps, tokens = 0 }: TrainerConfig, tokensPerStep: number): number {
   return steps ?? Math.ceil(tokens / tokensPerStep)
 }
 
-/** The same on every peer of a run: each tensor has its own random stream, independent of the layout. */
+/**
+ * Returns a model's initial parameters. They are the same on every peer of a run: each tensor has its own random
+ * stream, independent of the layout.
+ */
 export function initialParameters(
   model: Pick<Model, 'parameters'>,
   layout: ParameterLayout,

@@ -1,4 +1,4 @@
-/** Tasks for the boundary between two steps: first in, first out, and never two at once. */
+/** Queues tasks for the boundary between two training steps. They run first in, first out, and never two at once. */
 export class BoundaryTasks {
   readonly #queue: (() => Promise<void>)[] = []
   #draining: Promise<void> | undefined
@@ -7,7 +7,7 @@ export class BoundaryTasks {
     return this.#queue.length === 0
   }
 
-  /** Settles as the task does, which waits for `drain`. */
+  /** Queues a task, which runs when `drain` is called. The promise settles as the task does. */
   add<T>(task: () => T | Promise<T>): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       this.#queue.push(async () => {
@@ -29,7 +29,7 @@ export class BoundaryTasks {
   async #run(): Promise<void> {
     await null // the assignment in `drain` must come before the one below
     for (let task = this.#queue.shift(); task; task = this.#queue.shift()) await task()
-    // In the same turn as the last check of the queue: a later entry starts a new loop.
+    // This happens in the same turn as the last check of the queue, so that a later `drain` starts a new loop.
     this.#draining = undefined
   }
 }

@@ -29,13 +29,15 @@ import type { TrainerConfig } from './trainer-config.ts'
 export interface BuildTrainerInit {
   /** Memory for parameters, gradients, optimizer state, snapshots and deltas. @default a new arena */
   arena?: Arena
-  /** Creates a model of the program's own. @default the model in the run's specification */
+  /** Creates a model that the calling program defines. @default the model in the run's specification */
   model?: ModelFactory
-  /** No step will be taken, so no memory is needed for one. @default false */
+  /** Whether the trainer takes no step, and so needs no memory for one. @default false */
   evaluatesOnly?: boolean
-  /** Cancels the tokenisation of a corpus, which can take long. Later stages are not interrupted. */
+  /**
+   * Cancels the tokenisation of a corpus, which can take long, and the loading of a base. Compiling is not interrupted.
+   */
   signal?: AbortSignal
-  /** Called after each chunk of text that was tokenised: thousands of times. */
+  /** Called after each chunk of text that was tokenised, which may be thousands of times. */
   onTokenising?(progress: Tokenising): void
   /** Called with the reason for a fallback to another backend. */
   onNotice?(notice: BackendNotice): void
@@ -61,7 +63,7 @@ export async function buildTrainer(given: TrainerConfig, init: BuildTrainerInit 
   }
 }
 
-/** The trainer closes the data. */
+/** Builds the trainer on an open run. The trainer then owns the run's data, and closes it. */
 async function buildOn(
   run: OpenRun,
   config: TrainerConfig,

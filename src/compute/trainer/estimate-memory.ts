@@ -17,9 +17,10 @@ import type { TrainerConfig } from './trainer-config.ts'
 const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
 /**
- * Refuses a run before it allocates: Linux grants any amount and kills the process when it is used. The estimate leaves out the runtime's
- * overhead, so that a run that fits is not refused. A teacher is in memory already, and `planBase` sees to a base.
- * @param hasActivations false where they are on a GPU, or where there is no backward pass
+ * Refuses a run that cannot fit into memory before it allocates, because Linux grants any amount and kills the process
+ * when it is used. The estimate leaves out the runtime's overhead, so that a run that fits is not refused. A teacher is
+ * in memory already, and `planBase` accounts for a base.
+ * @param hasActivations false where activations are on a GPU, or where there is no backward pass
  * @throws MurmurError `USAGE` with the needed and the available bytes
  */
 export async function requireTrainingMemory(
@@ -52,7 +53,10 @@ export async function requireTrainingMemory(
   })
 }
 
-/** Goes from cheap to exact, and stops when it is clear whether they fit into `room`. */
+/**
+ * Estimates the bytes of the activations. It goes from cheap to exact methods, and stops when it is clear whether they
+ * fit into `room`.
+ */
 async function estimateActivations(
   { model, layout, data }: OpenRun,
   config: TrainerConfig,
@@ -62,7 +66,7 @@ async function estimateActivations(
   const { lengths } = data
   // DP-SGD and stages choose their own micro-batches, down to one row.
   const rows = lengths || privacy || config.division ? 1 : config.batch / (compute.microBatches ?? 1)
-  // The shape of the longest example, which is compiled only when that is drawn.
+  // The longest example's shape is compiled only when that example is drawn, so it has to be checked here.
   const shape = lengths && packShapes(lengths).find(({ tokens }) => tokens >= lengths.longest)
   const least = attentionBytes(config, rows, shape?.tokens ?? (model as SequenceModel).context)
   if (least > room || config.division) return least
@@ -72,19 +76,22 @@ async function estimateActivations(
     feedback: mixtureOf(config.model)?.feedback,
   }
   const traced = shape ? packedModel(model as SequenceModel, shape) : model
-  // Opening the backend reports a model that cannot be traced, or falls back.
+  // A model that cannot be traced is not an error here: opening the backend reports it, or falls back.
   const graph = await traceTraining(traced, rows, memory, 'float32').catch(() => undefined)
   if (!graph) return least
   const rough = activationBytes(graph)
   return rough <= room ? rough : activationBytes(optimize(graph))
 }
 
-/** The unmasked attention weights that the backward pass reads, and a mask. Tracing allocates masks, so this is checked first. */
+/**
+ * Returns a lower bound on the activations: the unmasked attention weights that the backward pass reads, and a mask.
+ * Tracing allocates masks, so this is checked first.
+ */
 function attentionBytes({ model, division, own }: TrainerConfig, rows: number, tokens: number): number {
   const transformer = transformerOf(own.models?.base?.settings ?? model)
   if (!transformer) return 0
   const heads = division ? 1 : blocksOf(transformer).reduce((sum, block) => sum + block.heads, 0)
-  // A long sequence keeps no weights, but its mask lies in the traced graph, the serialised one and the runtime.
+  // A long sequence stores no weights, but its mask lies in the traced graph, the serialised one and the runtime.
   const triangles = tokens < LONG_SEQUENCE ? rows * heads + 1 : 3
   return (FLOAT * triangles * tokens ** 2) / 2
 }

@@ -2,25 +2,28 @@ import { answersOf } from '../data/examples/answers.ts'
 import { examplesIn } from '../data/examples/example-batch.ts'
 import type { OpenData } from '../data/open-data.ts'
 
-/** Training examples whose labels are collected. They are in random order. */
+/** The number of training examples whose labels are collected. The examples are in random order. */
 const SAMPLE = 1000
 
-/** Answers are labels if each occurs so often on average. */
+/** Answers count as class labels if each occurs at least this often on average. */
 const REPEATS = 3
 
-/** Share of the answers that other words must replace. Where sites only have different classes, a few similar ones get confused. */
+/**
+ * The share of the answers that foreign labels must replace to be reported. Where sites only have different classes, a
+ * few similar ones get confused.
+ */
 const MANY = 0.5
 
 export interface PredictedAnswer {
   answer: readonly number[]
-  /** The most probable token in place of each, given the right ones before it. */
+  /** For each token of the answer, the model's most probable one, given the right tokens before it. */
   best: readonly number[]
 }
 
 export interface ForeignLabels {
-  /** Of the measured answers. */
+  /** The share of the measured answers that foreign labels replace. */
   share: number
-  /** Whether some differ from this site's only in case, accents or separators. */
+  /** Whether some foreign labels differ from this site's only in case, accents or separators. */
   areRespelled: boolean
 }
 
@@ -32,7 +35,10 @@ const plain = (text: string): string =>
     .toLowerCase()
     .replaceAll(/[^\p{L}\p{N}]/gu, '')
 
-/** Finds labels that the model mostly replaces with one and the same that the site lacks. Undefined for data without labels. */
+/**
+ * Returns a check for sites that name their classes differently. It finds this site's labels that the model mostly
+ * replaces with one and the same label that the site never uses. Returns undefined for data without labels.
+ */
 export function labelCheck({
   examples,
   answers,
@@ -48,7 +54,7 @@ export function labelCheck({
   const labels = [...new Set(texts)]
   if (REPEATS * labels.length > texts.length) return undefined
 
-  /** What greedy decoding writes up to its first wrong token, if no label begins so. */
+  /** Returns what greedy decoding writes up to its first wrong token, if none of this site's labels begins so. */
   const foreignStart = ({ answer, best }: PredictedAnswer): string[] => {
     const begun = answerText(best.slice(0, 1 + answer.findIndex((token, i) => token !== best[i]))).replace(
       /\ufffd+$/,

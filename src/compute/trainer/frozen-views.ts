@@ -1,6 +1,9 @@
 import type { FrozenModels } from '../models/frozen-model.ts'
 
-/** Where the parameters of each frozen model lie in their buffer. A view that is sent to a thread keeps only 32 bits of both numbers. */
+/**
+ * Where the parameters of each frozen model lie in their buffer. A view that is sent to a thread retains only 32 bits
+ * of its offset and length, so these are sent beside it.
+ */
 export type FrozenViews = readonly { role: keyof FrozenModels; byteOffset: number; length: number }[]
 
 export const frozenViews = (models: FrozenModels = {}): FrozenViews =>

@@ -37,10 +37,13 @@ export interface LocalTrainerComponents extends ValidationSetComponents {
   /** Memory for snapshots and deltas. */
   arena: Arena
   batches: BatchSource
-  /** @param steps the run's length, where it is not the configured one */
+  /**
+   * Returns the factor on the peak learning rate at a step.
+   * @param steps the run's length, where it is not the configured one
+   */
   schedule(step: number, steps?: number): number
   moments?: ReplicaMoments
-  /** Of `replica`, if that is one of several stages, or of several slices. */
+  /** The host of `replica` if that is one of several pipeline stages. `slice` is the same for one of several slices. */
   stage?: StageHost | undefined
   slice?: SliceHost | undefined
 }
@@ -50,7 +53,7 @@ export interface LocalTrainerInit {
   /** The run's length, unless `leadSchedule` gives another. @default unknown */
   steps?: number
   learningRate: number
-  /** The optimizer's, for steps by feedback. */
+  /** The optimizer's weight decay, which steps by an expert's feedback use too. */
   weightDecay: number
   /** Number of updates after `adopt` over which the learning rate rises to the schedule's. */
   warmup: number
@@ -58,7 +61,10 @@ export interface LocalTrainerInit {
   seed: number
 }
 
-/** Runs the step loop in the thread of its caller. */
+/**
+ * The built-in trainer: runs the step loop in the thread of its caller. Other peers' updates, evaluations and
+ * checkpoints are queued, and run between two steps.
+ */
 export class LocalTrainer implements Trainer {
   readonly layout: ParameterLayout
   readonly description: TrainerDescription
@@ -71,9 +77,9 @@ export class LocalTrainer implements Trainer {
   readonly #boundary = new BoundaryTasks()
   readonly #validation: ValidationSet
   #saved: ReplicaVectors | undefined
-  /** Of the last step; overwritten by the next. */
+  /** The batch of the last step, which the next step overwrites. */
   #lastBatch: Batch | undefined
-  /** Of the last step. */
+  /** The learning rate of the last step. */
   #learningRate = 0
   #step = 0
   /** Steps by which the schedule is ahead of `#step`. */
@@ -101,7 +107,7 @@ export class LocalTrainer implements Trainer {
       write: state => this.#atBoundary(() => expert.write(state)),
     }
     const { parameters } = components.replica
-    // A part of a model changes while it waits for other peers, in the middle of a step.
+    // A stage or slice changes while it waits for other peers, in the middle of a step, so it is never steady.
     if (parameters && !this.stage && !this.slice) this.steady = SteadyParameters.of(parameters)
   }
 
@@ -149,7 +155,9 @@ export class LocalTrainer implements Trainer {
     return this.#c.replica.waitedMs ?? 0
   }
 
-  /** The reducer for the next step, and the milliseconds spent in it, which do not count as training time. */
+  /**
+   * Wraps the reducer for the next step to measure the milliseconds spent in it, which do not count as training time.
+   */
   #waiting(reduceGradient: GradientReducer, signal: AbortSignal): { reduce: UpdateInit['reduce']; ms(): number } {
     const { clock } = this.#c
     const step = this.#step
@@ -164,7 +172,7 @@ export class LocalTrainer implements Trainer {
     }
   }
 
-  /** @returns undefined if the signal ended a wait for other peers */
+  /** Makes one step, and returns its report, or undefined if the signal ended a wait for other peers. */
   async #trainStep(
     signal: AbortSignal,
     reduce: UpdateInit['reduce'],
@@ -191,8 +199,9 @@ export class LocalTrainer implements Trainer {
       signal,
     }
     const update = replica.update(this.#lastBatch, init).finally(beforeChange)
-    // The step waits for other peers and may never end without them: tasks that came since the last boundary run now.
+    // The step waits for other peers and may never end without them, so the queued tasks run at once.
     if (replica.isWaiting) void this.#boundary.drain()
+    // An abort is not a failure: the step has changed nothing, and the loop ends.
     const updated = await update.catch((error: unknown) => {
       if (signal.aborted && error === signal.reason) return undefined
       throw error
@@ -270,7 +279,7 @@ export class LocalTrainer implements Trainer {
       const { replica } = this.#c
       // An answer that depends on protected data would reveal something of it.
       const batch = this.description.privacy ? this.#c.validation[0] : this.#lastBatch
-      if (!batch || this.stage || this.slice) return undefined // one part of a model alone has no loss
+      if (!batch || this.stage || this.slice) return undefined // a stage or slice alone has no loss
       const kept = new Float32Array(delta.length)
       await replica.read(offset, kept)
       const before = (await replica.evaluate(batch)).loss
@@ -297,7 +306,10 @@ export class LocalTrainer implements Trainer {
     return lossTolerance ? { tolerance: Math.abs(scale) * lossTolerance } : {}
   }
 
-  /** To the bit: the first time may round, and what that leaves is small enough for an exact difference. */
+  /**
+   * Restores parameters to the bit by adding the difference twice. The first addition may round, and what it leaves is
+   * small enough for an exact difference.
+   */
   async #putBack(offset: number, kept: Float32Array): Promise<void> {
     const { replica } = this.#c
     const difference = new Float32Array(kept.length)
@@ -399,7 +411,7 @@ export class LocalTrainer implements Trainer {
 
   /** Finishes the current step and all queued tasks before it frees their memory. */
   async #close(): Promise<void> {
-    await this.#running?.catch(() => {}) // `run` reports it
+    await this.#running?.catch(() => {}) // the caller of `run` gets this error
     await this.#boundary.drain()
     this.#c.batches.close()
     await this.#c.replica.release()

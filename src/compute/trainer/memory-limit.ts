@@ -4,19 +4,24 @@ import { isExpert } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { type OptimizerConfig, optimizerState } from '../optim/registry.ts'
 
-/** Bytes for parameters, gradients and optimizer state. Activations and buffers for averaging come on top. */
+/**
+ * Returns the bytes for parameters, gradients and optimizer state. Activations and buffers for averaging come on top.
+ */
 export function trainingBytes(layout: ParameterLayout, optimizer: OptimizerConfig): number {
   const state = Object.values(optimizerState(optimizer, layout)).reduce((sum, { length }) => sum + length, 0)
   return Float32Array.BYTES_PER_ELEMENT * (2 * layout.length + state)
 }
 
-/** Bytes for the sums of the gradients of copied experts. */
+/** Returns the bytes for the sums of the gradients of copied experts. */
 export function feedbackBytes({ shards }: ParameterLayout): number {
   const experts = shards.filter(({ name }) => isExpert(name))
   return Float32Array.BYTES_PER_ELEMENT * experts.reduce((sum, { length }) => sum + length, 0)
 }
 
-/** @throws MurmurError `USAGE` if a model, or a peer's part of it, needs more than its user allows */
+/**
+ * Checks the bytes that training needs against `--memory`.
+ * @throws MurmurError `USAGE` if a model, or a peer's share of it, needs more than its user allows
+ */
 export function requireMemory(needed: number, allowed: number | undefined): void {
   if (allowed === undefined || needed <= allowed) return
   throw new MurmurError({

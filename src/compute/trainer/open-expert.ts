@@ -5,11 +5,17 @@ import { SiteExpert } from '../replica/site-expert.ts'
 import type { OpenRun } from './open-run.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
-/** What a backend is to compute: with an expert, one LoRA that has the ranks of both adapters. */
+/**
+ * Returns the configuration that a backend computes. With a pinned expert, the model is one LoRA that has the ranks of
+ * both adapters.
+ */
 export const withExpertRank = (config: TrainerConfig): TrainerConfig =>
   hasSiteExperts(config.model) ? { ...config, model: joinedSettings(config.model) } : config
 
-/** A new expert, if the run gives each site one. @param run opened `withExpertRank` */
+/**
+ * Returns a new pinned expert, if the run gives each site one.
+ * @param run a run that was opened with the configuration from `withExpertRank`
+ */
 export function openExpert({ model, layout }: OpenRun, config: TrainerConfig, arena: Arena): SiteExpert | undefined {
   if (!hasSiteExperts(config.model)) return undefined
   return new SiteExpert({ model, layout, arena }, { ...config, expertRate: config.model.expertRate })

@@ -28,11 +28,11 @@ export interface OpenRunInit extends Omit<TokenCacheInit, 'directory'> {
 export interface OpenRun {
   data: OpenData
   model: Model
-  /** Of the graph: for a model with experts, that of a path. */
+  /** The layout of the graph's parameters. With sequence-routed experts, it covers the trunk and one expert. */
   layout: ParameterLayout
   /** What this peer computes of a model in stages, and the layouts of all of them. */
   stage?: Stage & { layouts: readonly ParameterLayout[] }
-  /** The same of a model in slices. */
+  /** What this peer computes of a model in slices, and the layouts of all of them. */
   slice?: Slice & { layouts: readonly ParameterLayout[] }
 }
 
@@ -73,7 +73,10 @@ async function initTokensOf(config: TrainerConfig): Promise<Int32Array | undefin
   return (await textTokenizer(textOf(config).tokenizer, own)).encode(model.initText)
 }
 
-/** Only the files tell that they hold examples, so the specification could not refuse them. */
+/**
+ * Refuses models that cannot train on examples. Only the files tell that they hold examples, so the specification could
+ * not refuse them.
+ */
 function requireSuitsExamples({ model, division }: TrainerConfig): void {
   requireCombinable({
     examples: true,
@@ -85,7 +88,10 @@ function requireSuitsExamples({ model, division }: TrainerConfig): void {
   })
 }
 
-/** The model as it is trained. @throws MurmurError `MODEL_MISSING` where the run's teacher was not opened */
+/**
+ * Returns the model as it is trained: with a distillation loss, if the run has a teacher.
+ * @throws MurmurError `MODEL_MISSING` where the run's teacher was not opened
+ */
 async function taught(model: Model, { distillation, own }: TrainerConfig): Promise<Model> {
   if (!distillation) return model
   const teacher = own.models?.teacher
@@ -96,7 +102,7 @@ async function taught(model: Model, { distillation, own }: TrainerConfig): Promi
   })
 }
 
-/** What this peer computes of a model that is cut. */
+/** Cuts a model into stages or slices, and returns the one that this peer computes, with its layout. */
 export function hostedPart(
   model: Model,
   { kind, count, blocks }: Division,
@@ -133,8 +139,8 @@ export async function createRouter(config: TrainerConfig, signal?: AbortSignal):
 }
 
 /**
- * The run's router, but for the text of this machine, which belongs to one expert as a whole.
- * @throws MurmurError as `createRouter`
+ * Returns the run's router, changed so that it knows this machine's whole text as the cluster of one expert.
+ * @throws MurmurError the errors of `createRouter`
  */
 export async function createOwnRouter(
   config: TrainerConfig,
@@ -175,7 +181,7 @@ export function dataInit(
   }
 }
 
-/** What a base leaves for text beside a soft prompt; undefined without one. */
+/** Returns the longest context that a base leaves for text beside any soft prompt, or undefined without a base. */
 export function longestContextOf(
   model: TrainerConfig['model'],
   base: { settings: object } | undefined,
@@ -184,7 +190,7 @@ export function longestContextOf(
   return Number(base.settings.context) - (model.virtualTokens ?? 0)
 }
 
-/** Path of the model's file on this machine, if the model is a module; else empty. */
+/** Returns the path of the model's file on this machine if the model is a module, and else an empty string. */
 function moduleFile({ model, own }: TrainerConfig): string {
   return own.model ?? (model.kind === 'module' ? locateModule(model.module, own.directory) : '')
 }

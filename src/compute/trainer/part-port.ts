@@ -6,7 +6,7 @@ import type { StageCall } from '../../core/stage-host.ts'
 
 export type PartCall = StageCall | SliceCall
 
-/** A call of the peers with other parts of the model, from the trainer's thread to the main one. */
+/** A call to the peers with the model's other stages or slices, which the trainer's thread hands to the main one. */
 export interface HandOver {
   type: 'hand-over'
   id: number
@@ -15,7 +15,7 @@ export interface HandOver {
   answer: VectorLocation
 }
 
-/** The caller no longer needs it. The reply comes all the same, once the vectors are free. */
+/** Says that the caller has given up a call. The reply comes all the same, once the vectors are free. */
 export interface HandOverCancelled {
   type: 'hand-over-cancelled'
   id: number
@@ -32,7 +32,10 @@ interface Port<M> {
   postMessage(message: M): void
 }
 
-/** The trainer's end: its calls become messages. */
+/**
+ * The link to other stages or slices in the trainer's thread. It turns calls into messages to the main thread, which
+ * has the network.
+ */
 export class ThreadLink<Call extends PartCall, Result> implements PartLink<Call, Result> {
   readonly #port: Port<HandOver | HandOverCancelled>
   readonly #arena: Arena
@@ -77,9 +80,9 @@ export class ThreadLink<Call extends PartCall, Result> implements PartLink<Call,
   }
 }
 
-/** The main thread's end: answers those messages with what another link returns. */
+/** The main thread's end of a `ThreadLink`. It passes each call on to the real link, and sends back the result. */
 export class LinkAnswers {
-  /** For the calls of the part that the trainer hosts. */
+  /** The link to other peers, which takes the calls of the stage or slice that the trainer hosts. */
   next: PartLink<never, unknown> | undefined
   readonly #port: Port<HandedOver>
   readonly #arena: Arena
@@ -95,7 +98,7 @@ export class LinkAnswers {
     else this.#running.get(message.id)?.abort(cancelled())
   }
 
-  /** The trainer's thread has ended, and needs no answers. */
+  /** Cancels all running calls. Call it when the trainer's thread has ended, and needs no answers. */
   end(): void {
     for (const call of this.#running.values()) call.abort(cancelled())
   }

@@ -22,18 +22,18 @@ type StageBackend = TracedBackend | 'pytorch'
 export interface PartTrainerInit
   extends Pick<AssembleTrainerComponents, 'arena' | 'clock' | 'position'>,
     Pick<FallbackInit, 'onNotice'> {
-  /** For a stage. @default cpu */
+  /** The backends that a stage tries, in order. @default cpu */
   order?: BackendOrder<BackendName> | undefined
-  /** With their first values. */
+  /** The parameters, filled with their initial values. */
   parameters: Float32Array<SharedArrayBuffer>
   threads: number
-  /** Wraps each computation. @default it runs as it is */
+  /** Wraps each computation, so that a simulation can give it virtual time. @default it runs as it is */
   compute?: Compute | undefined
   /** Cancels the loading of a base. */
   signal?: AbortSignal | undefined
 }
 
-/** The trainer of a peer that hosts one stage or slice of a model, in this thread. */
+/** Builds the trainer of a peer that hosts one stage or slice of a model, in this thread. */
 export async function partTrainer(
   { data, model, layout, stage, slice }: OpenRun,
   config: TrainerConfig,

@@ -22,14 +22,17 @@ interface PartTrainerInit extends Pick<PooledTrainerInit, 'partition' | 'stream'
 
 interface HostedPart {
   part: number
-  /** Of that part. */
+  /** The parameters of that stage or slice. */
   parameters: Float32Array
 }
 
-/** A forward pass takes about a third of the time of both. */
+/** Each computation's share of a step's time. A forward pass takes about a third of the time of both passes. */
 const SHARES = { forward: 1 / 3, backward: 2 / 3, head: 0, update: 0 }
 
-/** Trainers of single stages or slices in one thread, which share the data of a pool. */
+/**
+ * Creates the trainers of single stages or slices for a simulation. They run in one thread, and share the data of a
+ * pool.
+ */
 export class PartTrainers {
   readonly #pool: TrainerPool
   readonly #division: Division
@@ -43,7 +46,8 @@ export class PartTrainers {
     const { part, stream, clock, position, compute } = init
     const { run, config: whole } = await this.#pool.open(init.partition, stream)
     const config = { ...whole, division: this.#division, own: { ...whole.own, part, stream } }
-    protectedData(run.data, run.model, config, new SecretRandom()) // which refuses what cannot be protected
+    // This is called only to refuse what differential privacy cannot protect.
+    protectedData(run.data, run.model, config, new SecretRandom())
     const hosted = hostedPart(run.model, this.#division, config)
     const arena = createArena()
     const parameters = initialParameters(hosted.slice ?? run.model, hosted.layout, config.seed, arena)
@@ -55,7 +59,10 @@ export class PartTrainers {
     return { trainer, parameters }
   }
 
-  /** For each peer the whole model with its part. The other parts are the means of their hosts, or as in the beginning. */
+  /**
+   * Returns for each peer the whole model with its own stage or slice. Each other one is the mean over its hosts, or
+   * has its initial values if nobody hosts it.
+   */
   async complete(peers: readonly HostedPart[]): Promise<Float32Array[]> {
     const { run, config, initial } = await this.#pool.open(0, '')
     const place = ({ part, parameters }: HostedPart, whole: Float32Array) => {
@@ -75,7 +82,10 @@ export class PartTrainers {
   }
 }
 
-/** Computations of a step in each direction: slices compute each layer by itself, and the first one also what lies between. */
+/**
+ * Returns the number of a step's computations in each direction. Slices compute each layer separately, and the first
+ * slice also computes the embedding and the norms.
+ */
 function passesOf({ slice }: Pick<OpenRun, 'slice'>, batch: number, part: number): number {
   if (!slice) return microBatchesOf(batch)
   const { length } = slice.layers

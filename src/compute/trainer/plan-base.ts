@@ -9,15 +9,18 @@ import type { TrainerConfig } from './trainer-config.ts'
 
 const FLOAT = Float32Array.BYTES_PER_ELEMENT
 
-/** Vectors of the adapter's size that a peer holds for exchanges, checkpoints and sums of gradients. */
+/** The number of vectors of the adapter's size that a peer holds for exchanges, checkpoints and sums of gradients. */
 export const ADAPTER_COPIES = 10
 
-/** ONNX Runtime does not tell a GPU's memory. Nearly all hold a base of this size, in float32 and with its activations. */
+/**
+ * The largest base and micro-batch that run as one graph on a GPU. ONNX Runtime does not tell a GPU's memory, but
+ * nearly all hold this much, in float32 and with its activations.
+ */
 const SMALL_ON_GPU = { bytes: 2e9, tokens: 512 }
 
 /**
  * Prepares the base of a LoRA run for block-wise training on a backend.
- * @returns undefined where the model runs as one graph
+ * @returns the plan, or undefined where the model runs as one graph without one
  * @throws MurmurError see `prepareBase`
  */
 export async function planBase(

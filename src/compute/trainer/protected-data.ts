@@ -10,8 +10,9 @@ import { meanBatch, stepsOf, stepTokens } from './assemble-trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
 /**
- * The data as this peer's privacy settings need it drawn, and what protects its gradients; unchanged without settings.
- * @throws MurmurError `USAGE` if they do not suit the run
+ * Prepares a peer's data for differential privacy: returns it with Poisson-sampled batches, and with what protects its
+ * gradients. Without privacy settings, the data is unchanged.
+ * @throws MurmurError `USAGE` if the settings do not suit the run
  */
 export function protectedData(
   data: OpenData,

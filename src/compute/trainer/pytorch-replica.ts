@@ -28,7 +28,11 @@ import type { TrainerConfig } from './trainer-config.ts'
 type Plan = TrainerDescription['memory']
 type PytorchInit = FallbackInit & { signal?: AbortSignal; evaluatesOnly?: boolean }
 
-/** Whether PyTorch computes a run. @throws MurmurError `USAGE` if it must and cannot, or if another backend is asked for in vain */
+/**
+ * Decides whether PyTorch computes a run, and returns undefined if it does not.
+ * @throws MurmurError `USAGE` if PyTorch is chosen and cannot compute the run, or if another backend is asked for that
+ * lacks the architecture
+ */
 export async function pytorchFor(
   { model, distillation, own }: TrainerConfig,
   { signal, onNotice }: PytorchInit,
@@ -51,8 +55,9 @@ export async function pytorchFor(
 }
 
 /**
- * A replica whose losses and gradients come from PyTorch. Parameters and optimizer stay here, so all else works as on any backend.
- * @param config for which `pytorchFor` chose PyTorch
+ * Opens a replica whose losses and gradients come from PyTorch. Parameters and optimizer stay in this process, so all
+ * else works as on any backend.
+ * @param config a configuration for which `pytorchFor` chose PyTorch
  * @throws MurmurError see `loadBase`
  */
 export async function pytorchReplica(
@@ -69,7 +74,8 @@ export async function pytorchReplica(
     rows: init.batchSize / init.microBatches,
     tokens: packing?.lengths.longest ?? context,
     trained: packing?.lengths.mostTrained,
-    // One record's overflow would change how all others are computed, which clipping does not bound.
+    // Under privacy, one record's overflow in float16 would change how all others are computed, which clipping does not
+    // bound.
     float16: !protection,
     onWarning,
     signal,
@@ -85,7 +91,8 @@ export async function pytorchReplica(
         onWarning(message)
       },
     })
-    // A device may load a model and yet lack its kernels, or memory for a long example. Now another backend can still take over.
+    // A device may load a model and yet lack its kernels, or memory for a long example. A trial pass finds that out
+    // while another backend can still take over.
     const batch = packing ? largestExample(packing) : zeroBatch(model.inputs(1))
     const rehearsal: Promise<unknown> = evaluatesOnly ? graph.evaluate(batch) : graph.lossAndGradients(batch)
     await (signal ? abortable(rehearsal, signal) : rehearsal).catch(async (error: unknown) => {
@@ -102,7 +109,10 @@ export async function pytorchReplica(
   return { replica, plan: { summary: why ? `${why} ${summary}` : summary, deviceBytes } }
 }
 
-/** A stage's blocks of a base, in PyTorch. The others need not be on this machine. @throws MurmurError see `loadBase` */
+/**
+ * Loads a pipeline stage's blocks of a base into PyTorch. The other blocks need not be on this machine.
+ * @throws MurmurError see `loadBase`
+ */
 export async function loadPytorchStage(
   config: TrainerConfig,
   model: Model,
@@ -145,7 +155,9 @@ function loadSettings(
   }
 }
 
-/** No example needs more memory. A batch of them can be split when it comes. */
+/**
+ * Returns a batch of one example that needs as much memory as any can. A batch of several can be split when it comes.
+ */
 function largestExample({ sample, lengths: { longest, mostTrained } }: ExamplePacking): Batch {
   const tokens = Array.from({ length: longest + 1 }, (_, i) => sample.tokens![i % sample.tokens!.length]!)
   return exampleBatch([{ tokens, trained: tokens.map((_, i) => i > longest - mostTrained) }])

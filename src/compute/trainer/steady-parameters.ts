@@ -1,32 +1,35 @@
 import { type Stamp, sharedFloats } from '../../core/parameters.ts'
 
-/** The trainer may write the parameters. */
+/** The state in which the trainer may write the parameters. */
 const CHANGING = 0
 
-/** Nobody writes them, and a thread may begin to read them. */
+/** The state in which nobody writes the parameters, and a thread may begin to read them. */
 const STEADY = 1
 
-/** A thread reads them, and the trainer has to wait before it writes. */
+/** The state in which a thread reads the parameters, and the trainer has to wait before it writes. */
 const READ = 2
 
-/** Values that are read at once: 64 MB take some ten milliseconds, in which the thread that reads does nothing else. */
+/**
+ * The most values that are read at once: 64 MB take some ten milliseconds, in which the reading thread does nothing
+ * else.
+ */
 const MOST_VALUES = 2 ** 24
 
-/** What two threads need to share them. */
+/** The memory that two threads need to share the parameters. */
 export interface SharedParameters {
   values: Float32Array<SharedArrayBuffer>
-  /** One of the states above, and the local steps finished. */
+  /** Two integers: one of the states above, and the number of finished local steps. */
   state: Int32Array<SharedArrayBuffer>
 }
 
 /**
- * Parameters that do not change while a step computes its gradient, which is most of its time: whoever wants to read them need not wait for the
- * step's end, in the thread that trains or in another one.
+ * A lock that lets others read the parameters while a step computes its gradient, which is most of its time and does
+ * not change them. So a reader, in the trainer's thread or in another one, need not wait for the step's end.
  */
 export class SteadyParameters {
   readonly shared: SharedParameters
 
-  /** @param shared those of another thread, or new ones */
+  /** @param shared the memory of another thread's instance, or new memory */
   constructor(shared: SharedParameters) {
     this.shared = shared
   }
@@ -35,20 +38,23 @@ export class SteadyParameters {
     return new SteadyParameters({ values, state: new Int32Array(sharedFloats(2).buffer) })
   }
 
-  /** From now on they do not change. @param step local steps finished */
+  /**
+   * Declares that the parameters do not change until `release`.
+   * @param step the number of finished local steps
+   */
   hold(step: number): void {
     const { state } = this.shared
     Atomics.store(state, 1, step)
     Atomics.store(state, 0, STEADY)
   }
 
-  /** They are about to change. Waits for another thread that reads them. Idempotent. */
+  /** Declares that the parameters are about to change, and waits for any thread that reads them. Idempotent. */
   release(): void {
     const { state } = this.shared
     while (Atomics.compareExchange(state, 0, STEADY, CHANGING) === READ) Atomics.wait(state, 0, READ)
   }
 
-  /** See `ParameterHost`. */
+  /** Shows `read` a range if the parameters are steady, and else returns undefined. See `ParameterHost`. */
   peek(offset: number, length: number, read: (values: Float32Array) => void): Stamp | undefined {
     const { values, state } = this.shared
     const part = values.subarray(offset, offset + length)

@@ -30,7 +30,7 @@ export interface TrainerConfig {
   /** Determines the initial parameters, the data split and, with `stream`, the order of the batches. */
   seed: number
   shards: number | 'auto'
-  /** How the model is cut. @default this peer has all of it, or experts */
+  /** How the model is cut into stages or slices. @default this peer has all of it, or some experts */
   division?: Division | undefined
   /** How the model learns from the teacher in `own.models`. @default it learns from the data alone */
   distillation?: DistillationSettings | undefined
@@ -40,22 +40,22 @@ export interface TrainerConfig {
   averagesGradients?: boolean | undefined
   /** Whether partners have other data, so that honest ones may raise this peer's loss. @default only on examples */
   hasOwnData?: boolean | undefined
-  /** Batches of one evaluation. */
+  /** The number of batches in one evaluation. */
   validationBatches: number
-  /** Measures nothing but those batches. @default false */
+  /** Whether evaluation measures only those batches, and does not score answers. @default false */
   skipsAnswers?: boolean | undefined
   /** Settings of this peer alone. */
   own: {
     partition: { index: number; count: number }
     /** Distinguishes peers that share a partition. @default the partition's index */
     stream?: string
-    /** Base of relative paths. */
+    /** The folder against which relative paths are resolved. */
     directory: string
     /** Paths of the data on this machine. @default those in the run's specification */
     data?: readonly string[]
-    /** Paths of its validation data. @default a share of the data is held out */
+    /** Paths of this peer's validation data. @default a share of the data is held out */
     validation?: readonly string[] | undefined
-    /** What becomes of personal details in both. @default nothing is scanned */
+    /** What becomes of personal details in the training and validation data. @default nothing is scanned */
     redaction?: Redaction | undefined
     /** The chat template and end tokens of the run's base. @default those of the tokenizer */
     format?: TextFormat | undefined
@@ -67,7 +67,7 @@ export interface TrainerConfig {
     tokenizerContent?: Uint8Array | undefined
     /** The experts that this peer hosts, if the model has some. */
     experts?: ExpertData | undefined
-    /** Names of the experts that this peer trains, of a model whose experts it holds all. @default all */
+    /** The names of the experts that this peer trains, in a mixture of which it holds all experts. @default all */
     trains?: readonly string[] | undefined
     /** The stage or slice that this peer hosts, if the model has several. @default 0 */
     part?: number | undefined
@@ -78,12 +78,12 @@ export interface TrainerConfig {
      * @default the specification's path, in `directory`
      */
     model?: string
-    /** The models that the run names and does not train, opened. @default it names none */
+    /** The run's frozen models, such as a base or a teacher, already opened. @default the run names none */
     models?: FrozenModels | undefined
     compute: ComputeInit
-    /** Limits what its gradients reveal about its data. @default they are exact */
+    /** Differential privacy, which limits what this peer's gradients reveal about its data. @default they are exact */
     privacy?: PrivacyOptions | undefined
-    /** What earlier rounds spent of that budget. */
+    /** What earlier rounds spent of the privacy budget. */
     earlierPrivacy?: readonly PrivateSteps[] | undefined
   }
 }

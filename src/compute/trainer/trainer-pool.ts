@@ -25,9 +25,12 @@ import type { TrainerConfig } from './trainer-config.ts'
 
 export interface PooledTrainer {
   trainer: Trainer
-  /** Its current parameters: read only. For a model with experts, its path: the trunk and one expert. */
+  /**
+   * The trainer's current parameters, for reading only. With sequence-routed experts, these are the trunk and one
+   * expert.
+   */
   parameters: Float32Array
-  /** Names of the shards that it trains now; undefined for all. */
+  /** Returns the names of the shards that it trains at present, or undefined for all. */
   trains(): readonly string[] | undefined
 }
 
@@ -40,9 +43,12 @@ export interface PooledTrainerInit extends Pick<AssembleTrainerComponents, 'cloc
   expert?: number
   /** Names of the experts that it trains, if it holds all. @default all */
   trains?: readonly string[] | undefined
-  /** Where its noise comes from, if it protects its data. @default nobody can know it */
+  /** The source of its noise, if it protects its data. @default one that nobody can predict */
   secret?: SecretRandom
-  /** Wraps the computation, for example to make it take virtual time. @param gradients those that the graph writes */
+  /**
+   * Wraps the computation, for example to make it take virtual time.
+   * @param gradients the vector that the graph writes its gradients to
+   */
   adapt?(graph: TrainingGraph, gradients: Float32Array): TrainingGraph
 }
 
@@ -52,19 +58,22 @@ export interface PooledTrainerInit extends Pick<AssembleTrainerComponents, 'cloc
  * thousand peers possible, which could not hold a thousand graphs.
  */
 export class TrainerPool {
-  /** Of each trainer's `parameters`. */
+  /** The layout of each trainer's `parameters`. */
   readonly layout: ParameterLayout
-  /** How many of them all peers have: those before the expert, or all. */
+  /** The number of parameters that all peers have: those before the expert, or all. */
   readonly trunkLength: number
-  /** Predicted symbols of one step. */
+  /** The number of predicted symbols in one step. */
   readonly tokensPerStep: number
   readonly #config: TrainerConfig
   readonly #run: OpenRun
   readonly #arena: Arena
   readonly #initial: Float32Array
-  /** Trains all shards, and evaluates. */
+  /** The graph that trains all shards, and evaluates. */
   readonly #graph: SharedGraph
-  /** For trainers of some shards, by their names, as the loss of a mixture depends on them; and for private gradients. */
+  /**
+   * Further graphs, by the names of the trained shards, on which the loss of a mixture depends. Private gradients need
+   * a graph from here too.
+   */
   readonly #others = new Map<string, Promise<SharedGraph>>()
   readonly #partitions: Map<number, Promise<OpenData>>
 
@@ -122,7 +131,10 @@ export class TrainerPool {
     return { trainer: assembleTrainer(components, stream), parameters: memory.parameters, trains: () => trained }
   }
 
-  /** What a trainer needs that does not share the pool's graph, and the run's initial parameters. */
+  /**
+   * Returns the run and configuration for a trainer that does not share the pool's graph, and the run's initial
+   * parameters.
+   */
   async open(
     partition: number,
     stream: string,
@@ -151,7 +163,7 @@ export class TrainerPool {
       : this.#config
   }
 
-  /** A partition's data, which the pool opens once and closes. */
+  /** Returns a partition's data, which the pool opens once and closes. */
   data(partition: number): Promise<OpenData> {
     const data = this.#partitions.get(partition) ?? openPartition(this.#config, partition)
     this.#partitions.set(partition, data)
@@ -159,9 +171,9 @@ export class TrainerPool {
   }
 
   /**
-   * Loss and metrics of any parameters on the run's validation batches.
-   * @param parametersOf those for the batches of an expert, which are left out where it gives none. A model without experts
-   * has only expert 0
+   * Returns the loss and metrics of any parameters on the run's validation batches.
+   * @param parametersOf returns the parameters for an expert's batches, or undefined to leave those batches out. A
+   * model without experts has only expert 0.
    */
   async evaluate(parametersOf: (expert: number) => Float32Array | undefined): Promise<Measurement> {
     const parts: Measurement[] = []
@@ -176,7 +188,10 @@ export class TrainerPool {
     return meanMeasurement(parts, weights)
   }
 
-  /** Resolves when no computation runs any more: ending a thread during a native computation aborts the process. */
+  /**
+   * Closes the pool, and resolves when no computation runs any more: ending a thread during a native computation aborts
+   * the process.
+   */
   async close(): Promise<void> {
     await this.#graph.release()
     for (const graph of this.#others.values()) await (await graph).release()
@@ -196,7 +211,7 @@ function trainingMemory(
 
 /** One graph for many parameter vectors, which use its memory one after the other. */
 class SharedGraph {
-  /** Of all graphs of a pool, so that one computes at a time. */
+  /** The lock that all graphs of a pool share, so that one computes at a time. */
   readonly turns: Semaphore
   readonly #graph: TrainingGraph
   readonly #memory: TrainingMemory
@@ -209,8 +224,9 @@ class SharedGraph {
   }
 
   /**
-   * @param trains names of the shards that are trained. @default all
-   * @param clip largest norm of each example's gradient: the graph gives their sum. @default it gives their mean, as it is
+   * @param trains the names of the shards that are trained. @default all
+   * @param clip the largest norm of each example's gradient. The graph then gives their clipped sum.
+   * @default it gives their unclipped mean
    */
   static async open(
     config: TrainerConfig,
@@ -234,7 +250,10 @@ class SharedGraph {
     return new SharedGraph(graph, memory, turns)
   }
 
-  /** For parameters and gradients elsewhere, of which the same shards are trained. */
+  /**
+   * Returns a graph for one trainer, which copies its parameters in and its gradients out. It must train the same
+   * shards as this graph.
+   */
   over({ parameters, gradients }: TrainingMemory): TrainingGraph {
     const trained = this.#memory.trains ? gradientTensors(this.#memory) : [{ offset: 0, length: gradients.length }]
     const { backend, threads, activationBytes } = this.#graph
@@ -264,7 +283,10 @@ class SharedGraph {
     })
   }
 
-  /** Waits for the running computation. Queued ones never settle, like those of a peer that was killed. */
+  /**
+   * Waits for the running computation, and releases the graph. Queued computations never settle, like those of a peer
+   * that was killed.
+   */
   async release(): Promise<void> {
     this.#released = true
     await this.turns.run(() => this.#graph.release())

@@ -14,23 +14,25 @@ import type { ExpertMoment, ExpertState } from '../replica/site-expert.ts'
 import type { ForeignLabels } from './foreign-labels.ts'
 import type { SteadyParameters } from './steady-parameters.ts'
 
-/** What a peer needs of any trainer. It does without the optional parts, which a user's own training loop may lack. */
+/**
+ * What a peer needs of any trainer. It can do without the optional members, which a user's own training loop may lack.
+ */
 export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluating & ExpertTraining> {
   readonly layout: ParameterLayout
   readonly description: TrainerDescription
-  /** Present if the trainer, and not the run, decides how long it trains: fires after its last step. */
+  /** Fires after the trainer's last step. Present only if the trainer, and not the run, decides how long it trains. */
   readonly finished?: AbortSignal | undefined
-  /** That of this site's examples. No other peer may get it. */
+  /** The system message of this site's examples. No other peer may get it. */
   readonly systemMessage?: string | undefined
-  /** What else those examples have in common. No other peer may get it. */
+  /** What else this site's examples have in common. No other peer may get it. */
   readonly promptTraits?: PromptTraits | undefined
-  /** Called once it holds the parameters to train from, before any wait for a quorum. */
+  /** Called once the trainer holds the parameters to train from, before any wait for a quorum. */
   onJoined?(): void
-  /** Holds from the next step on. @default it steps as if it were alone */
+  /** Sets how steps are scaled for several sites, from the next step on. @default it steps as if it were alone */
   scaleSteps?(scaling: StepScaling): void
-  /** Where the model is cut into stages: the one that this peer computes. */
+  /** The pipeline stage that this peer computes, if the model is cut into stages. */
   readonly stage?: StageHost | undefined
-  /** Where its layers are cut into slices: the one that this peer computes. */
+  /** The slice that this peer computes, if the model's layers are cut into slices. */
   readonly slice?: SliceHost | undefined
   /**
    * Trains until the total of local steps is `until` or the signal fires; resolves at a step boundary.
@@ -43,31 +45,43 @@ export interface PeerTrainer extends ParameterHost, Partial<Scheduling & Evaluat
     signal: AbortSignal,
     reduceGradient?: GradientReducer,
   ): Promise<void>
-  /** Present if its parameters are in another process, and are all of its state. The peer then never asks for all at once. */
+  /**
+   * Reads the parameters page by page. Present if they are in another process, and are all of the trainer's state. The
+   * peer then never asks for all at once.
+   */
   readonly paged?: PagedParameters | undefined
-  /** A consistent copy of the state that a restart needs. The arrays are valid until the next `save`. */
+  /** Returns a consistent copy of the state that a restart needs. The arrays are valid until the next `save`. */
   save(): Promise<TrainerState>
   /**
    * Continues from a saved state, which must have the same layout. An optimizer of age 0 may lack its state, which is
-   * then zero. Not while running.
+   * then zero. Do not call it during `run`.
    */
   restore(state: TrainerState): Promise<void>
   /**
-   * Sets parameters that were fetched from the swarm, and the swarm's step, and resets the optimizer.
-   * Not while running.
+   * Sets parameters that were fetched from the swarm, and the swarm's step, and resets the optimizer. Do not call it
+   * during `run`.
    */
   adopt(parameters: Float32Array, step: number): Promise<void>
-  /** Called after its parameters were replaced by a model that its optimizer's state does not fit. Present if it can go on after NaN. */
+  /**
+   * Called after the parameters were replaced by a model that the optimizer's state does not fit. Present if the
+   * trainer can go on after NaN.
+   */
   recover?(): Promise<void>
   /**
-   * Evaluates other parameters between two steps, and goes on with its own. One call at a time.
-   * @returns undefined if it has no validation data
+   * Evaluates other parameters between two steps, and then goes on with its own. Make one call at a time.
+   * @returns the evaluation, or undefined if the trainer has no validation data
    */
   score?(parameters: LongVector, init: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined>
   readonly siteState?: SiteState | undefined
-  /** Its optimizer's state for another site of an `all-reduce` run; undefined if it has none. Not while running. */
+  /**
+   * Returns the optimizer's state for another site of an `all-reduce` run, or undefined if there is none. Do not call
+   * it during `run`.
+   */
   saveOptimizer?(): Promise<Uint8Array | undefined>
-  /** Not while running. @throws MurmurError `MESSAGE_INVALID` if the state does not fit */
+  /**
+   * Loads a state from another site's `saveOptimizer`. Do not call it during `run`.
+   * @throws MurmurError `MESSAGE_INVALID` if the state does not fit
+   */
   loadOptimizer?(state: Uint8Array): Promise<void>
 }
 
@@ -78,20 +92,29 @@ export interface ScoreInit {
   whileHeld?: (() => Promise<void>) | undefined
 }
 
-/** What a loop keeps to itself, such as local tensors. Both take effect between two steps, in the order of their calls. */
+/**
+ * Saves and loads what a user's training loop does not share, such as local tensors. Both methods take effect between
+ * two steps, in the order of their calls.
+ */
 export interface SiteState {
   /** Writes files into this folder, unless it has been removed meanwhile. */
   save(folder: string): Promise<void>
-  /** Reads them back. It may resolve sooner, as long as no step comes first. */
+  /** Reads the files of `save` back. It may resolve before they are read, as long as no step comes first. */
   load(folder: string): Promise<void>
 }
 
-/** Unlike a snapshot, `read` accepts NaN, which a joiner's uninitialized memory may hold. */
+/**
+ * The parameters of a user's training loop, which are read in pages. Unlike a snapshot, `read` accepts NaN, which a
+ * joiner's uninitialized memory may hold.
+ */
 export interface PagedParameters extends PagedVector {
   step: number
   /** Set if the loop makes steps before its first `run`: as soon as the peer has joined, or all along. */
   readonly stepsUnasked?: 'once-joined' | 'already' | undefined
-  /** Keeps the loop between two steps, so that all pages are of one step. A running loop may make a few more steps first. */
+  /**
+   * Pauses the loop between two steps, so that all pages are of one step. A running loop may make a few more steps
+   * first.
+   */
   hold?(): Promise<HeldLoop>
 }
 
@@ -105,19 +128,21 @@ export interface HeldLoop {
 
 interface Scheduling {
   /**
-   * From the next step on, the learning rate is the schedule's for a peer that has made `lead` more steps than this one.
-   * @param lead an integer; 0 at first
+   * From the next step on, uses the learning rate that the schedule has for a peer that has made `lead` more steps than
+   * this one.
+   * @param lead an integer, which is 0 at first
    * @param steps the length of the schedule. @default the configured one
-   * @param scale a factor of the learning rate. @default 1
-   * @param trunkLead steps by which the trunk of sequence-routed experts is further ahead; Infinity freezes it. @default 0
+   * @param scale a factor on the learning rate. @default 1
+   * @param trunkLead the steps by which the trunk of sequence-routed experts is further ahead; Infinity freezes it.
+   * @default 0
    */
   leadSchedule(lead: number, steps?: number, scale?: number, trunkLead?: number): void
 }
 
 interface Evaluating {
   /**
-   * Mean loss and metrics of the current parameters over the validation batches. The signal is checked before every
-   * batch.
+   * Returns the mean loss and metrics of the current parameters over the validation batches. The signal is checked
+   * before every batch.
    */
   evaluate(signal?: AbortSignal, init?: EvaluateInit): Promise<Evaluation>
 }
@@ -131,13 +156,13 @@ interface ExpertTraining {
   /** Trains these shards alone from the next step on. @throws MurmurError `USAGE` for a backend that trains all */
   train(shards: readonly string[]): Promise<void>
   /**
-   * The orthogonalised sum of the gradients of a copied expert since the last call; zeros for an expert that this peer trains. This and
-   * `applyFeedback` do nothing unless `description.feedback` is set.
+   * Writes into `into` the orthogonalised sum of a copied expert's gradients since the last call, or zeros for an
+   * expert that this peer trains. This and `applyFeedback` do nothing unless `description.feedback` is set.
    */
   takeFeedback(expert: string, into: Float32Array<SharedArrayBuffer>): Promise<void>
   /**
-   * Moves an expert that this peer trains against the signs of another peer's feedback, which this overwrites.
-   * @param weight length of the move, in steps at the current learning rate
+   * Moves an expert that this peer trains against the signs of another peer's `feedback`, which is overwritten.
+   * @param weight the length of the move, in steps at the current learning rate
    */
   applyFeedback(expert: string, feedback: Float32Array<SharedArrayBuffer>, weight: number): Promise<void>
 }
@@ -146,14 +171,17 @@ export const trainsExperts = (trainer: PeerTrainer): trainer is PeerTrainer & Ex
   Boolean(trainer.train && trainer.takeFeedback && trainer.applyFeedback)
 
 /**
- * The step loop, the only writer of a peer's parameters. All other operations run between two steps, in the order of
- * their calls, but for snapshots, which need not wait where parameters are `steady`. `local-trainer.ts` implements it in the caller's
- * thread, `worker-trainer.ts` in a worker.
+ * The built-in step loop, the only writer of a peer's parameters. All other operations run between two steps, in the
+ * order of their calls. Only snapshots need not wait, where parameters are `steady`.
+ * `local-trainer.ts` implements it in the caller's thread, and `worker-trainer.ts` in a worker.
  */
 export interface Trainer extends Omit<PeerTrainer, keyof BuiltIn>, BuiltIn {
   /** Lets another thread copy parameters during a step. Absent where they may change at any time, or are out of reach. */
   readonly steady?: SteadyParameters | undefined
-  /** Present with `adapter.expert`. It is no part of `PeerTrainer`, through which all that travels is read. */
+  /**
+   * The site's pinned expert, present with `adapter.expert`. It is left out of `PeerTrainer`, through which everything
+   * that goes to other peers is read.
+   */
   readonly expert?: ExpertAccess | undefined
   /** Frees the native sessions and ends the worker. Idempotent. */
   close(): Promise<void>
@@ -172,35 +200,38 @@ export interface TrainerDescription {
   threads: number
   /** One line that describes the data: files, bytes, partition. */
   data: string
-  /** Fraction of all data in this peer's partition. 0 for a peer that trains on the text of others, a later stage of a model. */
+  /**
+   * The fraction of all data in this peer's partition. It is 0 at a later stage of a model, which trains on the text of
+   * others.
+   */
   dataShare: number
   /** Files and records that were left out, a line each. */
   dataWarnings?: readonly string[] | undefined
-  /** The personal details in its text. No other peer may get these counts. */
+  /** The counts of personal details in this site's text. No other peer may get them. */
   details?: readonly DetailCount[] | undefined
   /** What a site's own examples have in common. No other peer may get it. */
   prompt?: FoundPrompt | undefined
-  /** Steps in which it sees its data once; 0 if that is unknown. */
+  /** The steps in which the trainer sees its data once; 0 if that is unknown. */
   epochSteps?: number
-  /** Training examples, windows of text or images. @default unknown */
+  /** The number of training examples, windows of text or images. @default unknown */
   examples?: number | undefined
-  /** Held-out examples with answers that it can measure. @default 0 */
+  /** The number of held-out examples with answers that the trainer can measure. @default 0 */
   validationExamples?: number | undefined
   /** Whether its validation data has answers, which can match exactly. @default false */
   scoresAnswers?: boolean | undefined
   /** Whether those answers are sentences rather than labels. @default false */
   hasLongAnswers?: boolean | undefined
-  /** Training records that were too long, or lacked a prompt or an answer. @default 0 */
+  /** The number of training records that were too long, or lacked a prompt or an answer. @default 0 */
   skipped?: number | undefined
   /** Steps that a user's own loop is going to make. @default unknown */
   totalSteps?: number | undefined
-  /** Whether that loop can leave out its first steps. @default false */
+  /** Whether a user's own loop can leave out its first steps. @default false */
   skipsSteps?: boolean | undefined
-  /** Whether that loop can evaluate before `onJoined`. @default false */
+  /** Whether a user's own loop can evaluate before `onJoined`. @default false */
   evaluatesFirst?: boolean | undefined
   /** Nats by which honest peers with other data may raise its loss, however low that is. @default 0 */
   lossTolerance?: number
-  /** Predicted symbols per step; of examples, the mean number of tokens. */
+  /** The predicted symbols per step. For examples, this is the mean number of tokens. */
   tokensPerStep: number
   /** Bytes of text for each predicted symbol of the validation set; undefined for data other than text. */
   bytesPerToken?: number
@@ -208,18 +239,18 @@ export interface TrainerDescription {
   feedback?: boolean
   /** How its gradients protect the data; undefined if they do not. */
   privacy?: PrivacyPlan | undefined
-  /** Why that protection leaves little to learn. */
+  /** A warning if the privacy noise leaves little to learn. */
   privacyWarning?: string | undefined
   /** How a LoRA base and its activations are held, and the memory that a GPU had free for them. */
   memory?: { summary: string; warning?: string | undefined; deviceBytes?: number | undefined }
 }
 
 export interface StepReport {
-  /** Local steps finished. */
+  /** The number of finished local steps. */
   step: number
   /** Mean loss of the batch, nats per token. */
   loss: number
-  /** Of this step. @default `tokensPerStep` of the description */
+  /** The tokens of this step. @default `tokensPerStep` of the description */
   tokens?: number | undefined
   learningRate: number
   /** Euclidean norm of the gradient before clipping. */
@@ -234,7 +265,7 @@ export interface StepReport {
 export interface Evaluation extends Omit<Measurement, 'best'> {
   /** Present if the model keeps answering with labels that this site never uses. */
   foreignLabels?: ForeignLabels | undefined
-  /** Examples that were measured. @default unknown */
+  /** The number of examples that were measured. @default unknown */
   count?: number | undefined
   step: number
   tokens: number

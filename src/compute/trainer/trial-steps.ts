@@ -15,7 +15,10 @@ import { openReplica } from '../replica/open-replica.ts'
 import type { Replica } from '../replica/replica.ts'
 import { initialParameters } from './assemble-trainer.ts'
 
-/** A GPU shows its speed only on the large GPT, for which a software adapter would need minutes. */
+/**
+ * The GPTs on which backends are tried. A GPU shows its speed only on the large one, for which a software adapter would
+ * need minutes.
+ */
 const MODELS = {
   small: { layers: 1, width: 64, heads: 2, context: 32, vocabulary: 256 },
   large: { layers: 6, width: 384, heads: 6, context: 256, vocabulary: 512 },
@@ -35,9 +38,9 @@ export interface Trial {
 }
 
 export interface Deviation {
-  /** The loss, the gradient norm or a tensor's name. */
+  /** What deviates: the loss, the gradient norm or a tensor's name. */
   of: string
-  /** Relative, in the Euclidean norm; null if it is not finite. */
+  /** The relative error, in the Euclidean norm; null if it is not finite. */
   error: number | null
 }
 
@@ -69,7 +72,10 @@ export async function compareWithCpu(
   }
 }
 
-/** Tensor by tensor, because a wrong bias would vanish in the norm of the whole update. */
+/**
+ * Returns where a trial deviates most from the reference. Updates are compared tensor by tensor, because a wrong bias
+ * would vanish in the norm of the whole update.
+ */
 export function worstDeviation(trial: Trial, reference: Trial): Deviation {
   const deviations = [
     { of: 'the loss', error: Math.abs(trial.loss / reference.loss - 1) },

@@ -18,11 +18,14 @@ export interface ValidationSetComponents {
   /** Validation examples with answers, each as a batch. Those of `validation` come first. */
   answers?: readonly Batch[] | undefined
   checkLabels?: LabelCheck | undefined
-  /** The expert that `replica` computes with. */
+  /** The site's pinned expert that `replica` computes with, if any. */
   expert?: SiteExpert | undefined
 }
 
-/** Measures a replica. The curve and the report both ask about the first and the last model, and share the work. */
+/**
+ * Evaluates a replica on the validation data. Results for examples are cached while the parameters stay the same,
+ * because the loss curve and the report both ask about the first and the last model.
+ */
 export class ValidationSet {
   readonly #c: ValidationSetComponents
   readonly #tokensPerStep: number
@@ -61,7 +64,8 @@ export class ValidationSet {
     const { replica, clock } = this.#c
     signal?.throwIfAborted()
     const measured = this.#known.batches.get(batch) ?? (await replica.evaluate(batch).finally(() => clock.turn()))
-    // Only whole models tell `best`. The loss of a stage also depends on other peers' parameters.
+    // Only whole models report `best`, so only they are cached. The loss of a stage also depends on other peers'
+    // parameters.
     if (measured.best) this.#known.batches.set(batch, measured)
     return measured
   }
@@ -76,7 +80,7 @@ export class ValidationSet {
   }
 }
 
-/** The answers of each example. */
+/** Returns for each example its answers, each with the tokens that the model predicted in its place. */
 function predictions(batches: readonly Batch[], best: readonly number[]): PredictedAnswer[][] {
   let end = 0
   return batches.flatMap(examplesIn).map(example =>

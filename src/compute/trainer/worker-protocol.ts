@@ -19,7 +19,7 @@ export interface TrainerWorkerData {
   config: TrainerConfig
   /** Memory of the arena that both threads share. */
   memory: Arena['memory']
-  /** Of the frozen models in `config`. */
+  /** Where the parameters of the frozen models in `config` lie. */
   views: FrozenViews
 }
 
@@ -58,7 +58,7 @@ interface MomentsLocation {
   second: VectorLocation
 }
 
-/** Which part of a model the trainer computes: what its own thread knows of it. */
+/** The stage or slice that the trainer computes, as plain data that its thread can send. */
 export interface PartPlace {
   stage?: Omit<StageHost, 'connect' | 'pass' | 'pace'> | undefined
   slice?: Omit<SliceHost, 'connect' | 'pass'> | undefined

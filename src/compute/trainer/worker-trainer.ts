@@ -74,7 +74,9 @@ interface PendingCall {
   reject(error: unknown): void
 }
 
-/** Requests under way, matched with their answers. Once it has failed, every request fails the same way. */
+/**
+ * Matches the requests to a trainer's thread with their replies. After `fail`, every request fails with the same error.
+ */
 class WorkerCalls {
   /** Resolves with the reason when the worker can answer no more. */
   readonly failed: Promise<unknown>
@@ -97,7 +99,10 @@ class WorkerCalls {
     return this.#failure !== undefined
   }
 
-  /** The signal only asks the worker to stop; the reply then depends on the method. */
+  /**
+   * Sends a request, and returns its reply. The signal only asks the worker to stop; the reply then depends on the
+   * method.
+   */
   async call<M extends TrainerMethod>(
     method: M,
     request: TrainerCalls[M]['request'],
@@ -150,6 +155,10 @@ interface WorkerComponents {
   answers: LinkAnswers
 }
 
+/**
+ * The main thread's proxy of a trainer in a worker thread. Vectors stay in the shared arena, and only their locations
+ * are sent.
+ */
 class WorkerTrainer implements Trainer {
   readonly layout: ParameterLayout
   readonly description: TrainerDescription
@@ -161,7 +170,7 @@ class WorkerTrainer implements Trainer {
   readonly #calls: WorkerCalls
   readonly #arena: Arena
   #running = false
-  /** Deltas that are not applied yet: a copy that is asked for later has them. */
+  /** The number of deltas that are not applied yet. A snapshot that is asked for after them must include them. */
   #applying = 0
   #lead = 0
   #trunkLead = 0
@@ -185,7 +194,7 @@ class WorkerTrainer implements Trainer {
       },
       pass: async (call, values, answer, signal) => {
         const places = { values: arena.locate(values), answer: arena.locate(answer) }
-        return (await calls.call('pass', { call, ...places }, signal)) as Result // what the same method returns there
+        return (await calls.call('pass', { call, ...places }, signal)) as Result // the result of `pass` in the worker
       },
     })
     const pace: StageHost['pace'] = request => {
@@ -288,7 +297,7 @@ class WorkerTrainer implements Trainer {
     return await this.#calls.call('evaluate', init, signal)
   }
 
-  /** @param parameters in shared memory */
+  /** @param parameters the parameters to evaluate, which must lie in shared memory */
   async score(parameters: Float32Array, { captures }: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined> {
     signal.throwIfAborted()
     return await this.#calls.call('score', { parameters, captures }, signal)
@@ -324,8 +333,9 @@ class WorkerTrainer implements Trainer {
   }
 
   async #close(): Promise<void> {
-    // Settles at the end of the current step, or fails if the thread has ended. It cannot be faster: terminating a
-    // thread during onnxruntime's native code aborts the whole process.
+    // This settles at the end of the current step. It cannot be faster: terminating a thread during onnxruntime's
+    // native code aborts the whole process. An error does not matter, because the thread has ended or is terminated
+    // next.
     await this.#calls.call('close', null).catch(() => {})
     this.#calls.fail(new MurmurError({ code: 'TRAINER_FAILED', message: 'The trainer is closed' }))
     await this.#worker.terminate()

@@ -90,7 +90,7 @@ async function serveTrainer(port: StarterPort, { config, memory, views }: Traine
   })
 }
 
-/** Without what cannot be sent. */
+/** Returns the trainer's stage or slice without its functions, which cannot be sent to another thread. */
 function placeOf({ stage, slice }: Trainer): PartPlace {
   const place = ({ index, count, activations, places, layouts }: NonNullable<Trainer['stage' | 'slice']>) => {
     return { index, count, activations, places, layouts }
