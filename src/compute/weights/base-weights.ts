@@ -9,14 +9,14 @@ import { type FileRange, readAhead, readRange } from './read-stored.ts'
 import { Scratch } from './scratch.ts'
 import { type StoredTensor, storedBytes } from './stored-tensor.ts'
 
-/** A tensor, or adjacent rows of a token table. Both numbers count values. */
+/** A tensor, or adjacent rows of a token table. `start` and `length` count values, not bytes. */
 export interface WeightRange {
   name: string
   start: number
   length: number
 }
 
-/** How tensors are held in memory: expanded, or in the format of their file. */
+/** How tensors are held in memory: expanded to float32, or in the format of their file. */
 export type Residency = 'float32' | 'stored'
 
 const keyOf = ({ name, start, length }: WeightRange): string => `${name} ${start} ${length}`
@@ -39,7 +39,7 @@ export class BaseWeights implements ModelMemory {
     this.#dequantizer = new Dequantizer(Math.max(...Object.values(tensors).map(({ shape }) => shape.at(-1)!)))
   }
 
-  /** All weights in float32, read at the first use, for backends that compile a model as one graph. */
+  /** All weights in float32, for backends that compile a model as one graph. They are read at the first use. */
   get parameters(): Float32Array<SharedArrayBuffer> {
     if (this.#whole) return this.#whole
     this.#held.clear()
@@ -84,12 +84,12 @@ export class BaseWeights implements ModelMemory {
   }
 
   /**
-   * The values of some ranges, valid until the next call.
-   * @param next what that call will ask for: it is read from disk meanwhile
+   * Returns the values of some ranges in float32, which are valid until the next call.
+   * @param next the ranges that the next call will ask for, which are read from disk meanwhile
    */
   async load(ranges: readonly WeightRange[], next: readonly WeightRange[] = []): Promise<Float32Array[]> {
     const ahead = await this.#ahead
-    // Reading anything else would overwrite what was read ahead.
+    // What was read ahead is used only if it is complete, because reading anything else would overwrite it.
     const isComplete = ranges.every(range => this.#held.has(range.name) || ahead?.has(keyOf(range)))
     const room = this.#expanded.floats(ranges.map(range => (this.#floatsOf(range) ? 0 : range.length)))
     this.#ahead = undefined
@@ -101,7 +101,7 @@ export class BaseWeights implements ModelMemory {
     return values
   }
 
-  /** Fills `into` with the rows of a token table. */
+  /** Fills `into` with the given tokens' rows of a token table. */
   gather(name: string, tokens: ArrayLike<number>, into: Float32Array): void {
     const [rows, length] = this.#tensors[name]!.shape as [number, number]
     const scratch = new Scratch()
@@ -121,7 +121,10 @@ export class BaseWeights implements ModelMemory {
     return held instanceof Float32Array ? held.subarray(start, start + length) : undefined
   }
 
-  /** @param source the range's bytes, or room to read them to */
+  /**
+   * Converts a range to float32.
+   * @param source the range's bytes, or scratch memory to read them into
+   */
   #expand(range: WeightRange, into: Float32Array, source: Uint8Array | Scratch): Float32Array {
     const bytes = source instanceof Scratch ? this.#bytesOf(range, source) : source
     this.#dequantizer.expand(this.#tensors[range.name]!, bytes, into)

@@ -1,20 +1,20 @@
 import { BLOCK, quantize } from '../decoder/weight-blocks.ts'
 
 /**
- * How GGUF stores the values of a tensor (github.com/ggml-org/llama.cpp, ggml-quants.c): in blocks of so many values and bytes, each with
- * its own scale.
+ * How GGUF stores the values of a tensor (github.com/ggml-org/llama.cpp, ggml-quants.c): in blocks that each have
+ * `values` values in `bytes` bytes, with their own scale.
  */
 export interface BlockFormat {
   name: string
   values: number
   bytes: number
-  /** Converts whole blocks. Absent where that is not supported. */
+  /** Converts whole blocks to float32. Absent where that is not supported. */
   decode?(blocks: DataView, into: Float32Array): void
   /** Rounds values to whole blocks. Absent where that is not supported. */
   encode?(values: Float32Array, into: DataView): void
 }
 
-/** Of one block, which begins at byte `at`, to the values from `to` on. */
+/** Decodes the block that begins at byte `at` into the values from index `to` on. */
 type DecodeBlock = (blocks: DataView, at: number, into: Float32Array, to: number) => void
 
 function blocksOf(name: string, values: number, bytes: number, decodeBlock: DecodeBlock): BlockFormat {
@@ -26,7 +26,10 @@ function blocksOf(name: string, values: number, bytes: number, decodeBlock: Deco
 
 const half = (blocks: DataView, at: number): number => blocks.getFloat16(at, true)
 
-/** Values of 4 or 5 bits: low halves of the bytes first, then high ones; fifth bits apart. With a minimum or around zero. */
+/**
+ * Returns a format with values of 4 or 5 bits, either above a minimum or around zero. The low halves of the bytes come
+ * first, then the high ones, and fifth bits are stored apart.
+ */
 function nibbles(name: string, { fifth, minimum }: { fifth: boolean; minimum: boolean }): BlockFormat {
   const high = minimum ? 4 : 2
   const low = high + (fifth ? 4 : 0)
@@ -42,7 +45,10 @@ function nibbles(name: string, { fifth, minimum }: { fifth: boolean; minimum: bo
   })
 }
 
-/** 256 values of 4 or 5 bits in 8 groups, whose scales and minima have 6 bits each, packed in 12 bytes. */
+/**
+ * Returns a format with 256 values of 4 or 5 bits in 8 groups, whose scales and minima have 6 bits each, packed in 12
+ * bytes.
+ */
 function nibbleGroups(name: string, fifth: boolean): BlockFormat {
   const low = 16 + (fifth ? 32 : 0)
   return blocksOf(name, 256, low + 128, (blocks, at, into, to) => {
@@ -59,7 +65,9 @@ function nibbleGroups(name: string, fifth: boolean): BlockFormat {
   })
 }
 
-/** The upper two bits of the last four groups lie in the bytes of the first four. */
+/**
+ * Unpacks a group's scale and minimum. The upper two bits of the last four groups lie in the bytes of the first four.
+ */
 function sixBits(blocks: DataView, at: number, group: number): { scale: number; minimum: number } {
   const byte = (i: number) => blocks.getUint8(at + i)
   if (group < 4) return { scale: byte(group) & 63, minimum: byte(group + 4) & 63 }
@@ -70,7 +78,10 @@ function sixBits(blocks: DataView, at: number, group: number): { scale: number; 
   }
 }
 
-/** 256 values of 6 bits: lower four, upper two, then a scale of 8 bits for every 16 values. */
+/**
+ * Decodes Q6_K, which has 256 values of 6 bits: the lower four bits, the upper two, then a scale of 8 bits for every 16
+ * values.
+ */
 const sixBitGroups: DecodeBlock = (blocks, at, into, to) => {
   const scale = half(blocks, at + 208)
   for (let i = 0; i < 256; i++) {
@@ -82,11 +93,11 @@ const sixBitGroups: DecodeBlock = (blocks, at, into, to) => {
   }
 }
 
-/** Value `i` of 256 in 64 bytes. A byte holds four values that are 32 apart. */
+/** Returns the 2-bit value `i` of 256 in 64 bytes. A byte holds four values that are 32 apart. */
 const twoBits = (blocks: DataView, at: number, i: number): number =>
   (blocks.getUint8(at + 32 * (i >>> 7) + (i & 31)) >>> (2 * ((i >>> 5) & 3))) & 3
 
-/** 16 groups of 16 values of 2 bits. Each group has a scale and a minimum of 4 bits. */
+/** Decodes Q2_K, which has 16 groups of 16 values of 2 bits. Each group has a scale and a minimum of 4 bits. */
 const twoBitGroups: DecodeBlock = (blocks, at, into, to) => {
   const [scale, minimum] = [half(blocks, at + 80), half(blocks, at + 82)]
   for (let i = 0; i < 256; i++) {
@@ -95,7 +106,10 @@ const twoBitGroups: DecodeBlock = (blocks, at, into, to) => {
   }
 }
 
-/** 16 groups of 16 values of 3 bits: third bits, lower two bits, then each group's scale in 4 + 2 bits. */
+/**
+ * Decodes Q3_K, which has 16 groups of 16 values of 3 bits: the third bits, the lower two bits, then each group's scale
+ * in 4 + 2 bits.
+ */
 const threeBitGroups: DecodeBlock = (blocks, at, into, to) => {
   const scale = half(blocks, at + 108)
   for (let group = 0; group < 16; group++) {
@@ -112,7 +126,7 @@ const threeBitGroups: DecodeBlock = (blocks, at, into, to) => {
 /** What the codes of the IQ4 formats stand for: denser near zero, where most weights are. */
 const LEVELS = Int8Array.of(-127, -104, -83, -65, -49, -35, -22, -10, 1, 13, 25, 38, 53, 69, 89, 113)
 
-/** A run of 32 such codes with one scale. */
+/** Decodes a run of 32 IQ4 codes with one scale. */
 function levelRun(
   blocks: DataView,
   { at, to, scale }: Record<'at' | 'to' | 'scale', number>,
@@ -128,7 +142,7 @@ function levelRun(
 const levels: DecodeBlock = (blocks, at, into, to) =>
   levelRun(blocks, { at: at + 2, to, scale: half(blocks, at) }, into)
 
-/** 8 runs, whose scales have 2 + 4 bits. */
+/** Decodes IQ4_XS, which has 8 runs whose scales have 2 + 4 bits. */
 const levelGroups: DecodeBlock = (blocks, at, into, to) => {
   const [common, highs, lows] = [half(blocks, at), blocks.getUint16(at + 2, true), blocks.getUint32(at + 4, true)]
   for (let group = 0; group < 8; group++) {
@@ -142,7 +156,10 @@ const eightBits: DecodeBlock = (blocks, at, into, to) => {
   for (let i = 0; i < 32; i++) into[to + i] = scale * blocks.getInt8(at + 2 + i)
 }
 
-/** Rounds as the decoder does: what it makes of such blocks are the same integers again. */
+/**
+ * Encodes Q8_0. It rounds as the inference decoder's `quantize` does, which therefore finds the same integers in such
+ * blocks again.
+ */
 const toEightBits = (values: Float32Array, into: DataView): void => {
   const { codes, scales } = quantize(values, { inputs: values.length, outputs: 1, transposed: true }, 8)
   for (const [block, scale] of scales.entries()) {
@@ -151,7 +168,10 @@ const toEightBits = (values: Float32Array, into: DataView): void => {
   }
 }
 
-/** The same; the decoder has neighbours in a byte, the file values that are half a block apart. */
+/**
+ * Encodes Q4_0, and rounds as `quantize` does too. That packs neighbouring values into a byte, but the file packs
+ * values that are half a block apart.
+ */
 const toNibbles = (values: Float32Array, into: DataView): void => {
   const { codes, scales } = quantize(values, { inputs: values.length, outputs: 1, transposed: true }, 4)
   const code = (i: number) => (codes[i >>> 1]! >>> (4 * (i & 1))) & 15
@@ -179,7 +199,7 @@ const single = (name: string, bytes: number, read: ReadSingle, write: WriteSingl
 const float: WriteSingle = (blocks, at, value) => blocks.setFloat32(at, value, true)
 const toHalf: WriteSingle = (blocks, at, value) => blocks.setFloat16(at, value, true)
 
-/** BF16 is the upper half of a float32. */
+/** Decodes BF16, which is the upper half of a float32. */
 const upperHalf: DecodeBlock = (blocks, at, into, to) => {
   whole.setUint16(2, blocks.getUint16(at, true), true)
   into[to] = whole.getFloat32(0, true)
@@ -189,14 +209,14 @@ const whole = new DataView(new ArrayBuffer(4))
 
 const bitsOf = (values: Float32Array): Uint32Array => new Uint32Array(values.buffer, values.byteOffset, values.length)
 
-/** Rounds to the nearest, and ties to even, as PyTorch does. */
+/** Encodes BF16. It rounds to the nearest, and ties to even, as PyTorch does. */
 function toUpperHalves(values: Float32Array, into: DataView): void {
   const bits = bitsOf(values)
   for (let i = 0; i < bits.length; i++)
     into.setUint16(2 * i, (bits[i]! + 0x7fff + ((bits[i]! >>> 16) & 1)) >>> 16, true)
 }
 
-/** The number of the smallest format that holds these values exactly. */
+/** Returns GGUF's number of the smallest format that holds these values exactly. */
 export function losslessFormat(values: Float32Array): number {
   const bits = bitsOf(values)
   let used = 0
@@ -205,10 +225,10 @@ export function losslessFormat(values: Float32Array): number {
   return values.every(value => Math.f16round(value) === value) ? formatNumbers.F16 : formatNumbers.F32
 }
 
-/** The numbers of those that are written. */
+/** GGUF's type numbers of the formats that murmur writes. */
 export const formatNumbers = { F32: 0, F16: 1, Q4_0: 2, Q8_0: 8, BF16: 30 } as const
 
-/** By the numbers of their types in a file. */
+/** The formats that murmur reads, by their type numbers in a GGUF file. */
 export const blockFormats: Readonly<Record<number, BlockFormat>> = {
   0: single('F32', 4, (blocks, at) => blocks.getFloat32(at, true), float),
   1: single('F16', 2, half, toHalf),

@@ -7,10 +7,13 @@ import { allFinite } from '../../core/vector.ts'
 import { StoredRows } from './row-order.ts'
 import { formatOf, type StoredTensor, storedBytes } from './stored-tensor.ts'
 
-/** Values converted at a time, about: they stay in the processor's cache. */
+/** Roughly how many values are converted at a time, so that they stay in the processor's cache. */
 const CHUNK = 1 << 14
 
-/** Several times as fast as `BlockFormat.decode`, with the same bits. Training converts each weight twice in a pass. */
+/**
+ * SIMD decoders by format. They are several times as fast as `BlockFormat.decode`, with the same bits. That matters
+ * because training converts each weight twice in a pass.
+ */
 const simdDecoders: Readonly<
   Record<string, (loops: Loops, ...at: [bytes: number, into: number, count: number]) => void>
 > = {
@@ -39,7 +42,8 @@ export class Dequantizer {
   }
 
   /**
-   * @param bytes of the whole tensor, or of some rows if the file keeps their order
+   * Converts a tensor's bytes to float32, in the model's order of rows.
+   * @param bytes the bytes of the whole tensor, or of some rows if the file has them in the model's order
    * @throws MurmurError `CHECKPOINT_INVALID` if a value is not finite
    */
   expand(tensor: StoredTensor, bytes: Uint8Array, into: Float32Array): void {

@@ -6,7 +6,10 @@ import { formatNumbers } from './block-formats.ts'
 import { StoredRows } from './row-order.ts'
 import { tensorFormat } from './tensor-format.ts'
 
-/** What encoding and decoding do to a row, in place: packing the codes would take as long as a training step. */
+/**
+ * For each format, a function that rounds a row in place as encoding and decoding would. Really packing the codes would
+ * take as long as a training step.
+ */
 const roundings: Readonly<Record<number, (row: Float32Array) => void>> = {
   [formatNumbers.F32]: () => {},
   [formatNumbers.F16]: row => row.set(new Float16Array(row)),
@@ -14,7 +17,10 @@ const roundings: Readonly<Record<number, (row: Float32Array) => void>> = {
   [formatNumbers.Q4_0]: row => roundBlocks(row, 4),
 }
 
-/** Fills `into`, which may be `from`, with the parameters as they would be read back from a GGUF file. */
+/**
+ * Fills `into`, which may be `from`, with the parameters as they would be read back from a GGUF file.
+ * Quantization-aware training computes with these.
+ */
 export function fakeQuantize(
   model: Pick<Model, 'parameters'>,
   weights: WeightFormat,

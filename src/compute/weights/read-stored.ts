@@ -9,10 +9,16 @@ export interface FileRange {
 /** Node reads less than 2 GiB in one call. */
 const LARGEST_READ = 2 ** 30
 
-/** Not imported, because browser peers bundle the trainer too. They never have a base on disk. */
+/**
+ * Returns `node:fs`, which is not imported because browser peers bundle the trainer too. They never have a base on
+ * disk.
+ */
 const fileSystem = () => process.getBuiltinModule('node:fs')
 
-/** @throws MurmurError `STORAGE_FAILED` */
+/**
+ * Reads a range of a model's file, and blocks until it is done.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
 export function readRange({ path, offset, into }: FileRange): void {
   const fs = fileSystem()
   try {
@@ -30,8 +36,10 @@ export function readRange({ path, offset, into }: FileRange): void {
 }
 
 /**
- * Reads in the background. The read is under way on return, as the caller then blocks its thread with a computation.
- * @returns whether the range was read whole; `readRange` tells why not
+ * Reads a range in the background. The read is under way on return, as the caller then blocks its thread with a
+ * computation.
+ * @returns whether the range was read whole. If not, `readRange` reads it again when it is needed, and reports any
+ * error.
  */
 export async function readAhead({ path, offset, into }: FileRange): Promise<boolean> {
   const fs = fileSystem()
@@ -43,6 +51,7 @@ export async function readAhead({ path, offset, into }: FileRange): Promise<bool
       fs.read(file, into, 0, length, offset, (error, count) => resolve(!error && count === into.length))
     })
   } catch {
+    // `readRange` meets the same error later, and reports it.
     return false
   }
 }

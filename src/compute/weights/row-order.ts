@@ -1,19 +1,22 @@
 /** How the rows of a tensor lie in the file. */
 export type RowOrder =
   | { kind: 'same' }
-  /** They are the columns of the model's. */
+  /** The file's rows are the columns of the model's tensor. */
   | { kind: 'transposed' }
-  /** The two units of a head, which has `size`, that a rotary position turns are neighbours. The model has all first units before the second ones. */
+  /**
+   * In the file, the two units that RoPE rotates together are neighbours. In the model, each head of `size` units has
+   * all first units before the second ones.
+   */
   | { kind: 'pairs'; size: number }
 
-/** A tensor of the model, in the rows of the file's. */
+/** Views a tensor of the model as the rows that a file stores, which may be in another order. */
 export class StoredRows {
   readonly rows: number
   readonly columns: number
   readonly #order: RowOrder
   readonly #values: Float32Array
 
-  /** @param shape of the file's tensor; a vector is one row */
+  /** @param shape the shape of the file's tensor; a vector is one row */
   constructor(order: RowOrder, shape: readonly number[], values: Float32Array) {
     this.rows = shape.length === 1 ? 1 : shape[0]!
     this.columns = shape.at(-1)!
@@ -21,7 +24,10 @@ export class StoredRows {
     this.#values = values
   }
 
-  /** Copies rows of the file to the model. @param first index of the first */
+  /**
+   * Copies rows of the file to the model.
+   * @param first the index of the first row in the file
+   */
   set(first: number, rows: Float32Array): void {
     const { columns } = this
     for (let from = 0, row = first; from < rows.length; from += columns, row++) {
@@ -31,7 +37,10 @@ export class StoredRows {
     }
   }
 
-  /** Copies rows of the model to memory for the file. @param first index of the first */
+  /**
+   * Copies the model's values into rows for the file.
+   * @param first the index of the first row in the file
+   */
   get(first: number, into: Float32Array): void {
     const { columns } = this
     for (let to = 0, row = first; to < into.length; to += columns, row++) {
@@ -41,7 +50,7 @@ export class StoredRows {
     }
   }
 
-  /** The first element of a row, and how far apart its elements are. */
+  /** Returns where a row of the file starts among the model's values, and how far apart its elements are. */
   #placeOf(row: number): { start: number; step: number } {
     const { rows, columns } = this
     switch (this.#order.kind) {
@@ -55,7 +64,10 @@ export class StoredRows {
   }
 }
 
-/** The row of a unit in the model, in which the first units of all pairs of a head come before the second ones. */
+/**
+ * Returns the model's row for a row of the file. In the model, the first units of all pairs of a head come before the
+ * second ones.
+ */
 function unpaired(row: number, size: number): number {
   const unit = row % size
   return row - unit + (unit % 2) * (size / 2) + Math.floor(unit / 2)

@@ -2,14 +2,14 @@
 export class Scratch {
   #buffer = new ArrayBuffer(0)
 
-  /** Vectors of these lengths, in place of those of the previous call. They are not cleared. */
+  /** Returns vectors of these lengths, which reuse the memory of the previous call's. They are not cleared. */
   floats(lengths: readonly number[]): Float32Array[] {
     return this.bytes(lengths.map(length => 4 * length)).map(
       ({ buffer, byteOffset, length }) => new Float32Array(buffer, byteOffset, length / 4),
     )
   }
 
-  /** Detaching frees the memory at once, although idle sessions still refer to it. */
+  /** Frees the memory. Detaching the buffer does that at once, even if idle sessions still refer to it. */
   release(): void {
     this.#buffer = this.#buffer.transfer(0)
   }

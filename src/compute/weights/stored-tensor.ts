@@ -4,11 +4,11 @@ import type { RowOrder } from './row-order.ts'
 /** Where and how a file holds a tensor, as plain data that can be sent to a thread. */
 export interface StoredTensor {
   path: string
-  /** Of its first byte. */
+  /** The position of the tensor's first byte in the file. */
   offset: number
   /** Name of a `BlockFormat`. */
   format: string
-  /** As in the file. */
+  /** The tensor's shape in the file. */
   shape: readonly number[]
   order: RowOrder
 }
@@ -17,7 +17,7 @@ const formats = new Map(Object.values(blockFormats).map(format => [format.name, 
 
 export const formatOf = ({ format }: StoredTensor): BlockFormat => formats.get(format)!
 
-/** Bytes that so many of its values take in the file. */
+/** Returns the bytes that `count` of a tensor's values take in the file. */
 export function storedBytes(tensor: StoredTensor, count: number): number {
   const { values, bytes } = formatOf(tensor)
   return (count / values) * bytes

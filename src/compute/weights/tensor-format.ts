@@ -6,17 +6,20 @@ export type GgufWeightFormat = WeightFormat | 'float16' | 'bfloat16'
 
 const { F32, F16, BF16, Q8_0, Q4_0 } = formatNumbers
 
-/** Of the matrices between layers, and of the token embedding and the head. */
+/** For each precision, the format of the matrices between layers, and that of the token embedding and the head. */
 const formats = {
   float32: { matrix: F32, table: F32 },
   float16: { matrix: F16, table: F16 },
   bfloat16: { matrix: BF16, table: BF16 },
   int8: { matrix: Q8_0, table: Q8_0 },
-  // Rounding the embedding or the head more costs more than its bytes save.
+  // Rounding the embedding or the head to 4 bits costs more than the bytes save.
   int4: { matrix: Q4_0, table: Q8_0 },
 } as const
 
-/** The number of the block format that holds a tensor of a `gpt` or `llama`, in a file and in quantization-aware training. */
+/**
+ * Returns the number of the block format that holds a tensor of a `gpt` or `llama`, both in a file and in
+ * quantization-aware training.
+ */
 export function tensorFormat(
   { parameters }: Pick<Model, 'parameters'>,
   name: string,
@@ -31,7 +34,10 @@ export function tensorFormat(
   return shape[inputsAxis]! % blockFormats[format]!.values === 0 ? format : F16
 }
 
-/** The format that can be written and is nearest to that of most matrices. Formats are named as in GGUF and safetensors. */
+/**
+ * Returns the writable format that is nearest to that of most of the matrices. The tensors' formats are named as in
+ * GGUF and safetensors.
+ */
 export function precisionOf(tensors: readonly { shape: readonly number[]; format: string }[]): GgufWeightFormat {
   const matrices = tensors.filter(({ shape }) => shape.length > 1)
   const groups = [...Map.groupBy(matrices, ({ format }) => format)]
