@@ -1,3 +1,5 @@
+import json
+
 import pytest
 import torch
 import torch.distributed as dist
@@ -48,6 +50,10 @@ class Site:
         assert self.model.mistakes == self.declared.count
         return self.declared.count
 
+    def keeps_good_model(self):
+        kept = json.loads((self.swarm.directory / "baseline.json").read_text()).get("kept")
+        return kept is not None and kept["loss"] < 0.5
+
     def train(self, steps, target=Y, rate=0.01):
         self.optimizer.param_groups[0]["lr"] = rate
         for _ in range(steps):
@@ -67,6 +73,13 @@ def test_one_order_returns_all_sites_to_the_best_model_with_their_own_state_and_
     b = Site("b", murmur_mesh.join, a.swarm.invitation)
     assert "--to" in murmur("rollback", "a").stderr
     together(lambda site: site.train(250), [a, b])
+
+    def has_good_model():
+        together(lambda site: site.train(1), [a, b])
+        return a.keeps_good_model() and b.keeps_good_model()
+
+    # The peers average and score in the background, so on a busy machine their best model is still an early one.
+    until(has_good_model)
     together(lambda site: site.train(150, target=-Y), [a, b])
     assert loss_of(b.model) > 10
     until(lambda: "loss-spike" in [event["reason"] for event in events("a", "warning")])
@@ -83,15 +96,17 @@ def test_one_order_returns_all_sites_to_the_best_model_with_their_own_state_and_
         """Learns nothing, so only a rollback changes the model."""
         with site.swarm:
             for count, order in enumerate([["rollback", "a", "--to", "a/own-model"], ["rollback", "a"], ["stop", "a"]]):
+                waited = 0
                 while min(map(len, seen.values())) <= count:
                     assert site.swarm.steps < 5000
                     kinds = [event["kind"] for event in events(site.swarm.directory, "incident")]
                     site.train(10, rate=0)
+                    waited += 10
                     if kinds.count("rollback") > len(seen[site]):
                         seen[site].append((loss_of(site.model).item() < 1, site.mistakes()))
                 if order[0] == "stop":
-                    # A site that took the last rollback late would be named as missing if the run ended at once.
-                    site.train(300, rate=0)
+                    # A site that took the last rollback late is named as missing, unless it is back for as long.
+                    site.train(300 + waited, rate=0)
                 if site is a:
                     assert murmur(*order).returncode == 0
             site.train(100_000, rate=0)
