@@ -54,6 +54,9 @@ class Site:
         kept = json.loads((self.swarm.directory / "baseline.json").read_text()).get("kept")
         return kept is not None and kept["loss"] < 0.5
 
+    def exchanges(self):
+        return sum(event["outcome"] == "ok" for event in events(self.swarm.directory, "exchange"))
+
     def train(self, steps, target=Y, rate=0.01):
         self.optimizer.param_groups[0]["lr"] = rate
         for _ in range(steps):
@@ -80,7 +83,17 @@ def test_one_order_returns_all_sites_to_the_best_model_with_their_own_state_and_
 
     # The peers average and score in the background, so on a busy machine their best model is still an early one.
     until(has_good_model)
-    together(lambda site: site.train(150, target=-Y), [a, b])
+    together(lambda site: site.train(50, target=-Y), [a, b])
+    exchanged = {site: site.exchanges() for site in (a, b)}
+
+    def has_shared_mistakes():
+        """The first further exchange may have begun before the mistakes."""
+        together(lambda site: site.train(1, rate=0), [a, b])
+        return all(site.exchanges() >= before + 2 for site, before in exchanged.items())
+
+    # Until then the common model is still good, and each new score of it would keep a state with more mistakes.
+    until(has_shared_mistakes)
+    together(lambda site: site.train(100, target=-Y), [a, b])
     assert loss_of(b.model) > 10
     until(lambda: "loss-spike" in [event["reason"] for event in events("a", "warning")])
     assert "Loss spike" in murmur("status", "a").stdout
