@@ -55,6 +55,9 @@ const sky = (page: Page) => page.locator('#sky')
 const row = (page: Page, name: string) =>
   page.locator('#peers tbody tr', { has: page.getByText(name, { exact: true }) })
 
+/** A paused page polls its server, and says that it is disconnected from a poll that a busy machine let time out until the next. */
+const untilStatus = (page: Page, text: string) => page.locator('#connection').getByText(text, { exact: true }).waitFor()
+
 inBrowser('the graph and the table show the peers that exist, with no error and no request to others', async t => {
   const { page, faults } = await stage(t)
   await page.locator('#sky[data-peers="4"]').waitFor()
@@ -143,7 +146,7 @@ inBrowser('replay reaches the same state as live, and so does a link to the mome
 
   const replay = await stage(t, { ...init, mode: 'replay' }, { at: 30_000, hash: `#at=${START + 5_000}` })
   await replay.page.locator('#peers tr[data-presence="live"]', { hasText: 'peer-3' }).waitFor()
-  t.is(await replay.page.locator('#connection').textContent(), 'Replay, paused')
+  await untilStatus(replay.page, 'Replay, paused')
   await replay.page.selectOption('#speed', '8')
   await replay.page.click('#play')
   await replay.page.locator('#peers tr[data-presence="left"]', { hasText: 'peer-3' }).waitFor()
@@ -160,7 +163,7 @@ inBrowser('replay reaches the same state as live, and so does a link to the mome
 inBrowser('a run that is over opens at its end, and plays from its beginning', async t => {
   const { page } = await stage(t, { mode: 'replay' }, { at: 180_000 })
   await page.locator('#sky[data-peers="4"]').waitFor()
-  t.is(await page.locator('#connection').textContent(), 'Replay, the end')
+  await untilStatus(page, 'Replay, the end')
   t.is(await page.locator('#speed').inputValue(), '4', 'in 30 to 60 seconds')
   await page.locator('#elapsed', { hasText: '3:00 of 3:00' }).waitFor()
   await page.locator('#play[aria-label="Play"]').waitFor()
@@ -219,7 +222,7 @@ inBrowser('a link restores moment, selection, colours and search', async t => {
   t.true(await page.locator('[name="colour-by"][value="staleness"]').isChecked())
   t.is(await page.locator('#search').inputValue(), 'peer-3')
   t.deepEqual(await page.locator('#peers tbody th button').allTextContents(), ['peer-3'])
-  t.is(await page.locator('#connection').textContent(), 'Looking back, paused')
+  await untilStatus(page, 'Looking back, paused')
   await page.waitForURL(url => url.hash === hash)
 })
 
