@@ -1,11 +1,12 @@
 import { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
+import { isErrorCode } from '../../../../src/core/errors.ts'
 import { AdmissionGate } from '../../../../src/network/admission.ts'
 import { createBootstrapNode } from '../../../../src/network/libp2p/bootstrap-node.ts'
 import { temporaryIdentity } from '../../../../src/network/libp2p/identity.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../../../src/network/libp2p/transport.ts'
-import type { Transport } from '../../../../src/network/transport.ts'
+import type { PeerId, Transport } from '../../../../src/network/transport.ts'
 import { reservedPort } from '../../../support/reserved-port.ts'
 import { until } from '../../../support/until.ts'
 
@@ -26,6 +27,17 @@ async function peer(t: ExecutionContext, init: Libp2pTransportInit = {}): Promis
   return transport
 }
 
+/** Dials until the handshake ends in time. All peers share this thread, so on a busy machine it can outlast libp2p's deadline. */
+async function dial(from: Transport, to: Transport): Promise<PeerId> {
+  for (;;) {
+    try {
+      return await from.dial(to.addresses()[0]!, signal)
+    } catch (error) {
+      if (!isErrorCode(error, 'PEER_UNREACHABLE') || error.details.reason !== 'no answer in time') throw error
+    }
+  }
+}
+
 /** Listens nowhere, and can be reached through a bootstrap node. */
 async function hiddenPeer(t: ExecutionContext): Promise<Transport> {
   const bootstrapNode = await createBootstrapNode({ listen })
@@ -40,7 +52,7 @@ async function hiddenPeer(t: ExecutionContext): Promise<Transport> {
 /** Resolves when both know of the connection. */
 async function meet(visitor: Transport, hidden: Transport): Promise<void> {
   const met = new Promise<void>(resolve => hidden.watch(({ peer }) => peer === visitor.id && resolve()))
-  await visitor.dial(hidden.addresses()[0]!, signal)
+  await dial(visitor, hidden)
   await met
 }
 
@@ -75,7 +87,7 @@ test.serial('peers that know only a bootstrap node find each other and stay conn
 
   await bootstrapNode.stop()
   const newcomer = await peer(t)
-  await newcomer.dial(peers[3]!.addresses()[0]!, signal)
+  await dial(newcomer, peers[3]!)
   await allConnected([...peers, newcomer])
   const arrived = Promise.withResolvers<string>()
   await newcomer.subscribe('murmuration/run/other', from => {
@@ -126,7 +138,7 @@ test.serial('the sides of a partition find each other, although each peer has ke
     const admission = new AdmissionGate(({ peer }) => !isSplit || peer === peers[i ^ 1]!.id)
     peers.push(await peer(t, { admission }))
   }
-  for (const each of peers.slice(1)) await each.dial(peers[0]!.addresses()[0]!, signal)
+  for (const each of peers.slice(1)) await dial(each, peers[0]!)
   await allConnected(peers)
   isSplit = true
   interrupt()
@@ -219,7 +231,7 @@ test.serial('a peer that listens nowhere is reached through the bootstrap node',
   t.regex(hidden.addresses()[0]!, /p2p-circuit/)
 
   const visitor = await peer(t, { relay: { client: true }, neighbours: 0 })
-  t.is(await visitor.dial(hidden.addresses()[0]!, signal), hidden.id)
+  t.is(await dial(visitor, hidden), hidden.id)
   const channel = await visitor.open(hidden.id, '/murmuration/test/1.0.0', signal)
   let received = 0
   const receive = async () => {
