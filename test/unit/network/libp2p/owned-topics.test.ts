@@ -187,9 +187,10 @@ test.serial('a peer with 64 topics is heard on all, also after it has grafted to
   other.node.services.pubsub.subscribe('end') // it arrives after the first grafts
   await until(async () => subscribers(one, 'end') === 1)
   // As after a restart, which makes a peer forget that it has left these topics a moment ago.
+  // The backoff is long because grafts that a busy machine delivers after its end would earn no penalty.
   for (const topic of topics) {
     one.router.mesh.get(topic)!.clear()
-    one.router.backoff.set(topic, new Map([[other.id, Date.now() + 5000]]))
+    one.router.backoff.set(topic, new Map([[other.id, Date.now() + 3600_000]]))
   }
   other.router.sendGraft(one.id, topics)
   await until(async () => one.router.score.peerStats.get(other.id)!.behaviourPenalty > 0)
