@@ -1,10 +1,8 @@
-import { writeFile } from 'node:fs/promises'
 import { type Command, Option } from 'commander'
 import type { ExpertData } from '../../compute/data/open-data.ts'
 import { type WeightFormat, weightFormats } from '../../compute/decoder/weight-format.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { isExactMatchTelling } from '../../core/run-report.ts'
-import { storageError } from '../../core/storage.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { integer, repeated } from '../arguments.ts'
@@ -23,6 +21,7 @@ import {
 } from '../path-options.ts'
 import { requireNothing } from '../require-nothing.ts'
 import { type SettingOptions, setOption } from '../setting-options.ts'
+import { writePage } from '../write-page.ts'
 
 interface EvaluateOptions extends ComputeOptions, Pick<SettingOptions, 'set'> {
   validation?: string[]
@@ -152,9 +151,7 @@ async function compare(context: CommandContext, options: EvaluateOptions, names:
   const result = { ...comparison, samples: comparison.samples.slice(0, printed) }
   output.result(result, () => comparisonText(result))
   if (!file) return
-  await writeFile(file, comparisonPage(comparison), { mode: 0o600 }).catch((error: unknown) => {
-    throw storageError('write', file, error)
-  })
+  await writePage(file, comparisonPage(comparison), { isPrivate: true })
   output.line(`Wrote ${file}`)
 }
 

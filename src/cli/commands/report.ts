@@ -1,9 +1,8 @@
-import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
-import { storageError } from '../../core/storage.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { requireNothing } from '../require-nothing.ts'
+import { writePage } from '../write-page.ts'
 
 interface ReportOptions {
   html?: string | true
@@ -98,10 +97,6 @@ async function showReport(
     times: await runTimes(path, report.model, signal),
     arms: specification && (await mayShareArms(path, specification)) ? arms : undefined,
   }
-  await writeFile(file, reportPage(report, specification, own), { mode: internal ? 0o600 : 0o666 }).catch(
-    (error: unknown) => {
-      throw storageError('write', file, error)
-    },
-  )
+  await writePage(file, reportPage(report, specification, own), { isPrivate: Boolean(internal) })
   output.result(result, () => `Wrote ${file}`)
 }
