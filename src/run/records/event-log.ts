@@ -135,8 +135,14 @@ export class EventLog implements RecordSink {
     // Windows does not replace an open file. All its writes have ended, so a failure to close it loses nothing.
     await this.#file?.close().catch(() => {})
     await compactEvents(this.#path, this.#maxBytes, signal).catch(() => {}) // the file is whole, and is tried again later
-    await this.start().catch(error => this.#loseTo(1, error))
-    this.#compactsAt = Math.max(this.#maxBytes, this.#size! + this.#maxBytes / 8)
+    try {
+      await this.start()
+      this.#compactsAt = Math.max(this.#maxBytes, this.#size! + this.#maxBytes / 8)
+    } catch (error) {
+      // The compaction stays due, so the next flush opens the file again.
+      this.#file = undefined
+      this.#loseTo(this.#pending.splice(0).length, error)
+    }
   }
 
   /** Schedules a flush. There is one write at a time and one timer, however slow the disk is. */

@@ -1,4 +1,4 @@
-import { stat } from 'node:fs/promises'
+import { mkdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { systemClock } from '../../../../src/core/clock.ts'
@@ -69,6 +69,26 @@ test('a log that reaches its limit keeps its totals, its rare events and its new
   t.teardown(() => replay.stop())
   await replay.start(signal)
   t.deepEqual(replay.timeline.head.alerts, [])
+})
+
+test('a log that cannot be opened after a compaction says so, and goes on once it can', async t => {
+  const path = join(await swarmDirectory(t, new Map()), 'events.jsonl')
+  const warnings: string[] = []
+  const log = new EventLog({ clock: systemClock, warn: ({ message }) => warnings.push(message) }, { path, maxBytes: 1 })
+  const write = async (step: number) => {
+    log.write(stepEvent({ step }))
+    await log.flush()
+  }
+  await log.start()
+  await rm(path)
+  await mkdir(path)
+  for (const step of [1, 2]) await write(step)
+  t.is(warnings.length, 1)
+  await rm(path, { recursive: true })
+  await write(3)
+  await log.close()
+  const events = await Array.fromAsync(readEvents(path))
+  t.like(events.at(-1), { type: 'step', step: 3 })
 })
 
 test('the limit also holds for events that cannot be merged', async t => {
