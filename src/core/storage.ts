@@ -1,4 +1,4 @@
-import { type FileHandle, mkdir, open, stat } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, readFile, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { MurmurError } from './errors.ts'
 
@@ -32,6 +32,19 @@ export function storageError(what: string, path: string, cause: unknown): unknow
     details: { path, cause: code },
     cause,
   })
+}
+
+/**
+ * Reads a text file, or returns undefined if there is none. A file that cannot be read does not pass for a missing one.
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export async function readIfPresent(path: string): Promise<string | undefined> {
+  try {
+    return await readFile(path, 'utf8')
+  } catch (error) {
+    if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
+    throw storageError('read', path, error)
+  }
 }
 
 export function isErrno(error: unknown, ...codes: string[]): boolean {

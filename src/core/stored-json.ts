@@ -1,8 +1,8 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import type * as z from 'zod'
 import { MurmurError } from './errors.ts'
 import { replaceFile } from './replace-file.ts'
-import { isErrno, storageError } from './storage.ts'
+import { readIfPresent, storageError } from './storage.ts'
 import { FORMAT_VERSIONS, parseStored, type StoredFormat } from './stored-formats.ts'
 
 /**
@@ -11,9 +11,7 @@ import { FORMAT_VERSIONS, parseStored, type StoredFormat } from './stored-format
  * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
  */
 export async function readStored<T>(format: StoredFormat, path: string, schema: z.ZodType<T>): Promise<T | undefined> {
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
-    if (!isErrno(error, 'ENOENT', 'ENOTDIR')) throw storageError('read', path, error)
-  })
+  const text = await readIfPresent(path)
   if (text === undefined) return undefined
   const { data } = schema.safeParse(parseStored(format, path, text.replace(/^\uFEFF/, '')))
   if (data !== undefined) return data

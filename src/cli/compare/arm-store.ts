@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { renameFile } from '../../core/rename-file.ts'
 import { replaceFile } from '../../core/replace-file.ts'
-import { makeDirectory, storageError } from '../../core/storage.ts'
+import { makeDirectory, readIfPresent, storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readBaseline } from '../../run/records/report-files.ts'
@@ -57,8 +57,8 @@ const FILE = 'scores.json'
 
 async function readRecord(run: string): Promise<ArmRecord | undefined> {
   const path = armPath(run, FILE)
-  // An unreadable record counts as none, so the comparison is made anew.
-  return recordSchema.safeParse(parseStored('report', path, await readFile(path, 'utf8').catch(() => ''))).data
+  // A damaged record counts as none, so the comparison is made anew.
+  return recordSchema.safeParse(parseStored('report', path, (await readIfPresent(path)) ?? '')).data
 }
 
 /** Stores the record. The schema drops the text of the generated answers. @throws MurmurError `STORAGE_FAILED` */

@@ -1,8 +1,8 @@
-import { readFile, rename } from 'node:fs/promises'
+import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
-import { isErrno, makeDirectory, storageError } from '../../core/storage.ts'
+import { makeDirectory, readIfPresent, storageError } from '../../core/storage.ts'
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { loadIdentity, peerIdOf } from '../../network/libp2p/identity.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -34,9 +34,7 @@ const startSchema = z.object({
 /** Reads what the Python client has noted about a site's start. Other clients note nothing. */
 async function readStart(directory: string): Promise<z.output<typeof startSchema> | undefined> {
   const path = join(directory, 'start.json')
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
-    if (!isErrno(error, 'ENOENT')) throw storageError('read', path, error)
-  })
+  const text = await readIfPresent(path)
   try {
     return text === undefined ? undefined : startSchema.parse(JSON.parse(text))
   } catch (cause) {

@@ -4,12 +4,11 @@ import { deriveKey } from '../../core/derive-key.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
-import { checkTag, withoutVersion } from '../../core/stored-formats.ts'
+import { isErrno, readIfPresent, storageError } from '../../core/storage.ts'
+import { checkTag, parseStored } from '../../core/stored-formats.ts'
 import { excludedBy, type Revocations, revocationsSchema, revoke } from '../../network/access/revocations.ts'
 import { KEY_BYTES, SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, type Ticket, ticketForAll } from '../../network/access/ticket.ts'
-import { parseJson } from '../../network/messages.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
 
 /**
@@ -81,16 +80,17 @@ export function shownTicket(key: SigningKey, run: string, revoked: readonly stri
 }
 
 /**
- * Reads the signed list of peers and tickets that the run no longer admits; undefined if it is missing or damaged.
- * @throws MurmurError `STORAGE_FAILED`
+ * Reads the signed list of peers and tickets that the run no longer admits; undefined if there is none. A damaged
+ * list is refused, because it would otherwise admit everybody again.
+ * @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED`
  */
 export async function readRevocations({ revocations: path }: RunPaths): Promise<Revocations | undefined> {
-  try {
-    return revocationsSchema.safeParse(withoutVersion('revocations', path, parseJson(await readFile(path)))).data
-  } catch (error) {
-    if (isErrno(error, 'ENOENT')) return undefined
-    throw storageError('read', path, error)
-  }
+  const text = await readIfPresent(path)
+  if (text === undefined) return undefined
+  const { data } = revocationsSchema.safeParse(parseStored('revocations', path, text.replace(/^\uFEFF/, '')))
+  if (data) return data
+  const message = `${path} is damaged: copy it from another site, or delete it and revoke again whom the run must not admit`
+  throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path } })
 }
 
 /**
@@ -110,7 +110,9 @@ export async function inheritRevocations(
 
 /** Replaces the run directory's list of revocations. @throws MurmurError `STORAGE_FAILED` */
 export async function saveRevocations({ revocations: path }: RunPaths, list: Revocations): Promise<void> {
-  await replaceFile(path, temporary => writeFile(temporary, JSON.stringify(list))).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await replaceFile(path, temporary => writeFile(temporary, JSON.stringify(list), { flush: true })).catch(
+    (error: unknown) => {
+      throw storageError('write', path, error)
+    },
+  )
 }

@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs'
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import * as z from 'zod'
 import { readSettings } from '../../compute/data/files/read-settings.ts'
 import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
 import { replaceFile } from '../../core/replace-file.ts'
-import { storageError } from '../../core/storage.ts'
+import { readIfPresent, storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import type { SiteData } from './site-data.ts'
 
@@ -62,7 +63,8 @@ export async function writeDataRecord(directory: string, record: DataRecord): Pr
   const stored = { version, directory, ...mapPaths(record, absolutePath) }
   // A release does not know the number of its own rules.
   if (reader && reader === READER_OF_VERSION[version]) stored.reading = { ...stored.reading, reader: undefined }
-  await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(stored, null, 2)}\n`)).catch(error => {
+  const text = `${JSON.stringify(stored, null, 2)}\n`
+  await replaceFile(path, temporary => writeFile(temporary, text, { flush: true })).catch(error => {
     throw storageError('write', path, error)
   })
 }
@@ -70,7 +72,7 @@ export async function writeDataRecord(directory: string, record: DataRecord): Pr
 /**
  * Reads which files this site's user named for a run. Returns undefined if the record is missing or damaged, or was
  * written for another run: files named for one run are never given to the next.
- * @throws MurmurError `FORMAT_TOO_NEW`
+ * @throws MurmurError `FORMAT_TOO_NEW`, `STORAGE_FAILED`
  */
 export async function readDataRecord(
   directory: string,
@@ -82,16 +84,19 @@ export async function readDataRecord(
 
 /**
  * Reads how the site chose to redact personal details. Unlike its files, that holds for every later run in the
- * directory.
- * @throws MurmurError `FORMAT_TOO_NEW`
+ * directory. A damaged record is refused, because the site would otherwise train on what it chose to redact.
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
  */
-export const readRedaction = async (directory: string): Promise<Redaction | undefined> =>
-  (await readRecord(directory))?.reading?.redaction
+export async function readRedaction(directory: string): Promise<Redaction | undefined> {
+  const [path, record] = [join(directory, FILE), await readRecord(directory)]
+  if (record || !existsSync(path)) return record?.reading?.redaction
+  const message = `${path} is damaged: restore it, or delete it and pass --data again, with --redact if this site used it`
+  throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path } })
+}
 
 async function readRecord(directory: string): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
   const path = join(directory, FILE)
-  // A record that cannot be read counts as absent, like a damaged one.
-  const text = await readFile(path, 'utf8').catch(() => '')
+  const text = (await readIfPresent(path)) ?? ''
   const { data: record } = recordSchema.safeParse(parseStored('own-data', path, text))
   if (!record) return undefined
   // A project folder may have moved, with its runs and data in it.
