@@ -106,10 +106,13 @@ function localOnly({ escalate }: SharedFields, { escalation }: ServedModel): 'ne
 
 /** @throws Refusal for JSON that would overflow the stack of whatever walks it */
 export function requireShallow(value: unknown, field: string, levels = MOST_LEVELS): void {
-  if (typeof value !== 'object' || value === null) return
-  if (levels === 0) throw invalidField(field, `nested at most ${MOST_LEVELS} levels deep`)
-  for (const each of Object.values(value)) requireShallow(each, field, levels - 1)
+  if (!isShallow(value, levels)) throw invalidField(field, `nested at most ${levels} levels deep`)
 }
+
+const isShallow = (value: unknown, levels: number): boolean =>
+  typeof value !== 'object' ||
+  value === null ||
+  (levels > 0 && Object.values(value).every(each => isShallow(each, levels - 1)))
 
 /** Validates a request's body, and fills in the defaults. @throws Refusal that names the first wrong field */
 export function parseFields<T extends z.ZodObject>(schema: T, body: unknown): z.output<T> {
