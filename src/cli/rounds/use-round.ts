@@ -8,6 +8,9 @@ import { startCommand } from './user-command.ts'
 /** The milliseconds that a hook may take, enough to export a large model and reload it. */
 const HOOK_MS = 3_600_000
 
+/** The milliseconds that a hook has to end after an interrupt, before it is killed. */
+const STOP_MS = 5000
+
 export interface UseOptions extends FollowOptions {
   directory: string
   follow?: boolean
@@ -50,8 +53,13 @@ async function runHook(
     MURMUR_ROUND: String(round),
     MURMUR_MODEL_HASH: model,
   })
-  const stop = (): void => command.stop('SIGTERM')
-  using _late = setTimeout(() => command.stop('SIGKILL'), HOOK_MS)
+  using timers = new DisposableStack()
+  const killAfter = (ms: number): void => void timers.use(setTimeout(() => command.stop('SIGKILL'), ms))
+  const stop = (): void => {
+    command.stop('SIGTERM')
+    killAfter(STOP_MS)
+  }
+  killAfter(HOOK_MS)
   signal.addEventListener('abort', stop)
   const code = await command.ended.finally(() => signal.removeEventListener('abort', stop))
   signal.throwIfAborted()
