@@ -38,7 +38,10 @@ export function newestModel(
   })
 
   async function write(): Promise<PageModel> {
-    opening ??= trainedLanguageModel(trained)
+    opening ??= trainedLanguageModel(trained).catch((error: unknown) => {
+      opening = undefined // The next page that asks tries again.
+      throw error
+    })
     const model = await opening
     await model.read()
     folder ??= await mkdtemp(join(tmpdir(), 'murmur-page-'))

@@ -119,11 +119,14 @@ export class Publisher {
     this.#flushed = part.index + 1
     this.#isExtracting = true
     this.#begin(part, async () => {
-      const update = await this.#change.extractRest(part, schedule.flushDensity(part))
-      await this.#change.publish({ ...update, sums: new Uint8Array() }, signed =>
-        feeds.onPublished(signed, schedule.spreadMs),
-      )
-      this.#isExtracting = false
+      try {
+        const update = await this.#change.extractRest(part, schedule.flushDensity(part))
+        await this.#change.publish({ ...update, sums: new Uint8Array() }, signed =>
+          feeds.onPublished(signed, schedule.spreadMs),
+        )
+      } finally {
+        this.#isExtracting = false
+      }
     })
     return true
   }

@@ -2,7 +2,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { systemClock as clock } from '../../core/clock.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { hashLong, type LongSource, type LongVector, pagesOf, release, writeRange } from '../../core/long-vector.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { declareProtocol } from '../../core/protocols.ts'
@@ -164,7 +164,11 @@ async function fetchRound(announcer: Announcer, init: FetchInit, signal: AbortSi
   const { tensors, batches, parameters: earlier } = await readPagedCheckpoint(like.checkpoint!, { runId: like.run })
   const parameters = scratchVector(paths.root, earlier.length)
   try {
-    const isWhole = await receive(announcer, init, parameters, signal).catch(() => false) // The next site is asked.
+    const isWhole = await receive(announcer, init, parameters, signal).catch((error: unknown) => {
+      // The next site is asked, unless this site's own disk has failed.
+      if (isErrorCode(error, 'STORAGE_FAILED')) throw error
+      return false
+    })
     signal.throwIfAborted()
     if (!isWhole || (await hashLong(parameters, clock)) !== adopted.parameters) return undefined
     const run = runId(specification)

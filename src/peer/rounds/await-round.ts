@@ -65,10 +65,9 @@ async function waitWhileFree(init: AwaitRoundInit, outer: AbortSignal): Promise<
   const watch = async (): Promise<void> => {
     while (!(await isLocked(paths.lock, signal))) await clock.sleep(MS.look, signal)
   }
-  watch().then(
-    () => taken.abort(),
-    () => {}, // Normally the wait has ended. After any other failure, the wait goes on unwatched.
-  )
+  // A watch that fails ends this wait too. The next one looks at the lock again, and reports a failure that lasts.
+  const endWait = (): void => taken.abort()
+  watch().then(endWait, endWait)
   const { readiness, onNews } = init
   const report = (error: Error): undefined => void onNews(error.message)
   const last = (await keptRounds(paths.root)).findLast(hasFinished)

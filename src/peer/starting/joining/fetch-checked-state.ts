@@ -43,15 +43,16 @@ export async function fetchCheckedState(
   into: LongVector,
   signal: AbortSignal,
 ): Promise<FetchedState> {
+  using copies = new DisposableStack()
   const candidates = [await check(components, into, signal)]
   while (candidates.at(-1)!.support < 0 && candidates.length < MOST_FETCHED) {
     const others = withOthers(components, candidates)
     if (others.length === 0) break
-    const copy = scratchOf(components, into.length)
+    const copy = copies.adopt(scratchOf(components, into.length), release)
     await copyLong(copy, into)
     // If no further peer sends its parameters, the choice is among those that have come.
-    const other = await check({ ...components, candidates: () => others, mirrors: [] }, copy, signal).catch(() =>
-      release(copy),
+    const other = await check({ ...components, candidates: () => others, mirrors: [] }, copy, signal).catch(
+      () => undefined,
     )
     signal.throwIfAborted()
     if (!other) break
@@ -59,7 +60,6 @@ export async function fetchCheckedState(
   }
   const { parameters, fetched, step } = await best(components, candidates)
   if (parameters !== into) await copyLong(into, parameters)
-  for (const other of candidates.slice(1)) release(other.parameters)
   return { ...fetched, step }
 }
 
