@@ -32,9 +32,9 @@ await folderToGguf(model, gguf, signal)
 await writeFile(tokenizer, await ggufTokenizerJson(gguf))
 const base = await storedBase(gguf)
 
-async function examples(part: string, isKept: (characters: number, line: number) => boolean): Promise<string[]> {
+async function examples(part: string, isChosen: (characters: number, line: number) => boolean): Promise<string[]> {
   const lines = (await readFile(join(data, `restaurant-${part}.jsonl`), 'utf8')).trim().split('\n')
-  const kept = lines.filter((line, i) => isKept(Object.values(JSON.parse(line)).join('').length, i))
+  const kept = lines.filter((line, i) => isChosen(Object.values(JSON.parse(line)).join('').length, i))
   await writeFile(join(folder.path, `${part}.jsonl`), kept.join('\n'))
   return [join(folder.path, `${part}.jsonl`)]
 }

@@ -11,7 +11,7 @@ import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import { identifyFiles } from '../../src/peer/starting/setup/identify-files.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
 import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
-import { keepTokenizer } from '../../src/run/model/run-tokenizer.ts'
+import { storeTokenizer } from '../../src/run/model/run-tokenizer.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 
@@ -58,7 +58,7 @@ const settings = {
 }
 const specification = await identifyFiles(parseSpecification(JSON.stringify(settings)), process.cwd(), signal)
 const folder = await mkdtemp(join(tmpdir(), 'murmur-retrain-'))
-const tokenizer = await keepTokenizer(runPaths(folder), specification, { directory: process.cwd() })
+const tokenizer = await storeTokenizer(runPaths(folder), specification, { directory: process.cwd() })
 const teacher = { settings: whole.settings, vocabulary: whole.model.vocabulary, memory: whole.memory }
 const role = { specification, partition: 0, tokenizer: tokenizer!.config, models: { teacher } }
 const config = trainerConfig(role, { compute: { threads: 2 } })

@@ -9,10 +9,10 @@ import { checkOwnData } from '../peer/starting/joining/own-files.ts'
 import { identifyFiles } from '../peer/starting/setup/identify-files.ts'
 import type { OwnData } from '../peer/training/progress/settle-run.ts'
 import { describePeft, peftBase } from '../pretrained/huggingface/read-peft.ts'
-import { currentRound, readRound } from '../run/checkpoint/kept-rounds.ts'
 import { openCheckpoint } from '../run/checkpoint/open-checkpoint.ts'
 import { storedRuns } from '../run/checkpoint/place-run.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
+import { currentRound, readRound } from '../run/checkpoint/stored-rounds.ts'
 import type { RunOrigin } from '../run/model-files/own-models.ts'
 import { founderData } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
@@ -81,8 +81,8 @@ async function ownFiles(
   const fields = stored || readsBefore(3, reading ?? {}) ? undefined : fieldsOf(given)
   // A node that hosts a later stage or slice need not have the files of run.yaml.
   if (named.data || (fields && !divisionOf(given))) await checkOwnData(given, { data, validation, reading }, fields)
-  const isKept = stored && tokenizerFile(given) === 'tokenizer.json' && existsSync(home.tokenizer)
-  const tokenizerFolder = isKept || tokenizerFile(located) !== tokenizerFile(given) ? home.root : undefined
+  const hasTokenizer = stored && tokenizerFile(given) === 'tokenizer.json' && existsSync(home.tokenizer)
+  const tokenizerFolder = hasTokenizer || tokenizerFile(located) !== tokenizerFile(given) ? home.root : undefined
   return { data, validation, reading, tokenizerFolder, isStored }
 }
 

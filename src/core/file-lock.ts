@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path'
 import { systemClock } from './clock.ts'
 import { MurmurError } from './errors.ts'
 import { describeOwner, ownerState, parseOwner, thisProcess } from './lock-owner.ts'
-import { keepRenewed, RENEWAL_MS } from './lock-renewal.ts'
+import { RENEWAL_MS, renewRegularly } from './lock-renewal.ts'
 import { sha256Of } from './sha256.ts'
 import { isErrno, storageError } from './storage.ts'
 
@@ -55,7 +55,7 @@ export async function tryLock(file: string, { mayBeLost, signal }: LockInit = {}
     throw storageError('write the lock', path, error)
   }
   const upkeep = new DisposableStack()
-  upkeep.defer(keepRenewed(path, text))
+  upkeep.defer(renewRegularly(path, text))
   if (!mayBeLost) upkeep.defer(endIfLost(path, text))
   return {
     isHeld: () => hasText(path, text),

@@ -47,7 +47,7 @@ let thread: Worker | undefined
  * Renews a lock while it has this content. A thread does so, because the holder may compute for minutes without yielding.
  * @returns a function that stops the renewals
  */
-export function keepRenewed(path: string, text: string): () => void {
+export function renewRegularly(path: string, text: string): () => void {
   const lock = { path, text }
   held.add(lock)
   thread ??= new Worker(PROGRAM, { eval: true, execArgv: [], env: {}, resourceLimits: { codeRangeSizeMb: 8 } }).on(

@@ -11,9 +11,9 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import { type Invitation, introducersOf } from '../run/access/invitation.ts'
 import { openRunKey, readRevocations, shownTicket } from '../run/access/run-key.ts'
 import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
-import { readRound } from '../run/checkpoint/kept-rounds.ts'
 import { type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
-import { keepRouter } from '../run/model/run-router.ts'
+import { readRound } from '../run/checkpoint/stored-rounds.ts'
+import { storeRouter } from '../run/model/run-router.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
@@ -270,7 +270,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await joinMachine(resources)
   const { partition } = init
   const fetch = (file: 'tokenizer' | 'router') => fileOf(transport, introducer, file, signal)
-  const router = await keepRouter(directory.paths, specification, () => fetch('router'))
+  const router = await storeRouter(directory.paths, specification, () => fetch('router'))
   const swarm = { transport, isFirst: false, introducer }
   const hosting = shared ?? (await openHosting({ ...place, router, swarm }, init, signal))
   const tokenizerSource = { fetch: () => fetch('tokenizer') }

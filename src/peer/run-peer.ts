@@ -17,7 +17,7 @@ import { copyStore, partStore } from '../run/checkpoint/collected-parts.ts'
 import { checkpointStore } from '../run/checkpoint/directory-store.ts'
 import { warnOfAbsentSites } from '../run/checkpoint/earlier-sites.ts'
 import { openPrivacy } from '../run/checkpoint/privacy-file.ts'
-import { keepTokenizer } from '../run/model/run-tokenizer.ts'
+import { storeTokenizer } from '../run/model/run-tokenizer.ts'
 import { ownMemory, recordMemory } from '../run/records/memory-samples.ts'
 import { openReportStore } from '../run/records/report-files.ts'
 import { namedExperts } from '../run/specification/named-experts.ts'
@@ -93,7 +93,7 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const board = init.tensorboard ? [resources.use(await openTensorBoard(init.tensorboard, specification, onError))] : []
   const open = (records: AsyncDisposableStack) => openRecords(author, [...init.sinks, ...board, speed], records)
   const telemetry: Telemetry = withPaths(await (peer.audit?.handOver(open, resources) ?? open(resources)), transport)
-  const tokenizer = await keepTokenizer(directory.paths, specification, peer.tokenizerSource)
+  const tokenizer = await storeTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
   await assignments?.serve(transport)

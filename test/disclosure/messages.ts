@@ -86,7 +86,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'exchange/sums/sliced-sums': { timing: 'ownRate weakestRate wantsMeasuring' },
   'exchange/transfer/protocol': { protocol: 'step format type id', decisions: 'weight', model: 'distance' },
-  'run/checkpoint/kept-rounds': { protocol: 'round', model: 'model' },
+  'run/checkpoint/stored-rounds': { protocol: 'round', model: 'model' },
   'peer/rounds/adopted-model': { protocol: 'credential length', model: 'parameters' },
   'peer/rounds/announcement': {
     protocol:

@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { currentRound, hasFinished, keptRounds } from '../../src/run/checkpoint/kept-rounds.ts'
+import { currentRound, hasFinished, storedRounds } from '../../src/run/checkpoint/stored-rounds.ts'
 import { createHosts, withHosts } from '../support/hosts.ts'
 import { FIRST_WEEK, Plants, partOf, promptOf, standingOf } from '../support/plants.ts'
 import { PYTORCH_ON_CPU, python } from '../support/references.ts'
@@ -57,7 +57,7 @@ async function fourWeeks(
   firstFlags: Record<string, string[]> = {},
 ): Promise<void> {
   const modelOf = async (site: string, round: number) =>
-    (await keptRounds(plants.path(site))).filter(hasFinished).findLast(kept => kept.round === round)?.model
+    (await storedRounds(plants.path(site))).filter(hasFinished).findLast(kept => kept.round === round)?.model
   const agree = async (sites: string, round: number): Promise<void> => {
     for (const site of sites) await until(async () => (await modelOf(site, round)) !== undefined)
     t.is(new Set(await Promise.all([...sites].map(site => modelOf(site, round)))).size, 1, `round ${round}`)
@@ -131,7 +131,7 @@ async function fourWeeks(
   t.false(verdict.type === 'round-refused' && rounds.includes(4))
 
   for (const site of 'abcdef') {
-    for (const { specification } of await keptRounds(plants.path(site)))
+    for (const { specification } of await storedRounds(plants.path(site)))
       t.like(specification.averaging, { secure: true })
     const records = readFileSync(join(plants.path(site), 'audit.jsonl'), 'utf8')
       .trim()

@@ -11,7 +11,7 @@ import { planLosslessGguf } from '../../src/pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../src/pretrained/gguf/write-gguf.ts'
 import { describeModelFolder } from '../../src/pretrained/huggingface/model-folder.ts'
 import { locateModel } from '../../src/pretrained/locate-model.ts'
-import { keepModel } from '../../src/run/model-files/identify-models.ts'
+import { cacheModel } from '../../src/run/model-files/identify-models.ts'
 import { ModelCache } from '../../src/run/model-files/model-cache.ts'
 import { MockHub, REPOSITORY } from '../support/mock-hub.ts'
 import { randomLanguageModel } from '../support/random-language-model.ts'
@@ -67,7 +67,7 @@ withLlamaCpp('any part of a split model opens as the file that was split, also a
     t.deepEqual(await hashGguf(parts.at(-1)!), whole)
     t.is((await openGguf(parts[0]!)).name, basename(parts[0]!)[0]!)
     const cache = new ModelCache(`${parts[0]}.cache`)
-    await keepModel({ file: parts[0]!, sha256: '', bytes: 0 }, cache, { signal })
+    await cacheModel({ file: parts[0]!, sha256: '', bytes: 0 }, cache, { signal })
     t.truthy(await cache.find(whole))
   }
 })

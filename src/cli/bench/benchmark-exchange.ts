@@ -58,11 +58,11 @@ export async function benchmarkExchange(
   const starting = Array.from({ length: count }, () => startPeer([`${parameters}`, codec], resources))
   const peers = await abortable(Promise.all(starting), signal)
   await abortable(connect(peers), signal)
-  const repeat = async <Result>(rounds: number, round: (peers: readonly Peer[]) => Promise<Result>) => {
-    const drifted = () => time(peers, () => ({ kind: 'drift' })).then(() => round(peers))
+  const repeat = async <Result>(repetitions: number, repetition: (peers: readonly Peer[]) => Promise<Result>) => {
+    const drifted = () => time(peers, () => ({ kind: 'drift' })).then(() => repetition(peers))
     const results: Result[] = []
-    while (results.length < 2 * rounds) results.push(await abortable(drifted(), signal))
-    return results.slice(rounds)
+    while (results.length < 2 * repetitions) results.push(await abortable(drifted(), signal))
+    return results.slice(repetitions)
   }
   const hypercubes = await repeat(Math.ceil(EXCHANGES / Math.log2(count)), timePairs)
   const pairMs = median(hypercubes.flatMap(({ pair }) => pair))

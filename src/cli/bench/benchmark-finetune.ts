@@ -13,8 +13,8 @@ import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import { unsplitPath } from '../../pretrained/gguf/split-gguf.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
-import { keepModel } from '../../run/model-files/identify-models.ts'
-import { keptModel } from '../../run/model-files/kept-model.ts'
+import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
+import { cacheModel } from '../../run/model-files/identify-models.ts'
 import { ModelCache } from '../../run/model-files/model-cache.ts'
 
 export interface FinetuneBenchmarkInit {
@@ -45,7 +45,7 @@ interface FinetuneBenchmark {
  */
 export async function baseFile(file: string, init: FetchInit): Promise<string> {
   if (unsplitPath(file) === file && (await isGguf(file))) return file
-  return await keptModel({ file, ...(await keepModel({ file, sha256: '', bytes: 0 }, new ModelCache(), init)) })
+  return await cachedModelPath({ file, ...(await cacheModel({ file, sha256: '', bytes: 0 }, new ModelCache(), init)) })
 }
 
 /** Times LoRA steps with AdamW on one row of random tokens. */

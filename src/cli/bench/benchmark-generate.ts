@@ -33,8 +33,8 @@ export interface GenerateBenchmark extends GenerateBenchmarkInit {
 
 const PROMPT = 128
 /** The number of repetitions. The first one is not counted. */
-const ROUNDS = 13
-const TOKENS_PER_ROUND = 8
+const REPETITIONS = 13
+const TOKENS_PER_REPETITION = 8
 
 /** Measures generation and the memory's bandwidth in turns, so that other load on the machine affects both. */
 export async function benchmarkGenerate(init: GenerateBenchmarkInit, signal: AbortSignal): Promise<GenerateBenchmark> {
@@ -50,22 +50,22 @@ export async function benchmarkGenerate(init: GenerateBenchmarkInit, signal: Abo
   const bandwidth = new MemoryBandwidth(threads)
   resources.defer(() => bandwidth.close())
   await bandwidth.measure()
-  const rounds: { speed: number; limit: number }[] = []
+  const repetitions: { speed: number; limit: number }[] = []
   const sequence = prompt(0)
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let repetition = 0; repetition < REPETITIONS; repetition++) {
     const start = performance.now()
-    const next = { prompt: [...sequence], count: TOKENS_PER_ROUND, seed: round }
+    const next = { prompt: [...sequence], count: TOKENS_PER_REPETITION, seed: repetition }
     for await (const { token } of generator.generate(next, signal)) sequence.push(token)
-    if (round === 0) continue // the first repetition also computes the prompt
-    const speed = (1000 * TOKENS_PER_ROUND) / (performance.now() - start)
-    const length = sequence.length - TOKENS_PER_ROUND / 2
-    rounds.push({ speed, limit: (await bandwidth.measure()) / bytesPerToken(network, weights, length) })
+    if (repetition === 0) continue // the first repetition also computes the prompt
+    const speed = (1000 * TOKENS_PER_REPETITION) / (performance.now() - start)
+    const length = sequence.length - TOKENS_PER_REPETITION / 2
+    repetitions.push({ speed, limit: (await bandwidth.measure()) / bytesPerToken(network, weights, length) })
   }
   return {
     ...init,
-    tokensPerSecond: median(rounds.map(({ speed }) => speed)),
-    limitTokensPerSecond: median(rounds.map(({ limit }) => limit)),
-    fraction: median(rounds.map(({ speed, limit }) => speed / limit)),
+    tokensPerSecond: median(repetitions.map(({ speed }) => speed)),
+    limitTokensPerSecond: median(repetitions.map(({ limit }) => limit)),
+    fraction: median(repetitions.map(({ speed, limit }) => speed / limit)),
     prefillTokensPerSecond: (1000 * PROMPT) / firstTokenMs,
     firstTokenMs,
     memoryBytes,

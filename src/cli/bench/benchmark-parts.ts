@@ -48,7 +48,7 @@ const partsPresets = {
 }
 
 /** The number of repetitions. Each times whole models and then the split one, so that other load affects both. */
-const ROUNDS = 3
+const REPETITIONS = 3
 
 /** The least steps of every peer with text in one repetition. The first fills the pipeline and is not counted. */
 const STEPS = 5
@@ -75,10 +75,10 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
   }
   const measured = new AbortController()
   const calls = await connect(parts, init, measured.signal, resources)
-  const rounds: { ideal: number; reached: number }[] = []
-  for (let round = 0; round < ROUNDS; round++) {
-    const steps = (round + 1) * STEPS
-    rounds.push({ ideal: await speed(whole, steps, signal), reached: await speed(parts, steps, signal) })
+  const repetitions: { ideal: number; reached: number }[] = []
+  for (let repetition = 0; repetition < REPETITIONS; repetition++) {
+    const steps = (repetition + 1) * STEPS
+    repetitions.push({ ideal: await speed(whole, steps, signal), reached: await speed(parts, steps, signal) })
   }
   measured.abort()
   const passed = calls.filter(({ shard }) => shard === partName(division.kind, 1))
@@ -90,8 +90,8 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
   return {
     ...counted,
     peers,
-    fractionOfIdeal: median(rounds.map(({ ideal, reached }) => reached / ideal)),
-    tokensPerSecond: median(rounds.map(({ reached }) => reached)),
+    fractionOfIdeal: median(repetitions.map(({ ideal, reached }) => reached / ideal)),
+    tokensPerSecond: median(repetitions.map(({ reached }) => reached)),
     bytesPerToken: bytes / tokens,
     callMs: { p50: quantile(0.5), p95: quantile(0.95) },
   }

@@ -43,7 +43,7 @@ interface LoopBenchmark {
 
 type LoopName = keyof typeof loops
 
-const ROUNDS = 9
+const REPETITIONS = 9
 /** The share of the values that top-k picks. */
 const TOP = 0.01
 const codecs = { int8, float16 }
@@ -223,13 +223,13 @@ async function timeInTurns(
   signal: AbortSignal,
 ): Promise<Record<string, number>> {
   const times = new Map(Object.keys(tasks).map(name => [name, [] as number[]]))
-  for (let round = 0; round <= ROUNDS; round++) {
+  for (let repetition = 0; repetition <= REPETITIONS; repetition++) {
     for (const [name, run] of Object.entries(tasks)) {
       await setImmediate()
       signal.throwIfAborted()
       const start = performance.now()
       run()
-      if (round > 0) times.get(name)!.push(performance.now() - start)
+      if (repetition > 0) times.get(name)!.push(performance.now() - start)
     }
   }
   return Object.fromEntries([...times].map(([name, each]) => [name, (median(each) * 1e6) / values]))

@@ -39,7 +39,7 @@ export class PeerProcess {
   #tokensPerStep = 0
   #steps = 0
   /** Steps whose work would outlive this process: they are in a checkpoint, or other peers have a share of them. */
-  #kept = 0
+  #durableSteps = 0
 
   constructor({ clock, callers }: Components, name: string, args: readonly string[], launcher: readonly string[]) {
     this.#clock = clock
@@ -73,7 +73,7 @@ export class PeerProcess {
 
   /** Takes the steps that were lost with a killed process out of its useful work. */
   forgetLost(): void {
-    this.#steps = this.#kept
+    this.#steps = this.#durableSteps
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGINT'): void {
@@ -91,7 +91,7 @@ export class PeerProcess {
       if (line.addresses) this.invitations.resolve(line.addresses)
     } else if (line.type === 'listening') this.invitations.resolve(line.invitations)
     else if (line.type === 'trainer') this.#tokensPerStep = line.tokensPerStep
-    else if (line.type === 'checkpoint') this.#kept = this.#steps
+    else if (line.type === 'checkpoint') this.#durableSteps = this.#steps
     else if (line.type === 'exchange') this.#onExchange(line)
     else if (line.type === 'step') {
       this.#steps += 1
@@ -102,7 +102,7 @@ export class PeerProcess {
   #onExchange({ outcome, role }: Extract<Recorded, { type: 'exchange' }>): void {
     if (role === 'initiator') this.exchanges[outcome] = (this.exchanges[outcome] ?? 0) + 1
     if (outcome !== 'ok') return
-    this.#kept = this.#steps
+    this.#durableSteps = this.#steps
     this.exchangedAt = this.#clock.now()
   }
 }

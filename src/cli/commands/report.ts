@@ -47,7 +47,7 @@ async function showReport(
     const inner = innerDirectoryHint(path)
     if (inner)
       throw new MurmurError({ code: 'USAGE', message: `${path} has no report of its own: ${inner}`, details: { path } })
-    const { currentRound } = await import('../../run/checkpoint/kept-rounds.ts')
+    const { currentRound } = await import('../../run/checkpoint/stored-rounds.ts')
     const current = specification && (await currentRound(path))
     const earlier =
       current && current.directory !== runPaths(path).root ? `. The last finished round is in ${current.directory}` : ''

@@ -64,8 +64,8 @@ export async function runArms(context: CommandContext, path: string, options: Ar
   const test = hashOfTest(set, [choice, options.weights, options.backend === 'pytorch'])
   if (record.test !== test) Object.assign(record, { test, scores: {} })
 
-  const keepsBest = (await readBaseline(path, runId(specification)))?.kept !== undefined
-  const recipes = armRecipes(run, split.examples!.count, keepsBest)
+  const tracksBest = (await readBaseline(path, runId(specification)))?.kept !== undefined
+  const recipes = armRecipes(run, split.examples!.count, tracksBest)
   const untrained = (['alone', 'personal'] as const).filter(
     arm => !record.trained.includes(arm) || !existsSync(armPath(path, arm)),
   )

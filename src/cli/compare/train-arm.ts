@@ -22,13 +22,13 @@ type Recipe = RunSpecification & { steps: number }
  * Derives from a joint run's settings those of the two models that `murmur compare` trains at one site: `alone` from
  * the start, and `personal` from the run's result.
  * @param examples the number of examples that the site trains on
- * @param keepsBest whether the joint run could deliver its best model, in which case training alone gets the same
+ * @param tracksBest whether the joint run could deliver its best model, in which case training alone gets the same
  * chance
  */
 export function armRecipes(
   { specification, state }: OpenedCheckpoint,
   examples: number,
-  keepsBest: boolean,
+  tracksBest: boolean,
 ): Record<'alone' | 'personal', Recipe> {
   const { tokens, time, stages, stageBlocks, activations, round, parent, ancestors, origin, sites, ...run } =
     specification
@@ -45,7 +45,7 @@ export function armRecipes(
     optimizer: { ...run.optimizer, learningRate: rate * run.optimizer.learningRate },
     schedule: { ...run.schedule, warmup: Math.round(run.schedule.warmup * Math.min(1, steps / (run.steps ?? steps))) },
     evaluation:
-      run.evaluation.patience || (keepsBest && arm === 'alone') ? run.evaluation : { every: NEVER, batches: 1 },
+      run.evaluation.patience || (tracksBest && arm === 'alone') ? run.evaluation : { every: NEVER, batches: 1 },
   })
   // With the steps of a larger site's epochs, a small one would overfit, and that would flatter the joint run.
   const steps = Math.max(

@@ -32,11 +32,11 @@ export const adviseBorrowing =
     const opened = isIncomplete ? await stagedCheckpoint({ warn() {} }, path) : undefined
     const base = opened?.specification.base
     if (!opened || !base?.index) throw error
-    const { keptModel } = await import('../../run/model-files/kept-model.ts')
+    const { cachedModelPath } = await import('../../run/model-files/cached-model-path.ts')
     const { ModelCache } = await import('../../run/model-files/model-cache.ts')
     const hasShards = await new ModelCache().indexes.has(base.index)
     // Borrowing helps only if the cache has shards of the base, but not the whole. A failure to find that is expected.
-    if (!hasShards || (await keptModel(base).catch(() => undefined))) throw error
+    if (!hasShards || (await cachedModelPath(base).catch(() => undefined))) throw error
     const { heldIndex } = await import('../../run/model-files/held-stage.ts')
     if (heldIndex(opened) > 0) throw notAtSite(path, partName('stage', heldIndex(opened)))
     const later = Array.from({ length: opened.specification.stages! - 1 }, (_, i) => partName('stage', i + 1))

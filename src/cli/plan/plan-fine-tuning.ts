@@ -8,7 +8,7 @@ import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { dataConfig } from '../../peer/training/progress/settle-run.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
-import { identifyTokenizer, keepTokenizer } from '../../run/model/run-tokenizer.ts'
+import { identifyTokenizer, storeTokenizer } from '../../run/model/run-tokenizer.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
 import { requireRoom } from '../../run/specification/peer-limit.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
@@ -60,7 +60,9 @@ export async function planFineTuning(
     const run = resolveDefaults(specification, { start: {} })
     return await planStages(context, run, options, { exampleTokens: lengths?.mean })
   }
-  const tokenizer = await keepTokenizer(runPaths(directory), specification, { directory: files.tokenizerFolder ?? '.' })
+  const tokenizer = await storeTokenizer(runPaths(directory), specification, {
+    directory: files.tokenizerFolder ?? '.',
+  })
   const config = await measuringConfig(
     { specification, tokenizer: tokenizer?.config, partition: 0 },
     { ...files, compute: { backend, threads, memory } },

@@ -10,7 +10,7 @@ import { planLosslessGguf } from '../../pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { validationSet } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
-import { keptModel } from '../../run/model-files/kept-model.ts'
+import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import { type TrainInPlaceInit, trainInPlace } from '../retrain-model.ts'
@@ -60,7 +60,7 @@ export async function openAwareTraining(
     validation,
     learningRate: specification.optimizer.learningRate,
     async train(launch) {
-      await readGgufParameters(await keptModel(specification.teacher!), model.memory)
+      await readGgufParameters(await cachedModelPath(specification.teacher!), model.memory)
       await trainInPlace(model, specification, { ...launch, reading, directory: join(attempts, attempt) }, signal)
     },
     remove: () => rm(attempts, { recursive: true }).then(removeIfEmpty),

@@ -1,5 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
-import type { FinishedRound } from '../../run/checkpoint/kept-rounds.ts'
+import type { FinishedRound } from '../../run/checkpoint/stored-rounds.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import type { CommandContext } from '../command.ts'
 import { compareModels } from '../compare/compare-models.ts'

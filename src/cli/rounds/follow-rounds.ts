@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs'
 import { isErrorCode, MurmurError, messageOf } from '../../core/errors.ts'
 import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { readService, type Service, writeService } from '../../peer/rounds/in-service.ts'
-import { currentRound, type FinishedRound, hasFinished, keptRounds } from '../../run/checkpoint/kept-rounds.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, type FinishedRound, hasFinished, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { readDataRecord } from '../../run/own-data/data-record.ts'
 import type { CommandContext } from '../command.ts'
 import { examplesToEvaluate } from '../data/evaluation-data.ts'
@@ -84,7 +84,7 @@ export async function followRounds(
 async function roundOf(root: string, model: string | undefined): Promise<FinishedRound | undefined> {
   return model === undefined
     ? undefined
-    : (await keptRounds(root)).filter(hasFinished).findLast(kept => kept.model === model)
+    : (await storedRounds(root)).filter(hasFinished).findLast(kept => kept.model === model)
 }
 
 /** Checks the directory's current model if that is new, and records whether it is to be served. */
@@ -125,6 +125,6 @@ async function decide(context: CommandContext, root: string, options: FollowOpti
  */
 async function firstService(root: string, current: FinishedRound): Promise<Service> {
   const isEarlier = (kept: FinishedRound): boolean => kept.round < current.round && !kept.specification.origin?.trial
-  const { model } = (await keptRounds(root)).filter(hasFinished).findLast(isEarlier) ?? current
+  const { model } = (await storedRounds(root)).filter(hasFinished).findLast(isEarlier) ?? current
   return { serving: model, considered: model, failed: [] }
 }

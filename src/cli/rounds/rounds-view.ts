@@ -3,8 +3,8 @@ import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { readService } from '../../peer/rounds/in-service.ts'
 import { type SiteState, stateText } from '../../peer/rounds/site-state.ts'
 import { objectionsTo, objectionText, readTerms } from '../../peer/rounds/terms.ts'
-import { currentRound, type KeptRound, keptRounds } from '../../run/checkpoint/kept-rounds.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, type StoredRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { readReport } from '../../run/records/report-files.ts'
 import type { ReportTable } from '../../run/records/report-table.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
@@ -58,10 +58,10 @@ const MOST_SITES = 8
  */
 export async function readRoundsView(root: string, reached?: readonly string[]): Promise<RoundsView | undefined> {
   const paths = runPaths(root)
-  const [kept, { accepted, refused }] = [await keptRounds(root), await readTerms(root)]
+  const [kept, { accepted, refused }] = [await storedRounds(root), await readTerms(root)]
   if (kept.length < 2 && !isEnrolled(paths) && !refused) return undefined
   const [current, service] = [await currentRound(root), await readService(root)]
-  const summaryOf = async ({ round, run, model, directory, specification }: KeptRound): Promise<RoundSummary> => ({
+  const summaryOf = async ({ round, run, model, directory, specification }: StoredRound): Promise<RoundSummary> => ({
     round,
     run,
     model: model ?? null,

@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { readService, writeService } from '../../peer/rounds/in-service.ts'
-import { currentRound, type FinishedRound, finishedRound } from '../../run/checkpoint/kept-rounds.ts'
+import { currentRound, type FinishedRound, finishedRound } from '../../run/checkpoint/stored-rounds.ts'
 import type { CommandContext } from '../command.ts'
 import { type FollowOptions, followRounds, roundText } from './follow-rounds.ts'
 import { startCommand } from './user-command.ts'

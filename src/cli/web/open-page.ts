@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { cacheDirectory } from '../../core/cache-directory.ts'
 import { isLoopback } from '../../http/access.ts'
 import { WebSocketGate } from '../../network/libp2p/web-socket-gate.ts'
-import { keptCertificate } from '../../web/server/kept-certificate.ts'
 import type { NewestModel } from '../../web/server/model-routes.ts'
 import { packedFiles } from '../../web/server/packed-files.ts'
 import { type PageAccess, PageServer } from '../../web/server/page-server.ts'
+import { storedCertificate } from '../../web/server/stored-certificate.ts'
 import type { CommandContext } from '../command.ts'
 import { qrCode } from '../qr-code.ts'
 import { type PageHosts, pageHosts } from './page-hosts.ts'
@@ -39,7 +39,7 @@ export async function openPage(
   const hosts = await pageHosts(host, announced)
   const { near, far } = hosts
   const kept = join(cacheDirectory(process.env), 'page-certificate.pem')
-  const certificate = far.length > 0 ? await keptCertificate(kept, ['localhost', ...far], clock.date()) : undefined
+  const certificate = far.length > 0 ? await storedCertificate(kept, ['localhost', ...far], clock.date()) : undefined
   const packed = packedFiles(() => output.line('Bundling the code for browsers; they can join in a few seconds'))
   packed.catch((error: Error) =>
     output.warn(`browsers cannot join, as their code could not be bundled: ${error.message}`),

@@ -31,7 +31,7 @@ export async function huggingFaceTokenizer(json: TokenizerJson, id: string): Pro
   if (vocabulary < 1 || vocabulary > LARGEST_VOCABULARY) {
     throw new Error(`expected a vocabulary of 1 to ${LARGEST_VOCABULARY} tokens, found ${vocabulary}`)
   }
-  keepByteOrderMarks(native.decoder as NativeDecoder | null)
+  preserveByteOrderMarks(native.decoder as NativeDecoder | null)
   const encoder = textEncoder(json, native.model!, word => unknownPiece(id, word))
   const encode = (text: string) => encodedBy(encoder, text, id)
   const common = { id, vocabulary, encode, json: () => json }
@@ -59,8 +59,8 @@ interface NativeDecoder {
 }
 
 /** Patches the package's decoder, which drops a U+FEFF at the start of each row of byte tokens. */
-function keepByteOrderMarks(decoder: NativeDecoder | null): void {
-  decoder?.decoders?.forEach(keepByteOrderMarks)
+function preserveByteOrderMarks(decoder: NativeDecoder | null): void {
+  decoder?.decoders?.forEach(preserveByteOrderMarks)
   if (decoder?.text_decoder) decoder.text_decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 }
 

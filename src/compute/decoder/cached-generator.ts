@@ -36,7 +36,7 @@ interface Place {
    * The tokens that are in the KV cache. They stay after the sequence has ended, because the next one may begin with
    * the same.
    */
-  readonly kept: number[]
+  readonly cached: number[]
   /** The version of the parameters with which the cached tokens were computed. */
   version: number
   /** The adapter with which the cached tokens were computed. */
@@ -83,7 +83,7 @@ export class CachedGenerator implements TokenGenerator {
     this.#decoder = decoder
     this.#limits = { context: decoder.textContext, symbols }
     this.#places = Array.from({ length: decoder.sequences }, (_, index) => ({
-      ...{ index, kept: [], version: 0, adapter: undefined, served: 0, asked: 0 },
+      ...{ index, cached: [], version: 0, adapter: undefined, served: 0, asked: 0 },
     }))
   }
 
@@ -160,7 +160,7 @@ export class CachedGenerator implements TokenGenerator {
     for (const request of this.#waiting) {
       const place = this.#placeFor(request)
       if (!place) return
-      place.kept.length = this.#reusable(place, request)
+      place.cached.length = this.#reusable(place, request)
       place.version = this.#version
       place.asked = request.reader.wanted + 1
       place.served = ++this.#served
@@ -178,8 +178,8 @@ export class CachedGenerator implements TokenGenerator {
    */
   #placeFor(request: Request): Place | undefined {
     const free = this.#places.filter(({ user }) => !user).toSorted((a, b) => a.served - b.served)
-    const needed = ({ asked, kept }: Place): number =>
-      this.#decoder.canCopy ? asked : Math.min(asked, kept.length / 2)
+    const needed = ({ asked, cached }: Place): number =>
+      this.#decoder.canCopy ? asked : Math.min(asked, cached.length / 2)
     const continued = free.filter(place => this.#known(place, request) >= Math.max(1, needed(place)))
     return this.#knowingMost(continued, request) ?? free[0]
   }
@@ -190,17 +190,17 @@ export class CachedGenerator implements TokenGenerator {
   }
 
   /** Copies what another place has computed of this prompt. Requests that arrive together thus share each piece. */
-  #sharePrefix({ index, kept, user }: Place & { user: Request }): void {
+  #sharePrefix({ index, cached, user }: Place & { user: Request }): void {
     const source = this.#knowingMost(this.#places, user)!
     const end = this.#reusable(source, user)
-    if (end <= kept.length || !this.#decoder.canCopy) return
-    this.#decoder.copy?.({ from: source.index, to: index, start: kept.length, end })
-    while (kept.length < end) kept.push(source.kept[kept.length]!)
+    if (end <= cached.length || !this.#decoder.canCopy) return
+    this.#decoder.copy?.({ from: source.index, to: index, start: cached.length, end })
+    while (cached.length < end) cached.push(source.cached[cached.length]!)
   }
 
   /** Returns how many tokens at the start of the request's prompt are in the place's KV cache. */
-  #known({ kept, version, adapter }: Place, request: Request): number {
-    return version === this.#version && adapter === request.adapter ? commonLength(kept, request.reader.tokens) : 0
+  #known({ cached, version, adapter }: Place, request: Request): number {
+    return version === this.#version && adapter === request.adapter ? commonLength(cached, request.reader.tokens) : 0
   }
 
   /**
@@ -220,7 +220,7 @@ export class CachedGenerator implements TokenGenerator {
     this.#sharePrefix(place)
     const rest = missing(place)
     const length = rest.length > PIECE ? Math.min(PIECE, rest.length - this.#decoder.shortestPiece) : PIECE
-    await this.#compute([place], [rest.slice(0, length)], place.user.reader.wanted - place.kept.length)
+    await this.#compute([place], [rest.slice(0, length)], place.user.reader.wanted - place.cached.length)
   }
 
   /** Computes the next token of all sequences whose prompt has been read. */
@@ -235,9 +235,9 @@ export class CachedGenerator implements TokenGenerator {
   /** Computes the next token of the only sequence, and the one after it if the text seems to repeat itself. */
   async #computeWithNext(place: Place & { user: Request }, pairs: PairedPasses): Promise<void> {
     const tokens = missing(place)
-    const guess = place.kept.length + 2 <= this.#decoder.context ? place.user.lookup.next() : undefined
+    const guess = place.cached.length + 2 <= this.#decoder.context ? place.user.lookup.next() : undefined
     if (guess && pairs.pays(guess.chance)) tokens.push(guess.token)
-    this.#keep(place, tokens, await pairs.run(place.index, place.kept.length, tokens))
+    this.#record(place, tokens, await pairs.run(place.index, place.cached.length, tokens))
   }
 
   /**
@@ -249,14 +249,19 @@ export class CachedGenerator implements TokenGenerator {
     const first = places[0]!.index
     const row = this.#places.slice(first, places.at(-1)!.index + 1)
     // The places in between are computed too. What that writes behind their cached tokens is overwritten later.
-    for (const { kept } of row) kept.length = Math.min(kept.length, this.#decoder.context - added)
+    for (const { cached } of row) cached.length = Math.min(cached.length, this.#decoder.context - added)
     const all = new Int32Array(row.length * added)
     for (const [i, { index }] of places.entries()) all.set(tokens[i]!, (index - first) * added)
     const wanted = Int32Array.from(all.slice(0, added).keys()).subarray(Math.min(from, added - 1))
-    const logits = await this.#decoder.run({ first, lengths: row.map(({ kept }) => kept.length), tokens: all, wanted })
+    const logits = await this.#decoder.run({
+      first,
+      lengths: row.map(({ cached }) => cached.length),
+      tokens: all,
+      wanted,
+    })
     const size = wanted.length * this.#decoder.vocabulary
     for (const [i, place] of places.entries())
-      this.#keep(place, tokens[i]!, logits.subarray((place.index - first) * size).subarray(0, size))
+      this.#record(place, tokens[i]!, logits.subarray((place.index - first) * size).subarray(0, size))
   }
 
   /**
@@ -264,15 +269,15 @@ export class CachedGenerator implements TokenGenerator {
    * @param tokens the computed tokens, of which the later ones may be guesses
    * @param logits one row for each of the last tokens, which may be fewer than all
    */
-  #keep(place: Place, tokens: readonly number[], logits: Float32Array): void {
+  #record(place: Place, tokens: readonly number[], logits: Float32Array): void {
     const { vocabulary } = this.#decoder
     const unread = tokens.length - logits.length / vocabulary
     for (const [i, token] of tokens.entries()) {
-      if (place.user && place.user.reader.tokens[place.kept.length] !== token) return // a wrong guess, which is overwritten
+      if (place.user && place.user.reader.tokens[place.cached.length] !== token) return // a wrong guess, which is overwritten
       // A reader that is not ready gets this token computed again in the next pass, so that the others need not wait.
       if (place.user?.reader.isReady?.() === false) return
-      place.kept.push(token)
-      if (!place.user || place.kept.length <= place.user.reader.wanted) continue
+      place.cached.push(token)
+      if (!place.user || place.cached.length <= place.user.reader.wanted) continue
       const at = (i - unread) * vocabulary
       if (!this.#hand(place.user, logits.subarray(at, at + vocabulary))) return
     }
@@ -297,7 +302,7 @@ export class CachedGenerator implements TokenGenerator {
 }
 
 /** Returns the tokens of a place's sequence that are not in the KV cache yet. */
-const missing = ({ kept, user }: Place & { user: Request }): number[] => user.reader.tokens.slice(kept.length)
+const missing = ({ cached, user }: Place & { user: Request }): number[] => user.reader.tokens.slice(cached.length)
 
 function commonLength(a: readonly number[], b: readonly number[]): number {
   const end = Math.min(a.length, b.length)

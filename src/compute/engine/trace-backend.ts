@@ -22,7 +22,7 @@ export class TraceBackend extends tf.KernelBackend {
   }
 
   /** A tensor that represents `value`. */
-  keep(value: Value): tf.TensorInfo {
+  tensorOf(value: Value): tf.TensorInfo {
     const dataId = {}
     this.#values.set(dataId, value)
     return { dataId, shape: [...value.shape], dtype: tfjsType(value.dtype) }

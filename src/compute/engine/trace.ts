@@ -33,7 +33,7 @@ export function trace(inputs: readonly TraceInput[], compute: Compute, rules: Ke
     tf.tidy(() => {
       const tensors: Record<string, tf.Tensor> = {}
       for (const { name, shape, dtype } of inputs) {
-        tensors[name] = tf.engine().makeTensorFromTensorInfo(backend.keep(build.input(name, { shape, dtype })))
+        tensors[name] = tf.engine().makeTensorFromTensorInfo(backend.tensorOf(build.input(name, { shape, dtype })))
       }
       const results = compute(tensors)
       for (const [name, tensor] of Object.entries(results)) outputs.set(name, backend.lookUp(tensor.dataId))
@@ -71,7 +71,7 @@ function recorder(backend: TraceBackend, build: GraphBuilder, kernel: string, ru
     }
     try {
       const result = rule(build, values, (attrs ?? {}) as KernelAttributes)
-      return Array.isArray(result) ? result.map(value => backend.keep(value)) : backend.keep(result as Value)
+      return Array.isArray(result) ? result.map(value => backend.tensorOf(value)) : backend.tensorOf(result as Value)
     } catch (error) {
       if (!(error instanceof UntraceableError)) throw error
       throw unsupported([kernel], `${kernel} cannot be traced here: ${error.message}`, error)

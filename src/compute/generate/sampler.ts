@@ -35,7 +35,7 @@ export function sampler(init: SamplerInit = {}): Sampler {
     const first = mostProbable(logits)
     if (temperature === 0 || topP === 0) return first
     const weights = relativeProbabilities(logits, logits[first]!, temperature)
-    const few = topK > 0 && topK < weights.length ? keepLargest(weights, topK) : undefined
+    const few = topK > 0 && topK < weights.length ? retainLargest(weights, topK) : undefined
     const candidates = topP < 1 ? nucleus(weights, topP) : few
     return candidates ? drawFrom(candidates, weights, random) : draw(weights, random)
   }
@@ -82,7 +82,7 @@ function decay(x: number): number {
 }
 
 /** Sets all but the k largest weights to 0, and returns the indices of those k in ascending order. */
-function keepLargest(weights: Float32Array, k: number): Uint32Array {
+function retainLargest(weights: Float32Array, k: number): Uint32Array {
   const kept = new Uint32Array(k)
   largest(weights, kept)
   const values = Float32Array.from(kept, index => weights[index]!)

@@ -111,7 +111,7 @@ export function packedRow(
     return packPasses(examples, Math.max(filling, usualTokens(tokens, init)), capacity)
   }
   return {
-    row: { slots, keptBytes: 0, collect: graphs.collect, release: graphs.release }, // the plan accounts for activations
+    row: { slots, savedBytes: 0, collect: graphs.collect, release: graphs.release }, // the plan accounts for activations
     head: init.index === 0 ? graphs.head : undefined,
     divide,
     activations: capacity * width,

@@ -85,7 +85,7 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
     this.#microBatches = init.microBatches
     this.#places = new Semaphore(row.slots.length)
     this.#free = [...row.slots]
-    this.activationBytes = row.keptBytes * row.slots.length
+    this.activationBytes = row.savedBytes * row.slots.length
   }
 
   connect(next: StageLink): void {

@@ -38,7 +38,7 @@ export interface StageSlot extends Pick<RowSlot, 'output' | 'outputGradient'> {
   backward(pass: BackwardPass, gradient: Float32Array | undefined): Promise<void>
 }
 
-export interface StageRow extends Pick<RowGraph, 'keptBytes' | 'release'> {
+export interface StageRow extends Pick<RowGraph, 'savedBytes' | 'release'> {
   readonly slots: readonly StageSlot[]
   /** Whether other peers hold a place for a micro-batch until its backward pass, which therefore must not wait for another. @default false */
   readonly isShared?: boolean
@@ -48,7 +48,7 @@ export interface StageRow extends Pick<RowGraph, 'keptBytes' | 'release'> {
 
 /** Wraps a row that the peer computes alone, so that each pass takes one turn. */
 export const ownRow = (row: RowGraph): StageRow => ({
-  keptBytes: row.keptBytes,
+  savedBytes: row.savedBytes,
   release: row.release,
   slots: row.slots.map(slot => ({
     output: slot.output,

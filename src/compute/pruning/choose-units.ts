@@ -1,5 +1,5 @@
 import { type Branch, type BranchKind, branchKinds } from './branches.ts'
-import type { KeptUnits } from './prune-model.ts'
+import type { RemainingUnits } from './prune-model.ts'
 
 /** The number of units that are removed together. Quantized weights are in blocks of 32 inputs. */
 const AT_ONCE: Readonly<Record<BranchKind, number>> = { heads: 1, inner: 32 }
@@ -13,7 +13,7 @@ export function chooseUnits(
   branches: readonly Branch[],
   importance: readonly Float64Array[],
   share: number,
-): KeptUnits[] {
+): RemainingUnits[] {
   const removed = new Map<Branch, Set<number>>()
   for (const kind of branchKinds) {
     const own = branches.flatMap((branch, i) => (branch.kind === kind ? [{ branch, scores: importance[i]! }] : []))

@@ -14,13 +14,13 @@ export interface Transformer {
 }
 
 /** The units of a branch that stay, in their order. */
-export interface KeptUnits {
+export interface RemainingUnits {
   branch: Branch
   units: readonly number[]
 }
 
 /** Returns a copy of a model with only the heads and feed-forward units in `kept`. */
-export function pruneModel({ settings, model, memory }: Transformer, kept: readonly KeptUnits[]): Transformer {
+export function pruneModel({ settings, model, memory }: Transformer, kept: readonly RemainingUnits[]): Transformer {
   const served = settings.kind === 'llama' ? settings.heads / settings.keyValueHeads : 1
   const countsOf = (kind: BranchKind, scale: number) =>
     kept.filter(({ branch }) => branch.kind === kind).map(({ units }) => scale * units.length)

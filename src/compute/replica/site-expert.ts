@@ -53,7 +53,7 @@ export class SiteExpert {
   /** The expert's gradient, summed over the micro-batches of a step. */
   readonly #gradients: Float32Array<SharedArrayBuffer>
   readonly #trained: TrainedRanges
-  readonly #kept: Partial<Record<ExpertMoment, ExpertState>> = {}
+  readonly #remembered: Partial<Record<ExpertMoment, ExpertState>> = {}
   #age = 0
 
   constructor({ model, layout: joined, arena }: SiteExpertComponents, init: SiteExpertInit) {
@@ -115,7 +115,7 @@ export class SiteExpert {
     const { gradientClip, expertRate = EXPERT_RATE } = this.#init
     const { norm, scale } = clipping(this.#gradients, gradientClip * microBatches)
     if (!Number.isFinite(norm)) return
-    if (!this.#kept.first) this.keep('first')
+    if (!this.#remembered.first) this.remember('first')
     await this.#trained.update(
       { parameters: this.parameters, gradients: this.#gradients },
       { learningRate: expertRate * learningRate, age: this.#age++, scale: scale / microBatches },
@@ -123,12 +123,12 @@ export class SiteExpert {
   }
 
   /** Remembers the present state, because steps go on while the model of this moment is scored and written to disk. */
-  keep(moment: Exclude<ExpertMoment, 'now'>): void {
-    this.#kept[moment] = this.#copy(moment)
+  remember(moment: Exclude<ExpertMoment, 'now'>): void {
+    this.#remembered[moment] = this.#copy(moment)
   }
 
   read(moment: ExpertMoment): ExpertState {
-    return this.#kept[moment] ?? this.#copy(moment)
+    return this.#remembered[moment] ?? this.#copy(moment)
   }
 
   write({ parameters, optimizer, optimizerAge }: ExpertState): void {

@@ -41,7 +41,7 @@ export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
     this.#room = new Semaphore(slots.length)
     this.#free = [...slots.keys()]
     this.#inputs = branches.map(() => slots.map(() => arena.floats(init.activations)))
-    const kept = branches.reduce((sum, { keptBytes }) => sum + keptBytes, 0)
+    const kept = branches.reduce((sum, { savedBytes }) => sum + savedBytes, 0)
     this.activationBytes = slots.length * (kept + 4 * branches.length * init.activations)
     this.layers = branches.length
   }

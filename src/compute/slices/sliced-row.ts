@@ -21,7 +21,7 @@ export interface SlicedRowComponents {
  */
 export class SlicedRow implements StageRow {
   readonly isShared = true
-  readonly keptBytes: number
+  readonly savedBytes: number
   readonly slots: readonly SlicedSlot[]
   readonly #graphs: readonly RowGraph[]
   #link: SliceLink | undefined
@@ -29,7 +29,7 @@ export class SlicedRow implements StageRow {
   constructor(components: SlicedRowComponents) {
     const { embedding, layers } = components
     this.#graphs = [embedding, ...layers.flatMap(({ norm, branch }) => [norm, branch])]
-    this.keptBytes = this.#graphs.reduce((sum, { keptBytes }) => sum + keptBytes, 0)
+    this.savedBytes = this.#graphs.reduce((sum, { savedBytes }) => sum + savedBytes, 0)
     const link: SliceLink['pass'] = (...call) => {
       if (!this.#link) throw new Error('Expected `connect` before the first micro-batch')
       return this.#link.pass(...call)

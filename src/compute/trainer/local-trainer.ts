@@ -327,7 +327,7 @@ export class LocalTrainer implements Trainer {
   score(parameters: Float32Array, { captures }: ScoreInit, signal: AbortSignal): Promise<Evaluation | undefined> {
     return this.#atBoundary(async () => {
       const { replica } = this.#c
-      this.#c.expert?.keep('scored')
+      this.#c.expert?.remember('scored')
       if (!replica.write) return undefined
       const own = captures ? parameters : new Float32Array(parameters.length)
       await replica.read(0, own)
@@ -353,7 +353,7 @@ export class LocalTrainer implements Trainer {
         ),
       }
       await replica.save(this.#saved)
-      this.#c.expert?.keep('saved')
+      this.#c.expert?.remember('saved')
       return { ...this.#saved, step: this.#step, optimizerAge: this.#optimizerAge, batches: batches.save() }
     })
   }

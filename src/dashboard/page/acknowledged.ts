@@ -13,14 +13,14 @@ export class Acknowledged {
   }
 
   add(ids: readonly string[]): void {
-    this.#keep([...this.#ids, ...ids])
+    this.#store([...this.#ids, ...ids])
   }
 
   remove(ids: readonly string[]): void {
-    this.#keep([...this.#ids].filter(id => !ids.includes(id)))
+    this.#store([...this.#ids].filter(id => !ids.includes(id)))
   }
 
-  #keep(ids: readonly string[]): void {
+  #store(ids: readonly string[]): void {
     this.#ids = new Set(ids.slice(-MOST))
     remember(KEY, JSON.stringify([...this.#ids]))
   }

@@ -307,7 +307,7 @@ export function dashboardPage(): { start(): void } {
       legend: byId('legend', HTMLElement),
       card: byId('detail', HTMLElement),
     }
-    const observer = new ResizeObserver(() => graph.keepClear(coveredBy(sky, covering)))
+    const observer = new ResizeObserver(() => graph.setMargins(coveredBy(sky, covering)))
     for (const each of [sky, ...Object.values(covering)]) observer.observe(each)
   }
 

@@ -11,7 +11,7 @@ export interface Keyframe<Position> {
 const PEER_BYTES = 4096
 const EDGE_BYTES = 256
 
-const LEAST_KEPT = 4
+const LEAST_RETAINED = 4
 const BUDGET = 96 * 2 ** 20
 
 export interface KeyframesInit<Position> {
@@ -27,7 +27,7 @@ export interface KeyframesInit<Position> {
 export class Keyframes<Position> {
   readonly #init: KeyframesInit<Position>
   #every: number
-  #kept: Keyframe<Position>[] = []
+  #frames: Keyframe<Position>[] = []
   #bytes = 0
   #weight = Number.POSITIVE_INFINITY
 
@@ -44,25 +44,25 @@ export class Keyframes<Position> {
     this.#weight += weight
     if (this.#weight < this.#every) return
     this.#weight = 0
-    this.#keep(this.#kept.filter(kept => this.#init.usable(kept.position)))
-    this.#keep([...this.#kept, { time, position, swarm: copySwarm(swarm) }])
-    if (this.#bytes <= (this.#init.budget ?? BUDGET) || this.#kept.length <= LEAST_KEPT) return
-    this.#keep(this.#kept.filter((_, i) => i % 2 === 0))
+    this.#retain(this.#frames.filter(retained => this.#init.usable(retained.position)))
+    this.#retain([...this.#frames, { time, position, swarm: copySwarm(swarm) }])
+    if (this.#bytes <= (this.#init.budget ?? BUDGET) || this.#frames.length <= LEAST_RETAINED) return
+    this.#retain(this.#frames.filter((_, i) => i % 2 === 0))
     this.#every *= 2
   }
 
   /** Returns the latest snapshot at or before a time. */
   before(time: number): Keyframe<Position> | undefined {
-    return this.#kept.findLast(kept => kept.time <= time && this.#init.usable(kept.position))
+    return this.#frames.findLast(retained => retained.time <= time && this.#init.usable(retained.position))
   }
 
   first(): Keyframe<Position> | undefined {
-    return this.#kept.find(({ position }) => this.#init.usable(position))
+    return this.#frames.find(({ position }) => this.#init.usable(position))
   }
 
-  #keep(kept: Keyframe<Position>[]): void {
-    this.#kept = kept
-    this.#bytes = kept.reduce((sum, { swarm }) => sum + cost(swarm), 0)
+  #retain(retained: Keyframe<Position>[]): void {
+    this.#frames = retained
+    this.#bytes = retained.reduce((sum, { swarm }) => sum + cost(swarm), 0)
   }
 }
 

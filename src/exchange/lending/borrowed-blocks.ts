@@ -79,7 +79,7 @@ export class BorrowedBlocks implements LentBlocks {
     if (!allFinite(step.states)) {
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'The model computed values that are not finite' })
     }
-    this.#sent.keep(step)
+    this.#sent.remember(step)
     const { signal } = this.#closed
     for (let attempt = 0; ; attempt++) {
       try {

@@ -12,7 +12,7 @@ export class SentStates {
     this.#width = width
   }
 
-  keep({ first, lengths, states }: BlockStep): void {
+  remember({ first, lengths, states }: BlockStep): void {
     const each = states.length / lengths.length
     for (const [i, length] of lengths.entries()) {
       const at = length * this.#width

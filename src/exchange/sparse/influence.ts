@@ -53,7 +53,7 @@ export interface OuterRate {
    * The share of the unsent change that stays in the trainer: what the sites have in common, at the length that it had
    * there.
    */
-  kept: number
+  retained: number
 }
 
 /**
@@ -93,7 +93,7 @@ export class Influence {
    * ones are averaged.
    */
   rates(): (matrix: Measured) => OuterRate {
-    if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1, kept: 1 })
+    if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1, retained: 1 })
     const isShort = (this.#c.contribution?.period() ?? Infinity) < USUAL_PERIOD
     // The effective number of other sites, which is lower where weights are unequal.
     const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
@@ -108,7 +108,7 @@ export class Influence {
       const rate = Math.max(leading, Math.min(trusted, most / overlap ** RULE.caution))
       // A matrix that changes so fast has soon outrun what is unsent, however little the sites agree.
       const discount = Math.max(trusted > RULE.safe ? 0 : 1, agreement * (rate - 1))
-      return { rate, leading, discount, kept: agreement / rate }
+      return { rate, leading, discount, retained: agreement / rate }
     }
   }
 

@@ -42,7 +42,7 @@ interface Account {
   /** The change that is not published yet, for error feedback. Only the trained values mean anything. */
   unsent: Uint16Array
   /** The share of the unsent change that the last rebase left in the trainer, by tensor. */
-  kept: (Range & { share: number })[]
+  retained: (Range & { share: number })[]
   outer: OuterStep
   /** The steps that the latest update during training covered. The next two fields are from that update too. */
   steps: number
@@ -206,7 +206,8 @@ export class OwnChange {
       )
     // Where the unsent change waits for long, a site that left it in its trainer would train a model of its own.
     const { ease } = schedule
-    if (account) account.kept = account.outer.tensors.map(({ span, kept }) => ({ ...span, share: ease * kept }))
+    if (account)
+      account.retained = account.outer.tensors.map(({ span, retained }) => ({ ...span, share: ease * retained }))
     await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range => {
       const delta = values.subarray(range.start, range.end)
       triad(delta, this.#base(part, range), delta, -1)
@@ -235,11 +236,11 @@ export class OwnChange {
     const into = (start: number, end: number): Float32Array => base.subarray(start - range.start, end - range.start)
     const shared = sum.of(part)
     let filled = range.start
-    for (const kept of account?.kept ?? []) {
-      const [start, end] = [Math.max(kept.start, range.start), Math.min(kept.end, range.end)]
-      if (start >= end || kept.share === 0) continue
+    for (const retained of account?.retained ?? []) {
+      const [start, end] = [Math.max(retained.start, range.start), Math.min(retained.end, range.end)]
+      if (start >= end || retained.share === 0) continue
       if (filled < start) copyVector(into(filled, start), shared.subarray(filled, start))
-      addUnsent(into(start, end), shared.subarray(start, end), account!.unsent.subarray(start, end), kept.share)
+      addUnsent(into(start, end), shared.subarray(start, end), account!.unsent.subarray(start, end), retained.share)
       filled = end
     }
     if (filled < range.end) copyVector(into(filled, range.end), shared.subarray(filled, range.end))
@@ -385,7 +386,7 @@ export class OwnChange {
 
 const newAccount = (unsent: Uint16Array, outer: OuterStep): Account => ({
   unsent,
-  kept: [],
+  retained: [],
   outer,
   steps: 0,
   change: 0,

@@ -181,7 +181,7 @@ function hostsOf(peers: readonly PlannedPeer[], memory: number, least: number): 
 
 /** Returns the bytes of the activations of a whole batch. */
 const activationBytes = ({ times, model, batch }: PlanInit): number =>
-  times.keptBytes * model.layers * microBatchesOf(batch)
+  times.savedBytes * model.layers * microBatchesOf(batch)
 
 function independent(
   { model, batch, every, times, links }: PlanInit,
@@ -210,7 +210,7 @@ async function inStages(init: PlanInit, count: number): Promise<PlannedForm> {
   const slots = slotsFor(count, microBatches)
   const memory = Math.max(
     ...cut.map(({ parameters, row }) => {
-      const kept = times.keptBytes * row.length * slots
+      const kept = times.savedBytes * row.length * slots
       return trainingBytes(layoutParameters(parameters), optimizer) + kept
     }),
   )
@@ -234,7 +234,7 @@ async function inStages(init: PlanInit, count: number): Promise<PlannedForm> {
 function inSlices({ model, batch, optimizer, peers, times, links }: PlanInit, count: number): PlannedForm {
   const { layers, width, context } = model
   const slices = cutSlices(transformer(model), count)
-  const kept = (times.keptBytes * layers * microBatchesOf(batch)) / count
+  const kept = (times.savedBytes * layers * microBatchesOf(batch)) / count
   const memory =
     Math.max(...slices.map(({ parameters }) => trainingBytes(layoutParameters(parameters), optimizer))) + kept
   const { speeds, fits } = hostsOf(peers, memory, count)

@@ -184,7 +184,7 @@ function equalGraphs(
     backward: ({ lastTurn }) => lastTurn(() => sleep('backward')),
   }
   return {
-    row: { slots: Array(slotsFor(count, microBatches)).fill(slot), keptBytes: 0, release: nothing },
+    row: { slots: Array(slotsFor(count, microBatches)).fill(slot), savedBytes: 0, release: nothing },
     head: index === 0 ? emptyHead(() => sleep('head')) : undefined,
     activations,
     microBatches,

@@ -15,11 +15,11 @@ export interface PartTimes {
   block: Record<'forward' | 'backward', number>
   head: number
   /** The bytes that a block saves for its backward pass. */
-  keptBytes: number
+  savedBytes: number
 }
 
 /** The number of timings whose median counts, after one that warms up. */
-const ROUNDS = 5
+const REPETITIONS = 5
 
 /**
  * Times the training passes of a model's embedding, one block and head. All blocks are alike, so the whole model may be
@@ -43,7 +43,7 @@ export async function timeParts(model: TransformerInit, batch: number, threads: 
     embedding: { forward: await timed(() => own.forward(targets)), backward: await timed(() => own.backward()) },
     block: { forward: await timed(() => next.forward(own.output)), backward: await timed(() => next.backward()) },
     head: await timed(() => embedding.head!.lossAndGradients({ inputs: next.output, targets })),
-    keptBytes: block.row.keptBytes,
+    savedBytes: block.row.savedBytes,
   }
   await Promise.all([embedding.row.release(), embedding.head?.release(), block.row.release()])
   return times
@@ -51,10 +51,10 @@ export async function timeParts(model: TransformerInit, batch: number, threads: 
 
 async function timed(compute: () => Promise<unknown>): Promise<number> {
   const times: number[] = []
-  for (let round = 0; round <= ROUNDS; round++) {
+  for (let repetition = 0; repetition <= REPETITIONS; repetition++) {
     const start = performance.now()
     await compute()
-    if (round > 0) times.push(performance.now() - start)
+    if (repetition > 0) times.push(performance.now() - start)
   }
   return median(times)
 }

@@ -146,7 +146,7 @@ export class VirtualPeer {
         transport: disguise?.transport(transport) ?? transport,
         trainer: disguise?.trainer(trainer) ?? trainer,
         checkpoints: {
-          write: state => this.#keep({ ...state, tensors: trainer.layout.tensors }),
+          write: state => this.#store({ ...state, tensors: trainer.layout.tensors }),
           kept: this.#init.kept,
         },
         clock,
@@ -230,7 +230,7 @@ export class VirtualPeer {
     this.#init.onEnd(error)
   }
 
-  async #keep(state: SavedState): Promise<{ path: string; bytes: number }> {
+  async #store(state: SavedState): Promise<{ path: string; bytes: number }> {
     const path = `${this.id}-${state.step}`
     const { signal: dead } = this.#death
     this.beforeCheckpoint?.()

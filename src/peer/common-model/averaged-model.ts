@@ -36,7 +36,7 @@ export interface FamilyInit extends SwarmMemberInit, FinishInit {
  * they differ.
  */
 export class AveragedModel implements FamilyModel {
-  readonly hasRounds: boolean
+  readonly hasAveragingRounds: boolean
   readonly hasSeparateCopy: boolean = false
   readonly isReplicated: boolean = false
   readonly isMasked: boolean = false
@@ -47,7 +47,7 @@ export class AveragedModel implements FamilyModel {
   constructor(components: FamilyComponents, init: FamilyInit) {
     this.c = components
     this.init = init
-    this.hasRounds = this.averager.barriers !== undefined
+    this.hasAveragingRounds = this.averager.barriers !== undefined
   }
 
   /** The current averager. A pause or a new model replaces it, so do not hold on to it. */
@@ -121,7 +121,7 @@ export class AveragedModel implements FamilyModel {
 
   claim(): Partial<Claim> {
     const { mode, sites } = this.progress.pace
-    const mayBeFar = mode === 'free' && sites === 'distinct' && !this.hasRounds && !this.isReplicated
+    const mayBeFar = mode === 'free' && sites === 'distinct' && !this.hasAveragingRounds && !this.isReplicated
     return mayBeFar && this.init.resumed?.progress?.modelVersion ? { hasRestarted: true } : {}
   }
 

@@ -71,7 +71,7 @@ export interface CandidateSource {
  */
 export interface CommonModel extends ModelLender {
   /** Whether sites wait for each other in averaging rounds, which give all the same steps. */
-  readonly hasRounds: boolean
+  readonly hasAveragingRounds: boolean
   /** Whether a site holds the common model beside its trainer's parameters. */
   readonly hasSeparateCopy: boolean
   /** Whether all sites build the same copy from published updates, so that no final mean is needed. */

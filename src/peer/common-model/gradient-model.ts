@@ -161,13 +161,14 @@ export class GradientModel extends AveragedModel {
       { length: SAMPLED },
       (_, i) => gradient[Math.floor((i * gradient.length) / SAMPLED)]!,
     )
-    const wasInRound = counters.ok > ok
-    this.#steppedFrom = wasInRound ? this.#checksum : undefined
+    const wasInAveragingRound = counters.ok > ok
+    this.#steppedFrom = wasInAveragingRound ? this.#checksum : undefined
     this.#checksum = (31 * this.#checksum + (fingerprint(sample) % 2 ** 32)) % 2 ** 32
     // Under masks, a failed step moves the model by momentum, and not every site makes it. Sites that still counted each other as
     // level would begin the next one while another fetches their model, and so fail for ever.
-    if (wasInRound !== this.#lockstep.wasInRound || (this.isMasked && !wasInRound)) models.forget()
-    this.#lockstep.wasInRound = wasInRound
+    if (wasInAveragingRound !== this.#lockstep.wasInAveragingRound || (this.isMasked && !wasInAveragingRound))
+      models.forget()
+    this.#lockstep.wasInAveragingRound = wasInAveragingRound
   }
 
   override get stepping(): SiteReport['progress'] {

@@ -16,7 +16,7 @@ interface LockstepComponents {
 /** The waits that hold the sites of an all-reduce run at one step. */
 export class Lockstep {
   /** Whether this site's last step took part in an averaging round. */
-  wasInRound = true
+  wasInAveragingRound = true
   readonly #c: LockstepComponents
   /** Milliseconds for which all-reduce has held still for each site that is not level yet, by that site's state. */
   #heldMs = new Map<PeerId, Record<string, number>>()
@@ -46,7 +46,7 @@ export class Lockstep {
   /** Waits until the next step may begin. @param since when this site was ready for it */
   async permit(since: number, signal: AbortSignal): Promise<void> {
     await this.#holdStill(since, signal)
-    if (!this.wasInRound) await this.#awaitGroup(since, signal)
+    if (!this.wasInAveragingRound) await this.#awaitGroup(since, signal)
   }
 
   /**

@@ -69,7 +69,7 @@ async function stepUntil(site: LocalSite, interrupted: AbortSignal, over: AbortS
     await common.train(until, report => onStep(site, report), signal)
     if (finished() !== barrier || either.aborted) return
     await common.synchronize(barrier, either)
-    validation.onRound(barrier)
+    validation.onAveragingRound(barrier)
   }
   if (!runLength.isReached) await common.beginSteps(either)
   do {

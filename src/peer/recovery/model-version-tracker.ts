@@ -181,12 +181,12 @@ export class ModelVersionTracker {
   /**
    * Takes over the version of a model that the site has adopted.
    * @param done the share of the run at which the site goes on
-   * @param keepsOwn whether the site's own work has stayed in the model
+   * @param retainsOwn whether the site's own work has stayed in the model
    */
-  adopt(version: ModelVersion, done: number, keepsOwn: boolean): void {
+  adopt(version: ModelVersion, done: number, retainsOwn: boolean): void {
     const own = this.version
     this.newSteps = 0
-    if (!keepsOwn) this.#sums.clear()
+    if (!retainsOwn) this.#sums.clear()
     const isRollback = version.rollbacks > this.rollbacks
     if (isRollback) this.rolledBackTo = done
     this.rollbacks = version.rollbacks
@@ -203,8 +203,8 @@ export class ModelVersionTracker {
     const scaled = (at: number): number => this.#position * Math.min(1, at / (version.position || 1))
     for (const entry of Object.values(this.#sites))
       entry.gap &&= { ...entry.gap, from: scaled(entry.gap.from), to: scaled(entry.gap.to) }
-    for (const peer of keepsOwn ? Object.keys(own.sites) : []) this.credit(peer, stepsOf(own, peer))
-    if (keepsOwn || !this.unshared) return
+    for (const peer of retainsOwn ? Object.keys(own.sites) : []) this.credit(peer, stepsOf(own, peer))
+    if (retainsOwn || !this.unshared) return
     const [entry, made] = [this.#entry(this.#c.self), stepsOf(own, this.#c.self)]
     // A higher count means that the site trained on after its checkpoint, and may have shared those steps then.
     if (this.onlyHere > 0 && entry.steps <= made) {

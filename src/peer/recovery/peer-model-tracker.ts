@@ -400,7 +400,7 @@ export class PeerModelTracker {
   /** Notes that a partner's values have entered this site's model, and with them the work of other level sites. */
   onReceived(partner: PeerId, staleness: number): void {
     this.#c.history.unshared &&= Math.min(this.#c.history.unshared, Math.max(0, staleness))
-    const isRound = this.#c.common.hasRounds
+    const isRound = this.#c.common.hasAveragingRounds
     for (const met of this.#met.values()) {
       if (!met?.unmixed || !this.#isLevel(met.peer)) continue
       met.unmixed = isRound || met.peer === partner ? 0 : met.unmixed - 1

@@ -13,17 +13,17 @@ import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { inheritExpert } from '../../run/checkpoint/expert-file.ts'
-import {
-  type FinishedRound,
-  hasFinished,
-  type KeptRound,
-  keptRounds,
-  readAdopted,
-  writeAdopted,
-} from '../../run/checkpoint/kept-rounds.ts'
 import { changesOf, hasOtherBase, requireContinuable } from '../../run/checkpoint/place-run.ts'
 import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { scratchVector } from '../../run/checkpoint/scratch-file.ts'
+import {
+  type FinishedRound,
+  hasFinished,
+  readAdopted,
+  type StoredRound,
+  storedRounds,
+  writeAdopted,
+} from '../../run/checkpoint/stored-rounds.ts'
 import { readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
 import { openReportStore, readBaseline } from '../../run/records/report-files.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
@@ -80,7 +80,7 @@ export async function serveAdopted(announcer: Announcer, transport: Transport, p
     const { adopted, round } = (await readAnnouncement(paths)) ?? {}
     const isAsked = ({ model, run }: FinishedRound): boolean =>
       adopted?.parameters === asked.parameters ? model === adopted.model : run === round?.run && !round.isOver
-    const kept = (await keptRounds(paths.root)).filter(hasFinished).findLast(isAsked)
+    const kept = (await storedRounds(paths.root)).filter(hasFinished).findLast(isAsked)
     // The checkpoint of a site that trained on must not pass for the common result.
     if (!kept || (await resultOf(kept)).parameters !== asked.parameters) return undefined
     return (await readPagedCheckpoint(kept.checkpoint, { runId: kept.run })).parameters
@@ -119,9 +119,9 @@ export async function takeAdopted(
   const [{ adopted } = {}, own] = [await readAnnouncement(paths), await readAdopted(paths.root)]
   if (!adopted || (own && (own.round > adopted.round || (own.round === adopted.round && own.model === adopted.model))))
     return undefined
-  const isKept = (await keptRounds(paths.root)).some(({ model }) => model === adopted.model)
-  const round = isKept ? undefined : await fetchModel(announcer, paths, adopted, signal)
-  if (isKept || round !== undefined) await writeAdopted(paths.root, adopted)
+  const isStored = (await storedRounds(paths.root)).some(({ model }) => model === adopted.model)
+  const round = isStored ? undefined : await fetchModel(announcer, paths, adopted, signal)
+  if (isStored || round !== undefined) await writeAdopted(paths.root, adopted)
   return round
 }
 
@@ -135,7 +135,7 @@ export async function fetchModel(
   adopted: AdoptedModel,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const trained = (await keptRounds(paths.root)).filter(({ checkpoint }) => checkpoint)
+  const trained = (await storedRounds(paths.root)).filter(({ checkpoint }) => checkpoint)
   const last = trained.at(-1)
   const like = trained.findLast(kept => kept.model && !hasOtherBase(kept.specification, last!.specification)) ?? last
   for (const peer of like ? announcer.sites() : []) {
@@ -149,7 +149,7 @@ interface FetchInit {
   peer: PeerId
   paths: RunPaths
   /** An earlier round of the same model, which has the names and shapes of its tensors. */
-  like: KeptRound
+  like: StoredRound
   adopted: AdoptedModel
 }
 

@@ -7,8 +7,8 @@ import { isSignedBy, type SigningKey } from '../../network/access/signatures.ts'
 import { parseJson } from '../../network/messages.ts'
 import { MAX_ADDRESSES } from '../../run/access/invitation.ts'
 import { readRevocations } from '../../run/access/run-key.ts'
-import { adoptedSchema } from '../../run/checkpoint/kept-rounds.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { adoptedSchema } from '../../run/checkpoint/stored-rounds.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
 
 // An announcement is the organizer's signed message to the enrolled sites: which round is open, which model is current,

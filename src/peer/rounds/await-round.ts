@@ -3,7 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { isLocked, tryLock } from '../../core/file-lock.ts'
 import { ticketForOne } from '../../network/access/ticket.ts'
 import { formatInvitation, MAX_ADDRESSES } from '../../run/access/invitation.ts'
-import { hasFinished, keptRounds, readRound } from '../../run/checkpoint/kept-rounds.ts'
+import { hasFinished, readRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { hasLeft } from '../ending/steering/left-file.ts'
 import { waitingLock } from '../starting/connection/open-transport.ts'
 import { takeAdopted } from './adopted-model.ts'
@@ -70,7 +70,7 @@ async function waitWhileFree(init: AwaitRoundInit, outer: AbortSignal): Promise<
   watch().then(endWait, endWait)
   const { readiness, onNews } = init
   const report = (error: Error): undefined => void onNews(error.message)
-  const last = (await keptRounds(paths.root)).findLast(hasFinished)
+  const last = (await storedRounds(paths.root)).findLast(hasFinished)
   const finished = last && (await resultOf(last).catch(report))
   const audit = resources.use(new TransferAudit(paths, report))
   const announcer = await meetSites({ ...init, state: () => readiness.state, finished, audit }, resources)

@@ -4,7 +4,6 @@ import { inheritRevocations } from '../../run/access/run-key.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { inheritExpert } from '../../run/checkpoint/expert-file.ts'
-import { currentRound, type KeptRound, readRound } from '../../run/checkpoint/kept-rounds.ts'
 import {
   changesOf,
   hasOtherBase,
@@ -19,6 +18,7 @@ import {
 } from '../../run/checkpoint/place-run.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, readRound, type StoredRound } from '../../run/checkpoint/stored-rounds.ts'
 import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
 import { type DataRecord, readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
 import { runId } from '../../run/specification/run-id.ts'
@@ -133,7 +133,7 @@ export async function beginRound(
  * Refuses to resume another attempt at the round than the one asked for. A peer that still has a discarded attempt
  * would otherwise train apart from those that repeat the round.
  */
-function requireAttempt({ directory, round, specification }: KeptRound, { origin }: RunSpecification): undefined {
+function requireAttempt({ directory, round, specification }: StoredRound, { origin }: RunSpecification): undefined {
   if (!origin?.attempt || origin.attempt === specification.origin?.attempt) return
   const message = `${directory} holds another attempt at round ${round}: restore its backup from before that round, or pass --round ${round + 1}`
   throw new MurmurError({ code: 'RUN_MISMATCH', message, details: { path: directory, round } })
@@ -143,7 +143,7 @@ function requireAttempt({ directory, round, specification }: KeptRound, { origin
  * Returns the round whose model the next one starts from. A round that is asked for by its number goes on from an
  * unfinished one, as a user who has interrupted that expects. `--round next`, which a timer may run, must not.
  */
-async function startOf(last: KeptRound, current: KeptRound | undefined, init: RoundInit): Promise<KeptRound> {
+async function startOf(last: StoredRound, current: StoredRound | undefined, init: RoundInit): Promise<StoredRound> {
   if (init.from === undefined) {
     const goesOn = !init.nextRound && last.checkpoint && !last.model && !last.specification.origin?.trial
     return goesOn ? last : (current ?? last)
@@ -156,7 +156,7 @@ async function startOf(last: KeptRound, current: KeptRound | undefined, init: Ro
 /**
  * Whether `--round next` resumes the last round: it is unfinished, not replaced, and has the same settings and start.
  */
-function resumes(last: KeptRound, asked: RunSpecification, start: KeptRound, init: RoundInit): boolean {
+function resumes(last: StoredRound, asked: RunSpecification, start: StoredRound, init: RoundInit): boolean {
   const { origin } = last.specification
   const { announced } = init
   const isReplaced = announced && announced.round >= last.round && (announced.run !== last.run || announced.isFinished)
@@ -174,7 +174,7 @@ function resumes(last: KeptRound, asked: RunSpecification, start: KeptRound, ini
 async function isAskedFor(
   path: string,
   runs: readonly PlacedRun[],
-  last: KeptRound,
+  last: StoredRound,
   asked: RunSpecification,
   init: RoundInit,
 ): Promise<boolean> {

@@ -1,14 +1,14 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import {
   currentRound,
   hasFinished,
-  keptRounds,
   readAdopted,
   readRound,
+  storedRounds,
   writeAdopted,
-} from '../../run/checkpoint/kept-rounds.ts'
-import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+} from '../../run/checkpoint/stored-rounds.ts'
 import { namesText } from '../../run/records/result-text.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
 import { describeAdopted, fetchModel } from './adopted-model.ts'
@@ -97,8 +97,8 @@ async function takeOutcome(
   signal: AbortSignal,
 ): Promise<void> {
   const adopted = { model, round: number, specification, parameters: parameters! }
-  const isKept = (await keptRounds(paths.root)).some(kept => kept.model === model)
-  if (!isKept && !(await fetchModel(announcer, paths, adopted, signal)))
+  const isStored = (await storedRounds(paths.root)).some(kept => kept.model === model)
+  if (!isStored && !(await fetchModel(announcer, paths, adopted, signal)))
     throw unavailable(`Could not fetch the result of round ${number} from ${namesText(holders)}`)
   if (!parseCanonical(specification).origin?.trial) await writeAdopted(paths.root, adopted)
 }

@@ -5,7 +5,6 @@ import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { inheritSites } from '../../run/checkpoint/earlier-sites.ts'
-import { currentRound, type KeptRound, keptRounds, readRound } from '../../run/checkpoint/kept-rounds.ts'
 import {
   type Continuation,
   changesOf,
@@ -15,6 +14,7 @@ import {
 } from '../../run/checkpoint/place-run.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, readRound, type StoredRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -58,9 +58,9 @@ export async function followRun(
   if (!isMoved) requireContinuable({ directory: paths.root, specification: before }, changes)
   await openPrivacy(paths, privacy)
   const round = next.round === before.round && lineageOf(next).includes(run) ? undefined : next.round
-  const start = (await keptRounds(paths.root)).findLast(({ model }) => model && model === next.origin?.model)
+  const start = (await storedRounds(paths.root)).findLast(({ model }) => model && model === next.origin?.model)
   const from = start && start.round + 1 !== next.round ? start.round : undefined
-  const kept = await stateToKeep(paths, present, next)
+  const kept = await stateToCarryOver(paths, present, next)
   const earlier = await replaceRun(paths, next, async draft => {
     await inheritSites(paths, state ?? {}, draft)
     if (kept) await writeCheckpoint(draft.checkpoints, kept, { keep: 1 })
@@ -81,16 +81,18 @@ export async function followRun(
  * this site may have missed the last one's end. But a stage, slice or expert may exist only here, and a run that
  * extends the same round goes on from the site's own state.
  */
-async function stateToKeep(
+async function stateToCarryOver(
   { root }: RunPaths,
-  present: KeptRound,
+  present: StoredRound,
   next: RunSpecification,
 ): Promise<PagedCheckpoint | undefined> {
   const { stages, slices, experts } = runFeatures(next)
   const isExtended = next.parent === present.run && next.round === present.specification.round
   if (!(isExtended || stages || slices || experts)) return undefined
   const start = next.origin?.model
-  const source = (await keptRounds(root)).findLast(({ model, run }) => (start ? model === start : run === next.parent))
+  const source = (await storedRounds(root)).findLast(({ model, run }) =>
+    start ? model === start : run === next.parent,
+  )
   if (!source || hasOtherBase(source.specification, next)) return undefined
   const found = await latestPaged(runPaths(source.directory).checkpoints, { runId: source.run })
   return found && stateFor(found.state, source.specification, next)

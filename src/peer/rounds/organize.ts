@@ -3,8 +3,8 @@ import { MurmurError } from '../../core/errors.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import type { Transport } from '../../network/transport.ts'
 import { introducersOf } from '../../run/access/invitation.ts'
-import { finishedRound, readRound, writeAdopted } from '../../run/checkpoint/kept-rounds.ts'
 import { openRunDirectory, type RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { finishedRound, readRound, writeAdopted } from '../../run/checkpoint/stored-rounds.ts'
 import {
   awaitRoom,
   type NetworkInit,

@@ -2,19 +2,19 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { storageError } from '../../core/storage.ts'
-import { currentRound, earlierRoundNames, readRound } from '../../run/checkpoint/kept-rounds.ts'
 import { ROUNDS } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, earlierRoundNames, readRound } from '../../run/checkpoint/stored-rounds.ts'
 import { readService } from './in-service.ts'
 
 /** The number of earlier rounds that are retained by default: a quarter of a year, if they are weekly. */
-const KEPT_ROUNDS = 13
+const RETAINED_ROUNDS = 13
 
 /**
  * Deletes the folders of earlier rounds, except the latest `keep`, that of the current model, and that of the model
  * that the site serves.
  * @throws MurmurError `STORAGE_FAILED`
  */
-export async function pruneRounds(root: string, keep: number = KEPT_ROUNDS): Promise<void> {
+export async function pruneRounds(root: string, keep: number = RETAINED_ROUNDS): Promise<void> {
   const old = (await earlierRoundNames(root)).slice(0, -keep)
   if (old.length === 0) return
   const needed = [(await currentRound(root))?.model, (await readService(root))?.serving]

@@ -3,7 +3,6 @@ import { copyFile, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
-import { currentRound, writeAdopted } from '../../run/checkpoint/kept-rounds.ts'
 import {
   openRunDirectory,
   ROUNDS,
@@ -11,6 +10,7 @@ import {
   readRunSpecification,
   runPaths,
 } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, writeAdopted } from '../../run/checkpoint/stored-rounds.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
 

@@ -1,22 +1,22 @@
 import { existsSync } from 'node:fs'
 import { join, relative, resolve, sep } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { currentRound, keptRounds } from '../../run/checkpoint/kept-rounds.ts'
 import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { readEvents } from '../../run/records/read-events.ts'
 import { beginsWithText } from '../starting/setup/first-state.ts'
 
 // Decides what `--weights` means for a later round, which must start from a model of its own series of runs.
 
 /** Returns the folder of the stored round that a path lies in, if it does. */
-export function keptRoundAt(root: string, path: string): string | undefined {
+export function storedRoundAt(root: string, path: string): string | undefined {
   const [first, name] = relative(resolve(root), resolve(path)).split(sep)
   return first === ROUNDS && name ? join(resolve(root), ROUNDS, name) : undefined
 }
 
 /** Returns the folder of the current round in `path`, if that is a copy of this run directory. */
 export async function copiedRoundAt(root: string, path: string): Promise<string | undefined> {
-  const kept = existsSync(runPaths(path).specification) ? await keptRounds(root) : []
+  const kept = existsSync(runPaths(path).specification) ? await storedRounds(root) : []
   const copy = kept.length > 0 && (await currentRound(path))
   if (!copy) return undefined
   // A branch may have the id of the run that it began from, but never its model.
@@ -35,7 +35,7 @@ export async function copiedRoundAt(root: string, path: string): Promise<string 
  */
 export async function requireFirstWeights(root: string, path: string | undefined): Promise<void> {
   if (path === undefined) return
-  const kept = await keptRounds(root)
+  const kept = await storedRounds(root)
   // Once the first round is deleted its weights cannot be told from others, and the peer warns that it ignores them.
   if (kept[0]?.round !== 1) return
   for (const { directory } of kept) {

@@ -24,7 +24,7 @@ export const architectureWith = (shapes: Shapes): Architecture | undefined =>
 
 /** The first architecture whose config.json gives these settings back, so that an export loses none. */
 export function architectureOf(settings: TransformerConfig): Architecture | undefined {
-  return architectures.find(architecture => architecture.kind === settings.kind && keeps(architecture, settings))
+  return architectures.find(architecture => architecture.kind === settings.kind && preserves(architecture, settings))
 }
 
 /**
@@ -38,7 +38,7 @@ export function requireArchitecture(settings: TransformerConfig): Architecture {
   throw new MurmurError({ code: 'USAGE', message })
 }
 
-function keeps({ read, write, hidden }: Architecture, settings: TransformerConfig): boolean {
+function preserves({ read, write, hidden }: Architecture, settings: TransformerConfig): boolean {
   try {
     return !differingSettings(read({ path: '', values: write(settings) }), settings).some(key => hidden.includes(key))
   } catch (error) {

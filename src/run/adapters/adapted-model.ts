@@ -10,7 +10,7 @@ import { locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { type AnyModel, loadWhole, type StreamedModel, streamModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
-import { keptModel } from '../model-files/kept-model.ts'
+import { cachedModelPath } from '../model-files/cached-model-path.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { changesIn } from './open-adapter.ts'
 import { storedSitePrompt } from './stored-system-message.ts'
@@ -45,7 +45,7 @@ export async function streamPeft(peft: PeftFolder, init: FetchInit): Promise<Str
 
 /** Opens a run's base, with the name and the chat template of the run. */
 export async function streamBase(specification: RunSpecification, site?: SitePrompt): Promise<StreamedModel> {
-  const base = await streamModel(await describeGguf(await keptModel(specification.base!)))
+  const base = await streamModel(await describeGguf(await cachedModelPath(specification.base!)))
   return { ...base, chat: trainedChat(base, specification, site), name: specification.name }
 }
 

@@ -6,7 +6,7 @@ import { SOFT_PROMPT } from '../../compute/models/soft-prompt.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { otherBaseWarning, type PeftFolder, peftTokens, readPeft } from '../../pretrained/huggingface/read-peft.ts'
 import { streamModel } from '../../pretrained/streamed-model.ts'
-import { describeBase } from '../model-files/kept-model.ts'
+import { describeBase } from '../model-files/cached-model-path.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { trainedChat } from './trained-chat.ts'
 

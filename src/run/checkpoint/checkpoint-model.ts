@@ -16,7 +16,7 @@ import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { adaptedModel } from '../adapters/adapted-model.ts'
 import { trainerConfig } from '../model/trainer-settings.ts'
-import { keptModel } from '../model-files/kept-model.ts'
+import { cachedModelPath } from '../model-files/cached-model-path.ts'
 import type { SiteData } from '../own-data/site-data.ts'
 import { checkpointData } from '../own-data/stored-data.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -120,7 +120,7 @@ export async function textModelOf(
   { model, seed, base: file }: RunSpecification,
   { vocabulary }: Tokenizer,
 ): Promise<Model> {
-  const base = file && (await createBase(await storedBase(await keptModel(file))))
+  const base = file && (await createBase(await storedBase(await cachedModelPath(file))))
   return await createModel(model)({ data: { kind: 'text', vocabulary }, seed, file: '', base })
 }
 

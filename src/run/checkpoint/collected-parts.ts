@@ -61,7 +61,7 @@ export function copyStore(directory: string, specification: RunSpecification): C
  * that have them.
  * @param hosted the shards of its last session
  */
-export async function keepFormerParts(
+export async function storeFormerShards(
   paths: RunPaths,
   specification: RunSpecification,
   trainer: PeerTrainer,

@@ -6,9 +6,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
-import { describeBase } from '../model-files/kept-model.ts'
-import { keptRounds } from './kept-rounds.ts'
+import { describeBase } from '../model-files/cached-model-path.ts'
 import { isDirectory, type OpenedCheckpoint, openCheckpoint } from './open-checkpoint.ts'
+import { storedRounds } from './stored-rounds.ts'
 
 // Helpers for completing a checkpoint that holds only some stages, slices or experts of its run's model.
 
@@ -25,7 +25,7 @@ export async function wholeModel({ specification, tokenizer }: OpenedCheckpoint)
 
 /** Opens the checkpoint of another peer of the run. @throws MurmurError `RUN_MISMATCH`; see `openCheckpoint` */
 export async function openFromRun(place: string, run: string): Promise<OpenedCheckpoint> {
-  const kept = (await isDirectory(place)) ? (await keptRounds(place)).findLast(each => each.run === run) : undefined
+  const kept = (await isDirectory(place)) ? (await storedRounds(place)).findLast(each => each.run === run) : undefined
   // Notices about the other peer's directory are dropped: only its shards are wanted, and its run is checked below.
   const opened = await openCheckpoint(kept?.checkpoint ? dirname(kept.checkpoint) : place, () => {}, { expert: false })
   const { runId } = opened.state

@@ -65,7 +65,7 @@ export function checkpointStore(
           { ...constant, ...state, ...bareState(state.step) },
           { keep: 1, replacesNewer: true },
         )
-        await siteState?.keepCandidate(path)
+        await siteState?.storeCandidate(path)
       },
       read: async which => (await latestPaged(join(directory.paths.root, which), constant))?.state,
     },

@@ -12,8 +12,8 @@ import type { RunSpecification } from '../specification/schema.ts'
 import { type FoundCheckpoint, readCheckpoint, stateFolderOf } from './checkpoint.ts'
 import { deliveredModel } from './delivered-model.ts'
 import { readExpert } from './expert-file.ts'
-import { currentRound, earlierRoundNames, readRound } from './kept-rounds.ts'
 import { runPaths } from './run-directory.ts'
+import { currentRound, earlierRoundNames, readRound } from './stored-rounds.ts'
 
 export interface OpenedCheckpoint extends FoundCheckpoint {
   specification: RunSpecification

@@ -15,8 +15,8 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, storageError, syncDirectory } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { listCheckpoints } from './checkpoint.ts'
-import { earlierRoundNames } from './kept-rounds.ts'
 import { ROUNDS, type RunPaths, runPaths } from './run-directory.ts'
+import { earlierRoundNames } from './stored-rounds.ts'
 
 /** Records what a site has spent of its differential-privacy budget, so that a restart does not forget it. */
 export interface PrivacyLedger {
@@ -34,7 +34,7 @@ const contents = z.strictObject({
 })
 
 /** A peer's privacy settings, and the record of what it has spent on its data. */
-export interface KeptPrivacy {
+export interface StoredPrivacy {
   settings: PrivacySettings
   ledger: PrivacyLedger
 }
@@ -48,7 +48,7 @@ export interface KeptPrivacy {
 export async function openPrivacy(
   paths: RunPaths,
   given: PrivacyOptions | undefined,
-): Promise<KeptPrivacy | undefined> {
+): Promise<StoredPrivacy | undefined> {
   const kept = await readPrivacy(paths.privacy)
   const settings = given ? checkPrivacy(given) : kept?.settings
   if (!settings) return undefined

@@ -77,7 +77,7 @@ export class SiteStateFolders implements KeptSiteState {
   /**
    * Moves the candidate's state beside the best model. If there is none, saves the present state: the final model's.
    */
-  async keepCandidate(checkpoint: string): Promise<void> {
+  async storeCandidate(checkpoint: string): Promise<void> {
     await remove(stateFolderOf(checkpoint))
     if ((await filesIn(this.#candidate)).length > 0) await renameFile(this.#candidate, stateFolderOf(checkpoint))
     else await this.saveBeside(checkpoint)

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises'
 import { renameFile } from '../../core/rename-file.ts'
 import { storageError } from '../../core/storage.ts'
-import { keepRouter } from '../model/run-router.ts'
-import { keepTokenizer } from '../model/run-tokenizer.ts'
+import { storeRouter } from '../model/run-router.ts'
+import { storeTokenizer } from '../model/run-tokenizer.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { writeCheckpoint } from './checkpoint.ts'
@@ -34,8 +34,8 @@ export async function writeSnapshot(
     const directory = await openRunDirectory(partial)
     try {
       await directory.claim(specification)
-      await keepTokenizer(directory.paths, specification, { fetch: () => find('tokenizer') })
-      const router = await keepRouter(directory.paths, specification, () => find('router'))
+      await storeTokenizer(directory.paths, specification, { fetch: () => find('tokenizer') })
+      const router = await storeRouter(directory.paths, specification, () => find('router'))
       const whole = { ...state, router, runId: run, specification: canonicalSpecification(specification) }
       const { bytes } = await writeCheckpoint(directory.paths.checkpoints, whole, { keep: 1 })
       await directory.close()

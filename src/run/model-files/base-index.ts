@@ -6,7 +6,7 @@ import { describeGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import type { BaseFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { keptModel } from './kept-model.ts'
+import { cachedModelPath } from './cached-model-path.ts'
 import type { ModelCache } from './model-cache.ts'
 
 /**
@@ -21,7 +21,7 @@ export async function withIndex(
   signal: AbortSignal,
 ): Promise<BaseFile> {
   if (stages === undefined) return base
-  const path = await keptModel(base, cache)
+  const path = await cachedModelPath(base, cache)
   await stageShards(path, stages, stageBlocks)
   const { content } = await indexGguf(path, signal)
   return { ...base, index: { sha256: sha256Of(content), bytes: content.length } }

@@ -30,10 +30,10 @@ async function restoreBase(directory: string, init: FetchInit): Promise<void> {
   const { base } = await readSources(directory)
   const cache = new ModelCache()
   if (!base || (await cache.has(base))) return
-  const { keepModel } = await import('./identify-models.ts')
-  await keepModel(base, cache, init).catch((error: unknown) => {
+  const { cacheModel } = await import('./identify-models.ts')
+  await cacheModel(base, cache, init).catch((error: unknown) => {
     if (!(error instanceof MurmurError) || init.signal.aborted) throw error
-    // Not every command needs the base, and `keptModel` has another place to look.
+    // Not every command needs the base, and `cachedModelPath` has another place to look.
     init.onWarning?.(`Could not restore the run's base: ${error.message}`)
   })
 }

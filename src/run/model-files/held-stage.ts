@@ -17,7 +17,7 @@ import { trainedChat } from '../adapters/trained-chat.ts'
 import { wholeModel } from '../checkpoint/complete-model.ts'
 import type { OpenedCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from '../model/run-language-model.ts'
-import { describeBase } from './kept-model.ts'
+import { describeBase } from './cached-model-path.ts'
 
 /** Returns the index of the stage whose parameters a checkpoint holds. */
 export const heldIndex = ({ state }: OpenedCheckpoint): number => partOf(state.hosts?.[0] ?? '') ?? 0

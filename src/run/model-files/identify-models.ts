@@ -32,7 +32,7 @@ export async function identifyModels(
 ): Promise<RunSpecification> {
   const { base, teacher } = specification
   const identify = (model: ModelFile, division?: Division) =>
-    keepModel(model, cache, { ...init, directory, signal, division })
+    cacheModel(model, cache, { ...init, directory, signal, division })
   return {
     ...specification,
     ...(base && {
@@ -47,7 +47,7 @@ export async function identifyModels(
   }
 }
 
-interface KeepModelInit extends FetchInit {
+interface CacheModelInit extends FetchInit {
   directory?: string
   /** The hashes of runs that are continued: see `convertedFolder`. */
   pinned?: readonly string[]
@@ -59,10 +59,10 @@ interface KeepModelInit extends FetchInit {
  * Brings a model into the cache, from its `source` or else from what its `file` names.
  * @throws MurmurError see `identifyModels`
  */
-export async function keepModel(
+export async function cacheModel(
   named: ModelFile & { source?: string },
   cache: ModelCache,
-  { directory = '.', pinned = [], division, ...init }: KeepModelInit,
+  { directory = '.', pinned = [], division, ...init }: CacheModelInit,
 ): Promise<FileContent> {
   const { file, sha256: expected } = named
   const kept = expected === '' ? undefined : await cache.find(named, init.signal)
@@ -80,7 +80,7 @@ export async function keepModel(
       details: { path, expected, found: content.sha256 },
     })
   }
-  if (!folder) await cache.keep(path, content.sha256, init.signal)
+  if (!folder) await cache.add(path, content.sha256, init.signal)
   await noteSource(cache, { file, ...content, source })
   return content
 }

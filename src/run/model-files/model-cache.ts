@@ -67,7 +67,7 @@ export class ModelCache {
    * A GGUF model in several files is merged.
    * @throws MurmurError `STORAGE_FAILED`, `TIMED_OUT`; see `obtain`
    */
-  async keep(file: string, sha256: string, signal: AbortSignal): Promise<void> {
+  async add(file: string, sha256: string, signal: AbortSignal): Promise<void> {
     const merge = (partial: string): Promise<void> =>
       withGgufFile(file, merged =>
         writeFile(partial, fileChunks(merged, file, signal)).catch((error: unknown) => {

@@ -32,7 +32,7 @@ export async function noteSource(cache: ModelCache, model: ModelSource): Promise
 }
 
 /** Copies the noted sources of a run's models to its directory. @throws MurmurError `STORAGE_FAILED` */
-export async function keepSources(
+export async function storeSources(
   directory: string,
   models: readonly { key: keyof ModelSources; file: ModelFile }[],
   cache: ModelCache,

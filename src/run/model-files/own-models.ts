@@ -10,8 +10,8 @@ import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { Override } from '../specification/overrides.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { keepModel } from './identify-models.ts'
-import { keptModel } from './kept-model.ts'
+import { cachedModelPath } from './cached-model-path.ts'
+import { cacheModel } from './identify-models.ts'
 import { ModelCache } from './model-cache.ts'
 import { type ModelSource, type ModelSources, readSources } from './model-sources.ts'
 
@@ -31,7 +31,7 @@ export interface RunOrigin {
 
 /**
  * Downloads and converts the models of a run that the user starts, and fills in their hashes.
- * @throws MurmurError `MODEL_MISSING` for a model that only a peer has named; see `keepModel`
+ * @throws MurmurError `MODEL_MISSING` for a model that only a peer has named; see `cacheModel`
  */
 export async function fetchOwnModels(
   given: RunSpecification,
@@ -53,7 +53,7 @@ export async function fetchOwnModels(
     const pinned = [before?.[key], key === 'base' ? continued : undefined].flatMap(each => each?.sha256 || [])
     const division = key === 'base' ? divisionOf(given) : undefined
     Object.assign(specification, {
-      [key]: { ...file, ...(await keepModel(model, cache, { ...init, pinned, division })) },
+      [key]: { ...file, ...(await cacheModel(model, cache, { ...init, pinned, division })) },
     })
   }
   const { data } = located
@@ -86,7 +86,7 @@ async function vouchedFor(
   path: string,
 ): Promise<ModelSource> {
   if (own?.sha256 === model.sha256 || (own?.file === model.file && model.sha256 === '')) return own
-  if (model.sha256 !== '') return { ...model, source: await keptModel(model, cache) }
+  if (model.sha256 !== '') return { ...model, source: await cachedModelPath(model, cache) }
   throw new MurmurError({
     code: 'MODEL_MISSING',
     message: `${path} may come from another peer, so the model that it names is not opened: review it, then start a copy of it in another folder`,

@@ -58,7 +58,7 @@ async function trainedRouter(paths: RunPaths, experts: number): Promise<Uint8Arr
  * @returns undefined for a model without experts
  * @throws MurmurError `RUN_MISMATCH` if it is not the run's, `STORAGE_FAILED`; whatever `find` throws
  */
-export async function keepRouter(
+export async function storeRouter(
   paths: RunPaths,
   { model }: RunSpecification,
   find: () => Promise<Uint8Array>,

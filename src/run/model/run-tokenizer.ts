@@ -64,7 +64,7 @@ export type TokenizerSource =
   | { fetch(): Promise<Uint8Array> }
 
 /** The run's tokenizer.json in its directory. */
-export interface KeptTokenizer {
+export interface StoredTokenizer {
   config: TokenizerFile
   content: Uint8Array
 }
@@ -75,11 +75,11 @@ export interface KeptTokenizer {
  * @returns undefined for a run whose tokenizer needs no file
  * @throws MurmurError `TOKENIZER_INVALID`, `STORAGE_FAILED`; whatever `fetch` throws
  */
-export async function keepTokenizer(
+export async function storeTokenizer(
   paths: RunPaths,
   { data, base, teacher }: RunSpecification,
   source: TokenizerSource,
-): Promise<KeptTokenizer | undefined> {
+): Promise<StoredTokenizer | undefined> {
   if (data.kind !== 'text' || data.tokenizer.kind !== 'file') return undefined
   const config = { ...data.tokenizer, file: paths.tokenizer }
   const kept = await readTokenizerFile(config, '/').catch(ignoreInvalid)
@@ -151,13 +151,13 @@ export async function withEarlierTokenizer(
   return { ...run, data: { ...data, tokenizer: { ...data.tokenizer, sha256: kept.sha256 } } }
 }
 
-/** Returns a run's tokenizer as `keptTokenizer` does; undefined unless the run trains on text. */
+/** Returns a run's tokenizer as `storedTokenizer` does; undefined unless the run trains on text. */
 export async function runTokenizer(paths: RunPaths, { data }: RunSpecification): Promise<TokenizerConfig | undefined> {
-  return data.kind === 'text' ? await keptTokenizer(paths, data.tokenizer) : undefined
+  return data.kind === 'text' ? await storedTokenizer(paths, data.tokenizer) : undefined
 }
 
 /** Returns the same tokenizer with the path of the run directory's copy, if there is a valid one. */
-export async function keptTokenizer(paths: RunPaths, config: TokenizerConfig): Promise<TokenizerConfig> {
+export async function storedTokenizer(paths: RunPaths, config: TokenizerConfig): Promise<TokenizerConfig> {
   if (config.kind !== 'file') return config
   const kept = { ...config, file: paths.tokenizer }
   return (await readTokenizerFile(kept, '/').catch(ignoreInvalid)) ? kept : config

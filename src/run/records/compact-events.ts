@@ -7,7 +7,7 @@ import { lines, parseEvent } from './read-events.ts'
 import { lastLineStart } from './repair-last-line.ts'
 
 /** The shares of a log's size limit that go to its newest lines, which stay as they are, and to all earlier ones. */
-const KEPT = { newest: 3 / 8, merged: 1 / 8 }
+const RETAINED = { newest: 3 / 8, merged: 1 / 8 }
 
 /** The first and the longest window, in milliseconds, within which events are merged. */
 const WINDOW_MS = { first: 1000, most: 2 ** 42 }
@@ -18,8 +18,8 @@ const WINDOW_MS = { first: 1000, most: 2 ** 42 }
  */
 export async function compactEvents(path: string, mostBytes: number, signal: AbortSignal): Promise<void> {
   const { size, mode } = await stat(path)
-  const start = await lineStartBefore(path, size - Math.floor(KEPT.newest * mostBytes))
-  const earlier = new MergedEvents(KEPT.merged * mostBytes)
+  const start = await lineStartBefore(path, size - Math.floor(RETAINED.newest * mostBytes))
+  const earlier = new MergedEvents(RETAINED.merged * mostBytes)
   for await (const line of start > 0 ? lines(path, signal, start - 1) : []) {
     const event = line && parseEvent(line, path)
     if (event) earlier.add(event, line.length)

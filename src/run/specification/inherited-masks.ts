@@ -20,7 +20,7 @@ export function withMasksOfFile(file: unknown, overrides: readonly Override[]): 
  * nothing unmasked. A run without averaging settings inherits them as its default.
  * @throws MurmurError `RUN_MISMATCH` for other averaging settings that do not say whether they mean to drop it
  */
-export function requireMasksKept(run: RunSpecification, last: RunSpecification | undefined): void {
+export function requireMasksRetained(run: RunSpecification, last: RunSpecification | undefined): void {
   if (!last || !runFeatures(last).secure || runFeatures(run).secure) return
   // Some algorithms have `secure: false` by default, so only the user's own words decline the masks.
   if (isUnset(run, 'averaging') || run.choices?.averaging.includes('secure')) return

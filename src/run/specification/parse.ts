@@ -75,9 +75,11 @@ function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: 
   const hasSection =
     settingAt(file, 'averaging') !== undefined || overrides.some(({ key }) => key.split('.')[0] === 'averaging')
   // The keys that a stored run's algorithm lacks get no new default, so that the run's meaning stays.
-  const isKept = isStored && settingAt(file, 'averaging.algorithm') === run.averaging.algorithm
+  const hasSameAlgorithm = isStored && settingAt(file, 'averaging.algorithm') === run.averaging.algorithm
   const isLeft = (key: string): boolean =>
-    key === 'averaging' ? !hasSection : settingAt(whole, key) === undefined && !(isKept && key.startsWith('averaging.'))
+    key === 'averaging'
+      ? !hasSection
+      : settingAt(whole, key) === undefined && !(hasSameAlgorithm && key.startsWith('averaging.'))
   const unnamed = isStored || averaging.includes('algorithm') ? [] : ['averaging.algorithm']
   // Only stages get another batch later.
   const later = LATER_KEYS.filter(key => isLeft(key) && (key !== 'batch' || run.stages))

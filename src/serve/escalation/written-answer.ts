@@ -150,7 +150,7 @@ export class WrittenAnswer {
     try {
       for await (const token of generator.generate(init, signal)) {
         if (!this.#isSure(token) && (await this.#askLarger('confidence', signal))) return
-        yield this.#keep(token)
+        yield this.#record(token)
       }
     } catch (error) {
       signal.throwIfAborted()
@@ -177,7 +177,7 @@ export class WrittenAnswer {
       for await (const token of tokens) {
         this.#by = token.by
         this.#isEscalated = true
-        yield this.#keep(token)
+        yield this.#record(token)
       }
       this.#ending = this.#tokens.length < end ? 'stop' : 'length'
     } catch (error) {
@@ -231,7 +231,7 @@ export class WrittenAnswer {
     return this.#mode !== 'auto' || sureness.isEnoughFor(token)
   }
 
-  #keep(token: WrittenToken): WrittenToken {
+  #record(token: WrittenToken): WrittenToken {
     this.#tokens.push(token.token)
     return token
   }

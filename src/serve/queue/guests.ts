@@ -10,16 +10,16 @@ import type { FairQueue } from './fair-queue.ts'
 export class Guests implements GuestPlaces {
   readonly #queue: FairQueue
   /** The number of places that stay free for users. */
-  readonly #kept: number
+  readonly #reserved: number
   readonly #held = new Map<string, number>()
 
   constructor(queue: FairQueue, places: number) {
     this.#queue = queue
-    this.#kept = places > 1 ? 1 : 0
+    this.#reserved = places > 1 ? 1 : 0
   }
 
   get free(): number {
-    return Math.max(0, this.#queue.free - this.#kept)
+    return Math.max(0, this.#queue.free - this.#reserved)
   }
 
   take(host: string): () => void {

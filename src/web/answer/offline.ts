@@ -1,4 +1,4 @@
-import type { KeptFiles } from '../api/kept-files.ts'
+import type { CachedFiles } from '../api/cached-files.ts'
 
 /**
  * Entry point of the chat's service worker: opens the page where its server does not answer. The server always comes first, so after an
@@ -24,7 +24,7 @@ interface RequestEvent extends LongEvent {
 /** The pages and workers that began with a cached file. They ask no server for the other files. */
 const offline = new Set<string>()
 
-addEventListener('install', event => (event as LongEvent).waitUntil(keepNewest()))
+addEventListener('install', event => (event as LongEvent).waitUntil(cacheNewest()))
 
 addEventListener('fetch', event => {
   const asked = event as RequestEvent
@@ -35,7 +35,7 @@ addEventListener('fetch', event => {
     if (offline.has(clientId)) asked.respondWith(Promise.resolve(Response.error()))
     return
   }
-  if (request.mode === 'navigate') asked.waitUntil(keepNewest().catch(() => {})) // tried again next time
+  if (request.mode === 'navigate') asked.waitUntil(cacheNewest().catch(() => {})) // tried again next time
   asked.respondWith(answer(asked))
 })
 
@@ -51,12 +51,12 @@ async function answer({ request, clientId, resultingClientId }: RequestEvent): P
 }
 
 /** Caches the newest version's files. If one of them does not arrive, the earlier version stays. */
-async function keepNewest(): Promise<void> {
+async function cacheNewest(): Promise<void> {
   const answer = await fetch(LIST, { cache: 'no-store' })
   if (!answer.ok) throw new TypeError(`The server answered ${answer.status}`)
-  const { version, paths } = (await answer.clone().json()) as KeptFiles
+  const { version, paths } = (await answer.clone().json()) as CachedFiles
   const cache = await caches.open(CACHE)
-  const known = (await (await cache.match(LIST))?.json()) as KeptFiles | undefined
+  const known = (await (await cache.match(LIST))?.json()) as CachedFiles | undefined
   if (known?.version === version) return
   await cache.addAll(paths)
   await cache.put(LIST, answer)

@@ -12,7 +12,7 @@ const model = deviceModel({
     setText(byId('facts', HTMLElement), `Loading the model: ${bytes(received)} of ${bytes(all)}`),
   opened(isOffline) {
     setText(byId('notice', HTMLElement), isOffline ? OFFLINE : '')
-    if (!isOffline) void keepPage()
+    if (!isOffline) void cachePage()
   },
 })
 const where = byId('where', HTMLElement)
@@ -21,7 +21,7 @@ setText(where, 'The model runs on this device. Nothing you write leaves it, and 
 chatPage(model).start()
 
 /** Lets the browser open this page without its server. Browsers do so at secure addresses alone, and some in no private window. */
-async function keepPage(): Promise<void> {
+async function cachePage(): Promise<void> {
   // If the browser refuses, the page still works while its server answers.
   await navigator.serviceWorker?.register('/chat-offline.js', { scope: '/chat' }).catch(() => {})
 }

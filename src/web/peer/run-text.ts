@@ -31,13 +31,13 @@ export async function loadRunText({ documents, sha256 }: SharedText, signal: Abo
       message: "Expected the run's text from the page's server: load the page again",
     })
   }
-  if (!kept) await keep(address, bytes)
+  if (!kept) await store(address, bytes)
   const starts = startsOf(documents.map(document => document.bytes))
   return documents.map(({ name, bytes: length }, i) => new File([bytes.subarray(starts[i], starts[i]! + length)], name))
 }
 
 /** Caches this text and removes all others, so that the cache does not grow with every run. */
-async function keep(address: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
+async function store(address: string, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
   const cache = await openCache()
   if (!cache) return
   for (const other of await cache.keys()) await cache.delete(other)

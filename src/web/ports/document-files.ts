@@ -4,14 +4,14 @@ import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
 declare const FileReaderSync: new () => { readAsArrayBuffer(blob: Blob): ArrayBuffer }
 
 /** Bytes of documents that are kept in memory: a browser takes as long to read a few bytes as to read a whole chapter. */
-const MOST_KEPT = 32 * 2 ** 20
+const MOST_CACHED = 32 * 2 ** 20
 
 /** Reads the files that a page handed over. */
 export class DocumentFiles {
   readonly #documents: readonly CorpusDocument[]
   readonly #reader = new FileReaderSync()
-  readonly #kept = new Map<number, Uint8Array>()
-  #room = MOST_KEPT
+  readonly #cached = new Map<number, Uint8Array>()
+  #room = MOST_CACHED
 
   constructor(documents: readonly CorpusDocument[], _openFiles: number) {
     this.#documents = documents
@@ -26,16 +26,16 @@ export class DocumentFiles {
   }
 
   close(): void {
-    this.#kept.clear()
+    this.#cached.clear()
   }
 
   /** Returns a whole file from memory, or undefined if there is no room for it. */
   #whole(index: number, file: File): Uint8Array | undefined {
-    const kept = this.#kept.get(index)
+    const kept = this.#cached.get(index)
     if (kept || file.size > this.#room) return kept
     const bytes = this.#bytesOf(file)
     this.#room -= bytes.length
-    this.#kept.set(index, bytes)
+    this.#cached.set(index, bytes)
     return bytes
   }
 

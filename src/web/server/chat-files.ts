@@ -1,7 +1,7 @@
 import { startSha256 } from '../../core/sha256.ts'
 import type { Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
-import type { KeptFiles } from '../api/kept-files.ts'
+import type { CachedFiles } from '../api/cached-files.ts'
 import type { PackedFile } from './packed-file.ts'
 
 /** The processor's part of ONNX Runtime, which is loaded by name. */
@@ -22,7 +22,7 @@ export function addChatFiles(
   page: PageFiles,
   packed: Promise<ReadonlyMap<string, PackedFile>>,
 ): void {
-  let listed: Promise<KeptFiles> | undefined
+  let listed: Promise<CachedFiles> | undefined
   routes.get('/chat-files.json', async c => {
     listed ??= packed.then(files => chatFiles(chat, page, files))
     return c.json(await listed)
@@ -36,7 +36,7 @@ async function chatFiles(
   { address, file }: ChatPage,
   page: PageFiles,
   packed: ReadonlyMap<string, PackedFile>,
-): Promise<KeptFiles> {
+): Promise<CachedFiles> {
   const hash = startSha256()
   const { text: html } = (await page.file(file))!
   hash.update(Buffer.from(html))

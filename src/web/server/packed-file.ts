@@ -34,12 +34,12 @@ export interface Packed {
  */
 export class PackedFile {
   readonly type: string
-  readonly #kept: PackedFileInit
+  readonly #packed: PackedFileInit
   readonly #made = new Map<Encoding, Promise<Packed>>()
 
   constructor(init: PackedFileInit) {
     this.type = init.type
-    this.#kept = init
+    this.#packed = init
   }
 
   /**
@@ -48,7 +48,7 @@ export class PackedFile {
    */
   choose(accepted: string | undefined, far: boolean): Encoding {
     const takes = (encoding: Encoding) => new RegExp(`\\b${encoding}\\b`).test(accepted ?? '')
-    const kept = this.#kept.encoding
+    const kept = this.#packed.encoding
     if (kept === 'br' && takes('br')) return 'br'
     if (!far) return 'identity'
     return takes('br') ? 'br' : takes('gzip') ? 'gzip' : 'identity'
@@ -64,9 +64,9 @@ export class PackedFile {
   }
 
   async #make(encoding: Encoding): Promise<Uint8Array> {
-    const kept = await this.#kept.read()
-    if (encoding === this.#kept.encoding) return kept
-    const plain = this.#kept.encoding === 'br' ? await decompressBrotli(kept) : kept
+    const kept = await this.#packed.read()
+    if (encoding === this.#packed.encoding) return kept
+    const plain = this.#packed.encoding === 'br' ? await decompressBrotli(kept) : kept
     if (encoding === 'br') return await brotli(plain)
     return encoding === 'gzip' ? await compressGzip(plain) : plain
   }

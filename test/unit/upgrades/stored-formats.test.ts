@@ -21,7 +21,6 @@ import { readRevocations, readRunKey } from '../../../src/run/access/run-key.ts'
 import { verifyAudit } from '../../../src/run/audit/verify-audit.ts'
 import { readCheckpoint, writeCheckpoint } from '../../../src/run/checkpoint/checkpoint.ts'
 import { readEarlierSites } from '../../../src/run/checkpoint/earlier-sites.ts'
-import { readAdopted } from '../../../src/run/checkpoint/kept-rounds.ts'
 import { openPrivacy } from '../../../src/run/checkpoint/privacy-file.ts'
 import {
   openRunDirectory,
@@ -29,10 +28,11 @@ import {
   readRunSpecification,
   runPaths,
 } from '../../../src/run/checkpoint/run-directory.ts'
-import { keepRouter } from '../../../src/run/model/run-router.ts'
+import { readAdopted } from '../../../src/run/checkpoint/stored-rounds.ts'
+import { storeRouter } from '../../../src/run/model/run-router.ts'
 import { convertedFolder } from '../../../src/run/model-files/converted-folder.ts'
 import { ModelCache } from '../../../src/run/model-files/model-cache.ts'
-import { keepSources, readSources } from '../../../src/run/model-files/model-sources.ts'
+import { readSources, storeSources } from '../../../src/run/model-files/model-sources.ts'
 import { readDataRecord } from '../../../src/run/own-data/data-record.ts'
 import { readPersonalDetails } from '../../../src/run/own-data/details-record.ts'
 import { readEvents } from '../../../src/run/records/read-events.ts'
@@ -145,7 +145,7 @@ const cases: Record<StoredFormat, Case> = {
     fixture: '54f69a79/experts/router.bin',
     newer: tagged,
     read: async (_, paths) =>
-      keepRouter(paths, (await readRunSpecification(paths))!, () => Promise.reject(new Error('not read'))),
+      storeRouter(paths, (await readRunSpecification(paths))!, () => Promise.reject(new Error('not read'))),
   },
   site: { fixture: 'formats/enrolled/site.json', newer: json, read: (_, paths) => readSiteOptions(paths) },
   service: { fixture: 'formats/enrolled/service.json', newer: json, read: (_, { root }) => readService(root) },
@@ -153,7 +153,7 @@ const cases: Record<StoredFormat, Case> = {
     fixture: 'formats/source',
     newer: tagged,
     async read(path, { root }) {
-      await keepSources(
+      await storeSources(
         root,
         [{ key: 'teacher', file: { file: 'owner/name', sha256: BASE, bytes: 1 } }],
         cacheWith(path),

@@ -5,7 +5,7 @@ export const DEFAULT_SIDE = 64
 /**
  * The longest side that an image retains by default. Beyond it the default models have tens of millions of parameters.
  */
-export const LONGEST_KEPT_SIDE = 128
+export const LONGEST_DEFAULT_SIDE = 128
 
 const className = z
   .string()
@@ -24,7 +24,7 @@ export const imageFormatSettings = {
     .length(2)
     .optional()
     .register(keyDocumentation, {
-      description: `Height and width. Left out: their own if alike and up to ${LONGEST_KEPT_SIDE}, else ${DEFAULT_SIDE}.`,
+      description: `Height and width. Left out: their own if alike and up to ${LONGEST_DEFAULT_SIDE}, else ${DEFAULT_SIDE}.`,
       unit: 'pixels',
     }),
   color: z.boolean().optional().register(keyDocumentation, {

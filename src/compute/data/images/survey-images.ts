@@ -1,7 +1,7 @@
 import { invalidData, listSome, plural } from '../files/invalid-data.ts'
 import { skipWarnings } from '../files/survey-files.ts'
 import { classOf, eachImage, findImages, noImages } from './find-images.ts'
-import { DEFAULT_SIDE, type ImageFormat, imageFormatSettings, LONGEST_KEPT_SIDE } from './image-format.ts'
+import { DEFAULT_SIDE, type ImageFormat, imageFormatSettings, LONGEST_DEFAULT_SIDE } from './image-format.ts'
 import { uprightSize } from './image-header.ts'
 
 /** The most bytes of all class names. They travel in the run's specification, which has 64 KiB. */
@@ -37,6 +37,6 @@ export async function surveyImages(
     const problem = `expected ${expected}, found images in ${plural(classes.length, 'folder')}: ${listSome(classes)}`
     throw invalidData({ path: listSome(folders) }, [problem, ...skipWarnings(found.skipped)].join('. '))
   }
-  const size = sizes.size === 1 && Math.max(...first) <= LONGEST_KEPT_SIDE ? first : [DEFAULT_SIDE, DEFAULT_SIDE]
+  const size = sizes.size === 1 && Math.max(...first) <= LONGEST_DEFAULT_SIDE ? first : [DEFAULT_SIDE, DEFAULT_SIDE]
   return { classes, size: given.size ?? size, color: given.color ?? color }
 }

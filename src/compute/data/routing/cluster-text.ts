@@ -4,7 +4,7 @@ import { assignEvenly, balance } from './even-clusters.ts'
 import { BYTES_PER_EXPERT, forEachPair, PAIRS, PREFIX } from './router.ts'
 
 /** Iterations of k-means; the assignments hardly change after the first few. */
-const ROUNDS = 20
+const ITERATIONS = 20
 /** A router's costs are in sixteenths of a nat. */
 const STEPS_PER_NAT = 16
 const HIGHEST_COST = 255
@@ -31,7 +31,7 @@ export function clusterText(
     Array.from({ length: experts }, (_, expert) => costTable(whole.filter((_, i) => assigned[i] === expert)))
   const costsIn = (tables: readonly ArrayLike<number>[]) =>
     prefixes.map(pairs => Float64Array.from(tables, table => sumOf(pairs, table)))
-  for (let round = 0; round < ROUNDS; round++) assigned = assignEvenly(costsIn(tablesOf()))
+  for (let iteration = 0; iteration < ITERATIONS; iteration++) assigned = assignEvenly(costsIn(tablesOf()))
   const tables = tablesOf().map(inSteps)
   const handicaps = balance(costsIn(tables), STEPS_PER_NAT)
   const content = new Uint8Array(experts * BYTES_PER_EXPERT)

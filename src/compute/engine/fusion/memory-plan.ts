@@ -38,9 +38,9 @@ interface Slot {
  */
 export function planMemory(graph: Graph, parts: readonly Part[]): MemoryPlan {
   const slots = slotsOf(graph, parts)
-  const isKept = ({ first, last }: Slot) => Number(last - first > SHORT_LIFE)
+  const isLongLived = ({ first, last }: Slot) => Number(last - first > SHORT_LIFE)
   // Short-lived values first, so that they take turns in memory that is in the cache. Then large ones: small ones fill the holes.
-  const ordered = [...new Set(slots.values())].sort((a, b) => isKept(a) - isKept(b) || b.bytes - a.bytes)
+  const ordered = [...new Set(slots.values())].sort((a, b) => isLongLived(a) - isLongLived(b) || b.bytes - a.bytes)
   const placed: Slot[] = [] // by address
   for (const slot of ordered) {
     for (const { start, bytes, first, last } of placed) {

@@ -32,7 +32,7 @@ const identities: Readonly<Record<string, Identity>> = {
   Transpose: ([x], build, { attributes }) => {
     const order = attributes.order as readonly number[]
     if (order.every((from, axis) => from === axis)) return x
-    if (keepsOrder(order, x!.shape))
+    if (preservesOrder(order, x!.shape))
       return build.reshape(
         x!,
         order.map(axis => x!.shape[axis]!),
@@ -46,7 +46,7 @@ const identities: Readonly<Record<string, Identity>> = {
 }
 
 /** Whether a transposition moves only axes of size one, so that no value changes its place. */
-function keepsOrder(order: readonly number[], shape: readonly number[]): boolean {
+function preservesOrder(order: readonly number[], shape: readonly number[]): boolean {
   const long = order.filter(axis => shape[axis] !== 1)
   return long.every((axis, i) => i === 0 || axis > long[i - 1]!)
 }

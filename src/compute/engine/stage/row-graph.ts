@@ -46,7 +46,7 @@ export interface RowSlot {
 export interface RowGraph {
   readonly slots: readonly RowSlot[]
   /** The memory that each slot holds between its two passes. */
-  readonly keptBytes: number
+  readonly savedBytes: number
   release(): Promise<void>
 }
 
@@ -93,7 +93,7 @@ export async function openRow(
   }
   return {
     slots,
-    keptBytes: 4 * sizes.reduce((total, [, size]) => total + size, 0),
+    savedBytes: 4 * sizes.reduce((total, [, size]) => total + size, 0),
     release: async () => {
       await Promise.all(slots.map(slot => slot.release()))
     },

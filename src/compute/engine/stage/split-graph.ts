@@ -33,7 +33,7 @@ export function splitGraph(joint: Graph, output: string, gradient: string, keeps
   const later = joint.nodes.filter(node => isAmong(node, after))
   const earlier = joint.nodes.filter(node => !isAmong(node, after))
   const read = [...later.flatMap(({ inputs }) => inputs), ...results.map(([, value]) => value)]
-  const names = new Map([...keptValues(read, after, keeps)].map(value => [value, `kept/${value.id}`]))
+  const names = new Map([...savedValues(read, after, keeps)].map(value => [value, `kept/${value.id}`]))
   const forward = extract(earlier, new Map(), [
     [output, joint.outputs.get(output)!],
     ...[...names].map(([value, name]) => [name, value] as const),
@@ -65,7 +65,7 @@ const isSumOfProducts = ({ op, inputs }: Node): boolean =>
  * Returns the values that must be stored so that the backward pass has all that it reads. The others are computed
  * again.
  */
-function keptValues(read: readonly Value[], after: ReadonlySet<Value>, keeps: readonly string[]): ReadonlySet<Value> {
+function savedValues(read: readonly Value[], after: ReadonlySet<Value>, keeps: readonly string[]): ReadonlySet<Value> {
   const kept = new Set<Value>()
   const repeated = new Set<Node>()
   const open = [...read]

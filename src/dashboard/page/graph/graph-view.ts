@@ -51,7 +51,7 @@ export interface GraphView {
   /** Shows all peers, and keeps doing so as peers join and leave. */
   fitAll(): void
   /** Sets the margins in which no peers are placed. */
-  keepClear(covered: Covered): void
+  setMargins(covered: Covered): void
   /** Moves from the peer in focus, or the middle, to the next in a direction. */
   step(direction: Direction): void
   pointedPeer(): string | undefined
@@ -200,7 +200,7 @@ export function graphView(elements: GraphElements, events: GraphEvents, reducedM
     show(picture) {
       const wasEmpty = scene.nodes.length === 0
       scene.show(picture, performance.now())
-      flights.keep(body => scene.layout.body(body.id) === body)
+      flights.retain(body => scene.layout.body(body.id) === body)
       if (wasEmpty && following) viewport = wholeSwarm()
       setAttributes(sky, { 'data-peers': scene.nodes.length, 'data-connections': scene.layout.ties.length })
       repaint()
@@ -225,7 +225,7 @@ export function graphView(elements: GraphElements, events: GraphEvents, reducedM
       following = true
       wake()
     },
-    keepClear(next) {
+    setMargins(next) {
       covered = next
       wake()
     },

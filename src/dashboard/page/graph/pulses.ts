@@ -62,7 +62,7 @@ export class Pulses {
   }
 
   /** Drops pulses whose peers are no longer shown. */
-  keep(isPresent: (body: Body) => boolean): void {
+  retain(isPresent: (body: Body) => boolean): void {
     this.#slots.forEach((slot, i) => {
       if (slot && !(isPresent(slot.from) && isPresent(slot.to))) this.#slots[i] = undefined
     })

@@ -23,7 +23,7 @@ import { serveFile } from '../../starting/joining/file-protocol.ts'
 import { openRunModels } from '../../starting/model-transfer/run-models.ts'
 import { shareableReport } from '../../training/disclosure/disclosure.ts'
 import { type HeldModel, Keeper } from './keeper.ts'
-import { decodeLayout, keepDescription } from './kept-layout.ts'
+import { decodeLayout, obtainDescription } from './kept-layout.ts'
 
 const LEAVE_MS = 300
 
@@ -59,7 +59,7 @@ export async function keepRun(init: KeepRunInit, signal: AbortSignal): Promise<v
     telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
     const path = join(paths.root, `layout-${run}.json`)
     const layout = decodeLayout(
-      await keepDescription(components, { file: 'layout', path, isValid: decodeLayout }, signal),
+      await obtainDescription(components, { file: 'layout', path, isValid: decodeLayout }, signal),
     )!
     if (['external', 'adapter'].includes(specification.model.kind)) {
       const path = listPath(paths.root, specification)
@@ -67,7 +67,7 @@ export async function keepRun(init: KeepRunInit, signal: AbortSignal): Promise<v
       await serveFile(
         components,
         'tensors',
-        await keepDescription(components, { file: 'tensors', path, isValid }, signal),
+        await obtainDescription(components, { file: 'tensors', path, isValid }, signal),
       )
     }
     const store = async (model: HeldModel): Promise<void> => {

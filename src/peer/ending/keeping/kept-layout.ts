@@ -52,7 +52,7 @@ export const decodeLayout = (content: Uint8Array): ParameterLayout | undefined =
  * Gets a description of the run's model from `path` after a restart, and otherwise from a peer, and stores it there.
  * @throws MurmurError `STATE_UNAVAILABLE`, `STORAGE_FAILED`
  */
-export async function keepDescription(
+export async function obtainDescription(
   { transport, candidates }: { transport: Transport; candidates(): readonly PeerId[] },
   { file, path, isValid }: { file: 'layout' | 'tensors'; path: string; isValid(content: Uint8Array): unknown },
   signal: AbortSignal,

@@ -76,7 +76,7 @@ export class RestorePoints implements SiteService {
     const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
     if (best && losses)
       this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
-    if (scorecard.kept?.model !== scored?.model) scorecard.kept = undefined
+    if (scorecard.best?.model !== scored?.model) scorecard.best = undefined
     release(best?.parameters)
     this.#stopSignal = signal
     signal.addEventListener('abort', () => void this.#scoring.stop())
@@ -109,11 +109,11 @@ export class RestorePoints implements SiteService {
   async finalScore(): Promise<BestScore | undefined> {
     await this.stop()
     const { scorecard, progress, member, checkpoints, transport } = this.#c
-    const { kept, latest } = scorecard
+    const { best, latest } = scorecard
     // Which candidate a site has saved depends on its scores, so a site that withholds them does not name it.
     const mayTell = this.#scoring.sharesScore || progress.roster.sites.length === 0
-    if (!kept || !mayTell || !this.#savesBest || member.isLeftOut) return undefined
-    const { model, step, loss, accuracy, rollbacks } = kept
+    if (!best || !mayTell || !this.#savesBest || member.isLeftOut) return undefined
+    const { model, step, loss, accuracy, rollbacks } = best
     const finalAccuracy = this.#accuracyOf(latest)
     // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
     // because of what it had learned.
@@ -131,8 +131,8 @@ export class RestorePoints implements SiteService {
 
   /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
   async onFinal({ sites, bestModel }: RunReport): Promise<void> {
-    const { kept } = this.#c.scorecard
-    if (kept && kept.model === bestModel) return this.#adviseBest(kept.step, true)
+    const { best } = this.#c.scorecard
+    if (best && best.model === bestModel) return this.#adviseBest(best.step, true)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
     const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
       const [loss, weight] = [curve.at(-1)?.[1], weightOf(this.#run, examples)]
@@ -250,7 +250,7 @@ export class RestorePoints implements SiteService {
     await checkpoints.kept?.writeBest(best, isFinal)
     this.#best.current = { step, losses, presumed }
     const loss = losses[transport.id] ?? null
-    scorecard.kept = { model, step, loss, accuracy: this.#accuracyOf(evaluation), rollbacks: version.rollbacks }
+    scorecard.best = { model, step, loss, accuracy: this.#accuracyOf(evaluation), rollbacks: version.rollbacks }
     if (!sharesScore) scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
     await scorecard.save()
   }

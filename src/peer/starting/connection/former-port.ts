@@ -25,7 +25,7 @@ export async function withFormerPorts(listen: readonly string[], paths: RunPaths
 }
 
 /** Stores the peer's addresses, so that its next start can listen on the same ports. Never rejects. */
-export async function keepPorts(paths: RunPaths, addresses: readonly string[]): Promise<void> {
+export async function storePorts(paths: RunPaths, addresses: readonly string[]): Promise<void> {
   await writeFile(
     fileOf(paths),
     addresses.map(address => `${address}\n`),

@@ -11,7 +11,7 @@ import type { WebSocketGate } from '../../../network/libp2p/web-socket-gate.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 import { openAccess } from '../joining/open-access.ts'
-import { keepPorts, withFormerPorts } from './former-port.ts'
+import { storePorts, withFormerPorts } from './former-port.ts'
 import { memberTransport } from './member-transport.ts'
 
 /** How a peer finds others and is found. */
@@ -86,7 +86,7 @@ export async function openTransport(
   await awaitRoom(paths)
   const listen = await withFormerPorts(network.listen, paths)
   const transport = await memberTransport(access, ticketOf, { ...own, listen }, resources, onStarted)
-  await keepPorts(paths, transport.addresses())
+  await storePorts(paths, transport.addresses())
   return transport
 }
 
@@ -111,7 +111,7 @@ export async function openWaiting(
   const listen = await withFormerPorts(network.listen, paths)
   const own = { identityPath: paths.identity, ...network, listen, relay: { client: relay }, admission, isMember }
   const transport = await openUnguarded(own, resources)
-  await keepPorts(paths, transport.addresses())
+  await storePorts(paths, transport.addresses())
   return transport
 }
 

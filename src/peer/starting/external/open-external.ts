@@ -13,7 +13,7 @@ import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import { freeDisk, scratchVector } from '../../../run/checkpoint/scratch-file.ts'
-import { keptModel } from '../../../run/model-files/kept-model.ts'
+import { cachedModelPath } from '../../../run/model-files/cached-model-path.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { rulesOf } from '../../common-model/rules.ts'
@@ -85,7 +85,7 @@ export async function openExternal(
       'This run uses all-reduce, and this trainer does not hand out gradients: in PyTorch, pass the optimizer to `start` or `join`'
     throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key: 'averaging.algorithm' } })
   }
-  const list = await keepList(trainer, place, telemetry, signal)
+  const list = await obtainList(trainer, place, telemetry, signal)
   const isAdapter = specification.model.kind === 'adapter'
   const own = isAdapter ? withAdapterNames(trainer) : trainer
   const layout = layoutOfList(list, specification)
@@ -134,7 +134,7 @@ export async function serveAdapterList(
   if (model.kind !== 'adapter' || stage) return
   const describe = async (): Promise<Uint8Array> => {
     // Without the tokens the list is still usable: a joiner's tokenizer then goes unchecked.
-    const tokens = base && (await keptModel(base).then(baseTokens).catch(discard("reading the base's tokens")))
+    const tokens = base && (await cachedModelPath(base).then(baseTokens).catch(discard("reading the base's tokens")))
     return encodeTensorList({ ...adapterModelOf(layout, model), ...(tokens && { tokens }) })
   }
   // Most runs have no such joiner, so the tokens are read only for the first.
@@ -146,7 +146,7 @@ export async function serveAdapterList(
  * Returns the list of the run's tensors: the stored one, else the trainer's own if it has the run's hash, else a
  * peer's. The list is stored for a restart.
  */
-async function keepList(
+async function obtainList(
   trainer: ExternalTrainer,
   place: Place,
   telemetry: Telemetry,

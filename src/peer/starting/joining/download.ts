@@ -142,8 +142,8 @@ export class Download {
     const { experts } = hosting
     const alone = experts?.unshared() ?? []
     // Shards that this peer does not host, or that it alone hosts, retain their values.
-    const keepsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length
-    if (keepsSome || this.#isUntrained) await trainer.snapshot(0, parameters, signal)
+    const retainsSome = alone.length > 0 || whole.shards.length < trainer.layout.shards.length
+    if (retainsSome || this.#isUntrained) await trainer.snapshot(0, parameters, signal)
     const restore = await this.#saveExperts(parameters, signal)
     const fetched = await this.#fetch(parameters, { sources, alone }, signal)
     for (const name of fetched.missing) {

@@ -37,7 +37,7 @@ const OPEN_TIMEOUT = 30_000
  * The milliseconds between two passes over the candidates, and the passes without progress before giving up. There are
  * more where no peer could be reached at all, because others may be found meanwhile.
  */
-const ROUND = { pause: 1000, fruitless: 5, unreached: 30 }
+const PASS = { pause: 1000, fruitless: 5, unreached: 30 }
 
 /** The most attempts at a peer that cannot be reached or breaks off. A peer that sends wrong data gets only one. */
 const MAX_ATTEMPTS = 3
@@ -51,7 +51,7 @@ const OUTAGE_MS = 30_000
 /**
  * The passes for which a peer may go on starting. It publishes its run before it has compiled or tokenized anything.
  */
-const STARTING_ROUNDS = 60
+const STARTING_PASSES = 60
 
 /**
  * Fetches something large, such as parameters or a model's file, from any of the peers that have it. When one dies,
@@ -93,13 +93,13 @@ export class Sources {
         if (missing === 0) return true
         if (missing < before || answer === 'busy') fruitless = 0
       }
-      await clock.sleep(ROUND.pause, signal)
+      await clock.sleep(PASS.pause, signal)
     }
     return false
   }
 
   #patience(): number {
-    return this.#attempts.size > 0 && !this.#hasReached ? ROUND.unreached : ROUND.fruitless
+    return this.#attempts.size > 0 && !this.#hasReached ? PASS.unreached : PASS.fruitless
   }
 
   /** Asks one peer. For a `sticky` transfer, asks it again as long as its broken attempts make progress. */
@@ -109,7 +109,7 @@ export class Sources {
       const answer = await this.#tryFrom(peer, signal)
       const staysOn = this.#wanted.sticky && before - this.#wanted.missing() >= PROGRESS_BYTES
       if (answer !== 'failed' || !staysOn || this.#attempts.get(peer) === MAX_ATTEMPTS) return answer
-      await this.#components.clock.sleep(ROUND.pause, signal)
+      await this.#components.clock.sleep(PASS.pause, signal)
     }
   }
 
@@ -154,9 +154,9 @@ export class Sources {
   }
 
   #waitFor(peer: PeerId): boolean {
-    const rounds = (this.#starting.get(peer) ?? 0) + 1
-    this.#starting.set(peer, rounds)
-    return rounds <= STARTING_ROUNDS
+    const passes = (this.#starting.get(peer) ?? 0) + 1
+    this.#starting.set(peer, passes)
+    return passes <= STARTING_PASSES
   }
 }
 

@@ -6,7 +6,7 @@ import type { Telemetry } from '../../../core/telemetry.ts'
 import type { Transport } from '../../../network/transport.ts'
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 import { ModelCache } from '../../../run/model-files/model-cache.ts'
-import { keepSources } from '../../../run/model-files/model-sources.ts'
+import { storeSources } from '../../../run/model-files/model-sources.ts'
 import { openFrozenModels } from '../../../run/model-files/open-frozen-models.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import type { BaseFile, ModelFile } from '../../../run/specification/model-file-settings.ts'
@@ -54,7 +54,7 @@ export async function openRunModels(
   // Until the founder has cut its file into shards, it cannot tell which hashes are theirs, and answers "soon".
   let isCutting = index !== undefined && (await allowsCopies(paths, base!.sha256))
   await serveModels({ transport, clock, find: sha256 => shared.get(sha256) ?? (isCutting ? 'soon' : undefined) })
-  await keepSources(paths.root, named, cache)
+  await storeSources(paths.root, named, cache)
   const supply: ShardSupply = {
     cache,
     async offer({ sha256, bytes }, path) {

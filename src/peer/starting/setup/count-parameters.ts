@@ -2,7 +2,7 @@ import { createBase } from '../../../compute/models/create-frozen.ts'
 import { blocksOf, createModel, transformerOf } from '../../../compute/models/registry.ts'
 import { storedBase } from '../../../pretrained/gguf/locate-tensors.ts'
 import { openNamedTokenizer } from '../../../run/model/run-tokenizer.ts'
-import { keptModel } from '../../../run/model-files/kept-model.ts'
+import { cachedModelPath } from '../../../run/model-files/cached-model-path.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
 /** The shape that is assumed where a run names none, because IDX files give theirs only when they are opened. */
@@ -18,7 +18,7 @@ export async function countParameters(
 ): Promise<number> {
   const { model, data, seed } = run
   if (model.kind === 'external') return model.parameters
-  const stored = run.base && (await storedBase(await keptModel(run.base)))
+  const stored = run.base && (await storedBase(await cachedModelPath(run.base)))
   const shape =
     data.kind === 'text'
       ? {

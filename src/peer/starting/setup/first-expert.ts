@@ -5,8 +5,8 @@ import { isErrorCode } from '../../../core/errors.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import { listCheckpoints, stateFolderOf } from '../../../run/checkpoint/checkpoint.ts'
 import { readExpert } from '../../../run/checkpoint/expert-file.ts'
-import { keptRounds } from '../../../run/checkpoint/kept-rounds.ts'
 import { hasOtherBase } from '../../../run/checkpoint/place-run.ts'
+import { storedRounds } from '../../../run/checkpoint/stored-rounds.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunRole } from '../../run-role.ts'
 import type { SwarmMemberInit } from '../../swarm-member.ts'
@@ -53,7 +53,7 @@ async function* earlierCheckpoints({ specification, directory }: Place, resumedS
   const { root, checkpoints } = directory.paths
   for (const { name, step } of await listCheckpoints(checkpoints))
     if (step <= resumedStep) yield join(checkpoints, name)
-  const earlier = (await keptRounds(root))
+  const earlier = (await storedRounds(root))
     .filter(kept => kept.directory !== root && !hasOtherBase(kept.specification, specification))
     .reverse()
   const start = earlier.filter(({ model }) => model !== undefined && model === specification.origin?.model)

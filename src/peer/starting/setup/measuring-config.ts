@@ -1,6 +1,6 @@
 import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
 import { type TrainerMachine, type TrainerRole, trainerConfig } from '../../../run/model/trainer-settings.ts'
-import { keptModel } from '../../../run/model-files/kept-model.ts'
+import { cachedModelPath } from '../../../run/model-files/cached-model-path.ts'
 import { openFrozenModels } from '../../../run/model-files/open-frozen-models.ts'
 
 /**
@@ -9,6 +9,6 @@ import { openFrozenModels } from '../../../run/model-files/open-frozen-models.ts
  */
 export async function measuringConfig(role: TrainerRole, machine: TrainerMachine): Promise<TrainerConfig> {
   const { base } = role.specification
-  const models = await openFrozenModels({ base }, model => keptModel(model))
+  const models = await openFrozenModels({ base }, model => cachedModelPath(model))
   return { ...trainerConfig({ ...role, models }, machine), distillation: undefined }
 }

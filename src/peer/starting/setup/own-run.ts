@@ -3,8 +3,8 @@ import { registerPeer } from '../../../core/machine-share.ts'
 import { newAttempt, placeRun, storedRuns } from '../../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunDirectory, runPaths } from '../../../run/checkpoint/run-directory.ts'
-import { identifyRouter, keepRouter } from '../../../run/model/run-router.ts'
-import { keepTokenizer } from '../../../run/model/run-tokenizer.ts'
+import { identifyRouter, storeRouter } from '../../../run/model/run-router.ts'
+import { storeTokenizer } from '../../../run/model/run-tokenizer.ts'
 import { dataFingerprint } from '../../../run/own-data/data-fingerprint.ts'
 import { type FounderInit, founderData } from '../../../run/own-data/founder-data.ts'
 import { sharedSpecification } from '../../../run/own-data/shared-specification.ts'
@@ -13,7 +13,7 @@ import { parseCanonical } from '../../../run/specification/canonical.ts'
 import { dependsOnSize } from '../../../run/specification/default-algorithm.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import { displacedDefaultText } from '../../../run/specification/implied-algorithm.ts'
-import { requireMasksKept } from '../../../run/specification/inherited-masks.ts'
+import { requireMasksRetained } from '../../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../../run/specification/model-file.ts'
 import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { runId } from '../../../run/specification/run-id.ts'
@@ -22,7 +22,7 @@ import { isUnset, withoutChoices } from '../../../run/specification/unset-keys.t
 import type { Announcement } from '../../rounds/announcement.ts'
 import { beginRound, type RoundRequest, recordData } from '../../rounds/begin-round.ts'
 import { completeReplacement } from '../../rounds/replace-run.ts'
-import { copiedRoundAt, keptRoundAt } from '../../rounds/round-weights.ts'
+import { copiedRoundAt, storedRoundAt } from '../../rounds/round-weights.ts'
 import type { RunPeerInit, RunRole } from '../../run-role.ts'
 import { requireSecure } from '../../training/secure/boundary.ts'
 import { allowCopies } from '../model-transfer/allowed-copies.ts'
@@ -80,7 +80,7 @@ export async function openOwnRun(
     signal,
   )
   // The weights are checked before anything is written.
-  const kept = typeof init.weights === 'string' ? keptRoundAt(init.directory, init.weights) : undefined
+  const kept = typeof init.weights === 'string' ? storedRoundAt(init.directory, init.weights) : undefined
   const path = kept ? undefined : init.weights
   const from = typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept
   const weights = typeof path === 'string' ? await openFirstWeights(path, local) : path
@@ -103,7 +103,7 @@ export async function openOwnRun(
   const isBehind = text !== undefined && number > (last?.round ?? 1)
   // A run that came to nothing, often by a mistake, is not in `history`, and so binds its successor to nothing.
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
-  requireMasksKept(local, earlier)
+  requireMasksRetained(local, earlier)
   const start = {
     parameters: isUnset(local, 'averaging') && dependsOnSize(local, history.runs) ? await size() : 0,
     isPrivate,
@@ -133,9 +133,9 @@ export async function openOwnRun(
   const directory = await openDirectory(placed.directory, resources)
   await directory.claim(specification)
   const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
-  await keepTokenizer(directory.paths, local, { directory: here })
+  await storeTokenizer(directory.paths, local, { directory: here })
   await joinMachine(resources)
-  if (router) await keepRouter(directory.paths, specification, async () => router)
+  if (router) await storeRouter(directory.paths, specification, async () => router)
   for (const { file } of frozenModels(specification)) await allowCopies(directory.paths, file.sha256)
   return {
     specification,

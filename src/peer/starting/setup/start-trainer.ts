@@ -2,7 +2,7 @@ import { createOwnRouter } from '../../../compute/trainer/open-run.ts'
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import { versionNear } from '../../../run/checkpoint/checkpoint.ts'
-import { keepFormerParts } from '../../../run/checkpoint/collected-parts.ts'
+import { storeFormerShards } from '../../../run/checkpoint/collected-parts.ts'
 import { spentInEarlierRounds } from '../../../run/checkpoint/privacy-file.ts'
 import { type TrainerMachine, type TrainerRole, trainerConfig } from '../../../run/model/trainer-settings.ts'
 import { noteDetails } from '../../../run/own-data/note-details.ts'
@@ -44,7 +44,7 @@ export async function startBuiltIn(
   resources.defer(() => trainer.close())
   await serveAdapterList(peer, trainer)
   const resumed = await resume(trainer, directory, runId(specification), telemetry)
-  await keepFormerParts(directory.paths, specification, trainer, resumed?.hosts)
+  await storeFormerShards(directory.paths, specification, trainer, resumed?.hosts)
   if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
   await restoreExpert(trainer, peer, resumed, telemetry)
   signal.throwIfAborted()

@@ -85,7 +85,7 @@ export function finalWeight({ weight }: SitePlan, roster: Roster): number {
  * Returns this site's weight in the final mean under FedAvg. That mean holds the steps since the last averaging round,
  * and weighs them as such a round would. Other synchronous algorithms end without weights, and get undefined.
  */
-export function lastRoundWeight(
+export function lastAveragingRoundWeight(
   run: RunSpecification,
   { plan, roster }: { plan: SitePlan; roster: Roster },
 ): number | undefined {

@@ -41,7 +41,7 @@ export class Lag {
     const { heartbeat, time } = this.#run
     const steps = Math.min(plan.stepsPerRun, ...roster.followed().map(({ report }) => report?.plan.steps ?? Infinity))
     // Between averaging rounds a fast site gets up to a period ahead, and under a deadline news takes its time.
-    const period = common.hasRounds && !common.sharesSteps ? rulesOf(this.#run).period : 0
+    const period = common.hasAveragingRounds && !common.sharesSteps ? rulesOf(this.#run).period : 0
     const unheard = plan.pace.mode === 'deadline' ? (1000 * heartbeat.timeout) / plan.stepMs : 0
     const share = Math.max(STALE.steps * roster.hops, unheard) / steps || heartbeat.timeout / (time ?? 1)
     return Math.min(1, Math.min(STALE.share, share) + (2 + period) / steps)
@@ -55,7 +55,7 @@ export class Lag {
   /** Returns why this site cannot follow the others by averaging; undefined if it can. */
   cause(): 'slow' | 'outcast' | undefined {
     const { plan, roster, history, member } = this.#c
-    if (this.#c.common.hasRounds || member.isLeftOut) return undefined
+    if (this.#c.common.hasAveragingRounds || member.isLeftOut) return undefined
     if (this.#isOutcast()) return 'outcast'
     const { tolerance } = this
     const isSlow = roster.front() - history.done > tolerance && Math.abs(plan.done - this.#rejoinedAt) > tolerance / 2

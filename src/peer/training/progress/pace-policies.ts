@@ -49,7 +49,7 @@ const paced = ({ plan, pacer, mixing, member, common }: PolicyComponents): PaceP
     const look = nextLook(plan, step)
     const last = await pacer.permit(step, signal)
     await mixing.awaitIfOverdue(signal)
-    return common.hasRounds ? Infinity : Math.min(last, look)
+    return common.hasAveragingRounds ? Infinity : Math.min(last, look)
   },
   progress: () => ({ done: plan.done, ...(mixing.isWaiting && { waitsForNetwork: true }) }),
   isReportDue: ({ share, steps }) => share >= REPORTED.share || steps >= REPORTED.steps,
@@ -57,7 +57,7 @@ const paced = ({ plan, pacer, mixing, member, common }: PolicyComponents): PaceP
 
 const deadline = ({ plan, roster, member, common }: PolicyComponents): PacePolicy => ({
   async permit() {
-    if (common.hasRounds) return Infinity
+    if (common.hasAveragingRounds) return Infinity
     if (plan.pace.sites === 'needed') {
       const training = roster.followed().filter(({ done, hasFinished }) => done !== undefined && !hasFinished)
       // A site in its first step has taken at least as long as this one so far.

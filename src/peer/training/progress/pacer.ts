@@ -69,7 +69,7 @@ interface PacerInit {
    * Whether a present site takes part in the averaging rounds. A broken connection ends that before the site counts as
    * absent. @default it does
    */
-  isInRounds?(site: Site): boolean
+  isInAveragingRounds?(site: Site): boolean
 }
 
 /**
@@ -177,7 +177,9 @@ export class Pacer {
   /** Returns the sites that may hold this one back. Under barriers, only those outside the averaging rounds do. */
   #pacing(): Site[] {
     const { roster } = this.#c
-    const away = roster.watched().filter(site => !roster.isPresent(site) || this.#init.isInRounds?.(site) === false)
+    const away = roster
+      .watched()
+      .filter(site => !roster.isPresent(site) || this.#init.isInAveragingRounds?.(site) === false)
     return [...(this.#init.isSynchronous ? [] : roster.followed()), ...away].filter(
       site => site.done !== undefined && !site.hasFinished && !site.isExcused,
     )
@@ -205,7 +207,7 @@ export class Pacer {
     let [reached, waitedMs] = [progress?.() ?? 0, 0]
     const blamed = this.#blamed
     while (!signal.aborted) {
-      const sites = awaited().filter(site => this.#keepsWaiting(site, blamed.get(site) ?? 0))
+      const sites = awaited().filter(site => this.#goesOnWaiting(site, blamed.get(site) ?? 0))
       if (sites.length === 0) break
       if (!progress && this.isNeeded(waitedMs)) return waiting.set(undefined) // the wait goes on after that step
       const away = sites.filter(site => !roster.isPresent(site))
@@ -269,7 +271,7 @@ export class Pacer {
   }
 
   /** Whether to go on waiting for a site. It warns when the site is away, and excuses it when the time is up. */
-  #keepsWaiting(site: Site, waitedMs: number): boolean {
+  #goesOnWaiting(site: Site, waitedMs: number): boolean {
     const { roster, telemetry } = this.#c
     const isPresent = roster.isPresent(site)
     if (!isPresent && isLeftOut(site)) site.isExcused = true

@@ -17,7 +17,7 @@ import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../
 import { SiteComparison } from '../comparison/site-comparison.ts'
 import { isLeftOut } from '../comparison/vitals.ts'
 import { Disclosure, type DisclosureComponents, type DisclosureInit } from '../disclosure/disclosure.ts'
-import { finalWeight, lastRoundWeight } from './contribution.ts'
+import { finalWeight, lastAveragingRoundWeight } from './contribution.ts'
 import { CurrentWait } from './current-wait.ts'
 import { Deliveries } from './deliveries.ts'
 import { Divergences } from './divergences.ts'
@@ -134,7 +134,7 @@ export class RunProgress {
       {
         most: run.limits.peers,
         known: init.alone ? [] : saved?.sites,
-        gossips: !common.hasRounds && !common.isReplicated && !obstacleToPacing(run),
+        gossips: !common.hasAveragingRounds && !common.isReplicated && !obstacleToPacing(run),
       },
     )
     this.plan = plan
@@ -218,8 +218,8 @@ export class RunProgress {
       },
       {
         patienceMs: { away: lingerMs, present: Math.max(lingerMs, 1000 * run.heartbeat.timeout) },
-        isSynchronous: common.hasRounds,
-        isInRounds: ({ peer }) => !common.sharesSteps || membership.hosts(member.hosts[0]!).includes(peer),
+        isSynchronous: common.hasAveragingRounds,
+        isInAveragingRounds: ({ peer }) => !common.sharesSteps || membership.hosts(member.hosts[0]!).includes(peer),
       },
     )
     this.mixing = new Mixing({ ...components, member, plan, waits: this.waits, onChange }, run)
@@ -269,7 +269,7 @@ export class RunProgress {
     const { resumed } = this.#init
     this.#publish()
     if (!resumed && this.pace.sites !== 'replaceable') this.lateJoin.onJoined(plan.done)
-    this.#weights.onJoined(this.common.hasRounds)
+    this.#weights.onJoined(this.common.hasAveragingRounds)
   }
 
   /** Waits for slower sites. @returns the last step that this site may make before it asks again */
@@ -356,7 +356,9 @@ export class RunProgress {
   finalWeight(): number | undefined {
     const { specification } = this.#init
     if (!trainsTogether(specification)) return undefined
-    return this.common.hasRounds ? lastRoundWeight(specification, this) : finalWeight(this.plan, this.roster)
+    return this.common.hasAveragingRounds
+      ? lastAveragingRoundWeight(specification, this)
+      : finalWeight(this.plan, this.roster)
   }
 
   save(): SavedProgress | undefined {

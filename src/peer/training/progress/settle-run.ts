@@ -15,7 +15,7 @@ import { tuningFormat } from '../../../pretrained/tuning-format.ts'
 import { weightScale } from '../../../pretrained/weight-scale.ts'
 import { findTokenizer } from '../../../run/model/run-tokenizer.ts'
 import { type TrainerMachine, trainerConfig } from '../../../run/model/trainer-settings.ts'
-import { describeBase, keptModel } from '../../../run/model-files/kept-model.ts'
+import { cachedModelPath, describeBase } from '../../../run/model-files/cached-model-path.ts'
 import { withReading } from '../../../run/own-data/site-data.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
 import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
@@ -64,7 +64,7 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
 async function withScaleOfA(run: RunSpecification): Promise<RunSpecification> {
   const { model, base } = run
   if (model.kind !== 'adapter' || model.frozenA !== true || !base) return run
-  return { ...run, model: { ...model, frozenA: await weightScale(await describeGguf(await keptModel(base))) } }
+  return { ...run, model: { ...model, frozenA: await weightScale(await describeGguf(await cachedModelPath(base))) } }
 }
 
 /**

@@ -102,7 +102,7 @@ export class SiteReports {
       const following = new AbortController()
       this.#followed.set(peer, following)
       // This rejects only when the site is not followed any more.
-      this.#keepFollowing(peer, following.signal).catch(discard('following a site'))
+      this.#followContinually(peer, following.signal).catch(discard('following a site'))
     }
   }
 
@@ -122,7 +122,7 @@ export class SiteReports {
     return compares ? { ...this.#c.own(), model: this.#c.claimFor?.(peer) } : this.#c.own()
   }
 
-  async #keepFollowing(peer: PeerId, signal: AbortSignal): Promise<never> {
+  async #followContinually(peer: PeerId, signal: AbortSignal): Promise<never> {
     for (let failures = 0; ; ) {
       failures = (await this.#ask(peer, 'follow', signal)) ? 0 : failures + 1
       await this.#c.clock.sleep(Math.min(MS.most, MS.retry * 2 ** failures), signal)

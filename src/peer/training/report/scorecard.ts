@@ -51,7 +51,7 @@ export class Scorecard implements SiteService {
   /** This site's loss with the model in best/, stored here if the site withholds it from that model's file. */
   bestLoss: Baseline['bestLoss']
   /** Which model is saved in best/, and this site's scores for it. */
-  kept: Baseline['kept']
+  best: Baseline['kept']
   /** The last validation, unless it failed. */
   latest: Evaluation | undefined
   readonly #c: ScorecardComponents & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
@@ -92,7 +92,7 @@ export class Scorecard implements SiteService {
     }
     this.#notePrivacy()
     this.bestLoss = saved?.bestLoss
-    this.kept = saved?.kept
+    this.best = saved?.kept
     progress.start = resumed?.start
   }
 
@@ -181,7 +181,7 @@ export class Scorecard implements SiteService {
       ...baseline,
       start: this.#progress.start,
       bestLoss: this.bestLoss,
-      kept: this.kept,
+      kept: this.best,
       systemMessage: this.#c.trainer.systemMessage,
       promptTraits: this.#c.trainer.promptTraits,
     })

@@ -66,12 +66,12 @@ export class Validation implements SiteService {
   }
 
   onStep({ step }: Pick<FinishedStep, 'step'>): void {
-    if (!this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
+    if (!this.#waitsForAveragingRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
   /** Called after an averaging round. */
-  onRound(step: number): void {
-    if (this.#waitsForRound(step) && this.#isDue(step)) this.#flight.start(true)
+  onAveragingRound(step: number): void {
+    if (this.#waitsForAveragingRound(step) && this.#isDue(step)) this.#flight.start(true)
   }
 
   /** Validates the current parameters, and returns their loss; null if it cannot be measured. */
@@ -94,7 +94,7 @@ export class Validation implements SiteService {
    * Whether a validation at this step waits for the averaging round that follows. Experiments compare runs of users'
    * loops by these losses, and a site's model is at its worst just before such a round.
    */
-  #waitsForRound(step: number): boolean {
+  #waitsForAveragingRound(step: number): boolean {
     return this.#run.model.kind === 'external' && this.#c.common.nextRound(step - 1) === step
   }
 

@@ -9,7 +9,7 @@ const times = {
   embedding: { forward: 1, backward: 1 },
   block: { forward: 10, backward: 20 },
   head: 8,
-  keptBytes: 0,
+  savedBytes: 0,
 }
 /** 100 tokens in 70 ms with the whole model, in 40 ms with the first of two stages, and in 30 with the second. */
 const speed = (ms: number) => 100_000 / ms

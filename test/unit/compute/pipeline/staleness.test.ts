@@ -43,7 +43,7 @@ function countingStage(time: VirtualTime, index: number) {
     {
       clock: time,
       prediction,
-      row: { slots: Array.from({ length: 8 }, slotOf), keptBytes: 0, release: nothing },
+      row: { slots: Array.from({ length: 8 }, slotOf), savedBytes: 0, release: nothing },
       head: index === 0 ? head : undefined,
       orthogonalizers: { run: nothing, release: nothing },
       memory: { layout: layoutParameters([]), gradients },

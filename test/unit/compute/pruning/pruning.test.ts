@@ -5,7 +5,7 @@ import { type ModelMemory, tensorOf } from '../../../../src/compute/models/model
 import type { TransformerConfig } from '../../../../src/compute/models/registry.ts'
 import { type Branch, branchesOf } from '../../../../src/compute/pruning/branches.ts'
 import { chooseUnits } from '../../../../src/compute/pruning/choose-units.ts'
-import { type KeptUnits, pruneModel } from '../../../../src/compute/pruning/prune-model.ts'
+import { pruneModel, type RemainingUnits } from '../../../../src/compute/pruning/prune-model.ts'
 import { unitImportance } from '../../../../src/compute/pruning/unit-importance.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
@@ -42,7 +42,7 @@ for (const [kind, settings] of Object.entries(kinds)) {
   test(`${kind}: a pruned model computes what the whole one does without those units`, async t => {
     const { model, memory } = await randomLanguageModel(settings, VOCABULARY)
     const kept = branchesOf(settings, model).map(
-      (branch, i): KeptUnits => ({
+      (branch, i): RemainingUnits => ({
         branch,
         units: Array.from({ length: branch.units }, (_, unit) => unit).filter(unit => unit % 3 !== i % 2),
       }),

@@ -12,7 +12,7 @@ const never = new AbortController().signal
 const DIMENSION = 1000
 
 /** All but the 10 values of largest magnitude become 0. The codec does the same, but takes its time over vectors so small. */
-function keepLargest(values: Float32Array): void {
+function retainLargest(values: Float32Array): void {
   const kept: number[] = []
   for (let i = 0; i < values.length; i++) {
     const magnitude = Math.abs(values[i]!)
@@ -47,7 +47,7 @@ function simulate(gamma: number, rounds: number) {
   for (let round = 0; round < rounds; round++) {
     for (const { x, copy } of peers) {
       for (let i = 0; i < DIMENSION; i++) q[i] = x[i]! - copy[i]!
-      keepLargest(q)
+      retainLargest(q)
       for (let i = 0; i < DIMENSION; i++) copy[i]! += q[i]!
     }
     for (const [rank, { x, copy }] of peers.entries()) {

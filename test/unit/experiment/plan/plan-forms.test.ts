@@ -18,7 +18,7 @@ const init: PlanInit = {
     embedding: { forward: 1, backward: 1 },
     block: { forward: 20, backward: 40 },
     head: 10,
-    keptBytes: 100_000,
+    savedBytes: 100_000,
   },
 }
 

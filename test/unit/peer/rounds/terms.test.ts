@@ -1,6 +1,6 @@
 import test from 'ava'
 import { acceptTerms, objectionsTo, requireTerms } from '../../../../src/peer/rounds/terms.ts'
-import { requireMasksKept } from '../../../../src/run/specification/inherited-masks.ts'
+import { requireMasksRetained } from '../../../../src/run/specification/inherited-masks.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { folderWith } from '../../../support/data-files.ts'
@@ -52,7 +52,7 @@ test('the batch cannot shrink week by week, and a refusal holds until it is acce
 test('a founder keeps its masks unless it declines them by name', t => {
   const next = (text: string) => {
     const [run, predecessor] = [structuredClone(parseSpecification(text)), parseSpecification(SECURE)]
-    requireMasksKept(run, predecessor)
+    requireMasksRetained(run, predecessor)
     return resolveDefaults(run, { start: { predecessor } }).averaging
   }
   t.like(next('steps: 5'), { algorithm: 'all-reduce', secure: true })

@@ -6,8 +6,8 @@ import test, { type ExecutionContext } from 'ava'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import {
   identifyTokenizer,
-  keepTokenizer,
-  keptTokenizer,
+  storedTokenizer,
+  storeTokenizer,
   type TokenizerSource,
 } from '../../../../src/run/model/run-tokenizer.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
@@ -48,7 +48,7 @@ test('the run directory gets the named file, or the one that a peer sends', asyn
   const fetched: string[] = []
   const keep = async (run: string, source: TokenizerSource) => {
     const paths = runPaths(join(directory, run))
-    const kept = await keepTokenizer(paths, named(sha256), source)
+    const kept = await storeTokenizer(paths, named(sha256), source)
     t.deepEqual(readFileSync(paths.tokenizer), content)
     t.deepEqual(Buffer.from(kept!.content), content)
     t.like(kept!.config, { kind: 'file', file: paths.tokenizer, sha256 })
@@ -68,13 +68,13 @@ test('the run directory gets the named file, or the one that a peer sends', asyn
   writeFileSync(join(directory, 'tokens.json'), 'another')
   const paths = runPaths(join(directory, 'c'))
   const wrong = { fetch: async () => Buffer.from('forged') }
-  await t.throwsAsync(keepTokenizer(paths, named(sha256), wrong), {
+  await t.throwsAsync(storeTokenizer(paths, named(sha256), wrong), {
     code: 'TOKENIZER_INVALID',
     message: /a peer sent it with SHA-256/,
   })
-  await t.throwsAsync(keepTokenizer(paths, named(sha256), { directory }), { message: /differs from the run's/ })
+  await t.throwsAsync(storeTokenizer(paths, named(sha256), { directory }), { message: /differs from the run's/ })
   t.false(existsSync(paths.tokenizer))
-  t.is(await keepTokenizer(paths, parseSpecification(''), { directory }), undefined)
+  t.is(await storeTokenizer(paths, parseSpecification(''), { directory }), undefined)
 })
 
 test('an untrusted specification cannot have a file of this machine copied, with its hash or without', async t => {
@@ -84,7 +84,7 @@ test('an untrusted specification cannot have a file of this machine copied, with
   mkdirSync(join(directory, 'run'))
   const paths = runPaths(join(directory, 'run'))
   const refused = async (hash: string, message: RegExp, fetch?: () => Promise<Uint8Array>) => {
-    const keeping = keepTokenizer(paths, named(hash), fetch ? { fetch } : { directory })
+    const keeping = storeTokenizer(paths, named(hash), fetch ? { fetch } : { directory })
     await t.throwsAsync(keeping, { code: 'TOKENIZER_INVALID', message })
   }
   const secretHash = createHash('sha256').update(secret).digest('hex')
@@ -97,7 +97,7 @@ test('an untrusted specification cannot have a file of this machine copied, with
   writeFileSync(paths.tokenizer, secret)
   await refused(secretHash, /expected a Hugging Face tokenizer\.json/)
   await refused('', /no such file/)
-  t.deepEqual(await keptTokenizer(paths, { kind: 'file', file: 'tokens.json', sha256: '' }), {
+  t.deepEqual(await storedTokenizer(paths, { kind: 'file', file: 'tokens.json', sha256: '' }), {
     kind: 'file',
     file: 'tokens.json',
     sha256: '',
@@ -107,11 +107,11 @@ test('an untrusted specification cannot have a file of this machine copied, with
 test('a checkpoint’s tokenizer is the copy in its run directory, as long as that is the right one', async t => {
   const paths = runPaths(folder(t))
   const config = { kind: 'file', file: 'tokens.json', sha256 } as const
-  t.is(await keptTokenizer(paths, config), config)
+  t.is(await storedTokenizer(paths, config), config)
   writeFileSync(paths.tokenizer, 'another')
-  t.is(await keptTokenizer(paths, config), config)
+  t.is(await storedTokenizer(paths, config), config)
   writeFileSync(paths.tokenizer, content)
-  t.deepEqual(await keptTokenizer(paths, config), { ...config, file: paths.tokenizer })
+  t.deepEqual(await storedTokenizer(paths, config), { ...config, file: paths.tokenizer })
   const bytes = { kind: 'bytes' } as const
-  t.is(await keptTokenizer(paths, bytes), bytes)
+  t.is(await storedTokenizer(paths, bytes), bytes)
 })

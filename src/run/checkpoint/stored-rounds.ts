@@ -14,7 +14,7 @@ import { ROUNDS, readRunSpecification, runPaths } from './run-directory.ts'
  * A round that a run directory holds: the present one, or an earlier one below `rounds/`. A round is a run of its own
  * that starts from the result of the one before.
  */
-export interface KeptRound {
+export interface StoredRound {
   round: number
   directory: string
   run: string
@@ -25,9 +25,9 @@ export interface KeptRound {
   model: string | undefined
 }
 
-export type FinishedRound = KeptRound & { checkpoint: string; model: string }
+export type FinishedRound = StoredRound & { checkpoint: string; model: string }
 
-export const hasFinished = (kept: KeptRound): kept is FinishedRound => kept.model !== undefined
+export const hasFinished = (kept: StoredRound): kept is FinishedRound => kept.model !== undefined
 
 /** Names the model that a directory offers, until a round after `round` finishes. */
 export const adoptedSchema = z.object({ model: modelHash, round: z.int().min(0) })
@@ -47,7 +47,7 @@ export async function earlierRoundNames(root: string): Promise<string[]> {
  * @returns undefined if the directory holds no run
  * @throws MurmurError `FORMAT_TOO_NEW`, `SPECIFICATION_INVALID`
  */
-export async function readRound(directory: string): Promise<KeptRound | undefined> {
+export async function readRound(directory: string): Promise<StoredRound | undefined> {
   const paths = runPaths(directory)
   const specification = await readRunSpecification(paths)
   if (!specification) return undefined
@@ -67,8 +67,8 @@ function unlessTooNew(error: unknown): undefined {
 /**
  * Returns the rounds of a run directory, sorted by number. Among those of one number, the directory's own comes last.
  */
-export async function keptRounds(root: string): Promise<KeptRound[]> {
-  const kept: KeptRound[] = []
+export async function storedRounds(root: string): Promise<StoredRound[]> {
+  const kept: StoredRound[] = []
   for (const name of await earlierRoundNames(root)) {
     const found = await readRound(join(root, ROUNDS, name)).catch(unlessTooNew)
     if (found) kept.push(found)
@@ -83,9 +83,9 @@ export async function keptRounds(root: string): Promise<KeptRound[]> {
  */
 export async function currentRound(root: string): Promise<FinishedRound | undefined> {
   const [present, adopted] = [await readRound(root), await readAdopted(root)]
-  const counts = (kept: KeptRound): kept is FinishedRound => hasFinished(kept) && !kept.specification.origin?.trial
+  const counts = (kept: StoredRound): kept is FinishedRound => hasFinished(kept) && !kept.specification.origin?.trial
   if (present && counts(present) && present.round > (adopted?.round ?? 0)) return present
-  const finished = (await keptRounds(root)).filter(hasFinished)
+  const finished = (await storedRounds(root)).filter(hasFinished)
   return (
     finished.findLast(({ model }) => model === adopted?.model) ??
     (present && counts(present) ? present : finished.findLast(counts))
@@ -94,7 +94,7 @@ export async function currentRound(root: string): Promise<FinishedRound | undefi
 
 /** @throws MurmurError `USAGE` if that round has not finished, or has been removed from the directory */
 export async function finishedRound(root: string, round: number): Promise<FinishedRound> {
-  const finished = (await keptRounds(root)).filter(hasFinished)
+  const finished = (await storedRounds(root)).filter(hasFinished)
   const found = finished.findLast(kept => kept.round === round)
   if (found) return found
   const known = [...new Set(finished.map(kept => kept.round))].join(', ') || 'none'

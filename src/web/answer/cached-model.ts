@@ -18,11 +18,11 @@ const NEWER_MS = 10_000
 const SLOWEST = 20
 
 /** What the browser caches beside a model's file. */
-interface KeptDescription extends OfferedFile {
+interface CachedDescription extends OfferedFile {
   name: string
 }
 
-interface KeptModel {
+interface CachedModel {
   name: string
   blob: Blob
   /** Whether the server did not answer. */
@@ -35,21 +35,21 @@ interface KeptModel {
  * @param onProgress is called at most ten times a second
  * @throws MurmurError `MODEL_MISSING`, `MODEL_MISMATCH`
  */
-export async function keptModel(onProgress: (received: number, bytes: number) => void): Promise<KeptModel> {
+export async function cachedModel(onProgress: (received: number, bytes: number) => void): Promise<CachedModel> {
   const cache = await globalThis.caches?.open(CACHE)
   const kept = await cache?.match(DESCRIPTION)
-  const known = (await kept?.json()) as KeptDescription | undefined
+  const known = (await kept?.json()) as CachedDescription | undefined
   const { offered, isOffline } = await offeredModel(known)
   if (known?.sha256 === offered.sha256) {
     const file = await cache?.match(FILE)
     if (file) return { name: offered.name, blob: await file.blob(), isOffline }
   }
   const blob = await load(offered, onProgress)
-  if (cache) await keep(cache, offered, blob).catch(() => {}) // no room: it is loaded again next time
+  if (cache) await store(cache, offered, blob).catch(() => {}) // no room: it is loaded again next time
   return { name: offered.name, blob, isOffline }
 }
 
-async function keep(cache: Cache, offered: KeptDescription, blob: Blob): Promise<void> {
+async function store(cache: Cache, offered: CachedDescription, blob: Blob): Promise<void> {
   await cache.delete(DESCRIPTION) // it must never describe another file
   await cache.put(FILE, new Response(blob))
   await cache.put(DESCRIPTION, Response.json(offered))
@@ -59,8 +59,8 @@ async function keep(cache: Cache, offered: KeptDescription, blob: Blob): Promise
  * Asks the server which model it offers. @param known the cached model, which serves if the server cannot be reached
  */
 async function offeredModel(
-  known: KeptDescription | undefined,
-): Promise<{ offered: KeptDescription; isOffline: boolean }> {
+  known: CachedDescription | undefined,
+): Promise<{ offered: CachedDescription; isOffline: boolean }> {
   const signal = AbortSignal.timeout(known ? NEWER_MS : ANSWER_MS)
   // A failed request means that the server cannot be reached, for which the cached model may serve.
   const response = await fetch(DESCRIPTION, { cache: 'no-store', signal }).catch(() => undefined)

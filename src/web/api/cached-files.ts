@@ -1,5 +1,5 @@
 /** `GET /chat-files.json`: what a browser keeps, to open the chat without its server. */
-export interface KeptFiles {
+export interface CachedFiles {
   /** A hash of all files. */
   version: string
   paths: readonly string[]

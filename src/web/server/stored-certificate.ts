@@ -22,7 +22,7 @@ const MOST_HOSTS = 32
  * @param hosts the names and addresses that the machine has now
  * @throws MurmurError `STORAGE_FAILED`
  */
-export async function keptCertificate(path: string, hosts: readonly string[], now: number): Promise<Certificate> {
+export async function storedCertificate(path: string, hosts: readonly string[], now: number): Promise<Certificate> {
   const kept = await readCertificate(path)
   const known = kept ? hostsOf(kept.cert) : []
   const ends = kept ? Date.parse(new X509Certificate(kept.cert).validTo) : 0

@@ -13,7 +13,7 @@ import { ModelCache } from './model-cache.ts'
  * Returns the path at which this machine has a model that a run names: in its cache, or where the run found it.
  * @throws MurmurError `MODEL_MISSING` that says how to get it
  */
-export async function keptModel(model: BaseFile, cache = new ModelCache()): Promise<string> {
+export async function cachedModelPath(model: BaseFile, cache = new ModelCache()): Promise<string> {
   const { file, sha256, bytes } = model
   const path = resolve(file)
   const found = (await cache.find(model)) ?? ((await isSame(path, model)) ? path : undefined)
@@ -32,11 +32,11 @@ export async function keptModel(model: BaseFile, cache = new ModelCache()): Prom
 
 /**
  * Reads a base's description, from its index if this machine has only the blocks of one stage.
- * @throws MurmurError see `keptModel` and `describeGguf`
+ * @throws MurmurError see `cachedModelPath` and `describeGguf`
  */
 export async function describeBase(base: BaseFile, cache = new ModelCache()): Promise<DescribedModel> {
   const index = base.index && !(await cache.has(base)) && (await cache.indexes.find(base.index))
-  return await describeGguf(index || (await keptModel(base, cache)))
+  return await describeGguf(index || (await cachedModelPath(base, cache)))
 }
 
 /** Whether a path holds this model. The size is checked first: a path that another peer has named may be no file. */
