@@ -13,7 +13,7 @@ import { hashFile } from '../../src/core/hash-file.ts'
 import { Reputation } from '../../src/core/reputation.ts'
 import { silentTelemetry } from '../../src/core/telemetry.ts'
 import { memoryNetwork } from '../../src/network/memory.ts'
-import { connectPart } from '../../src/peer/shards/hosting/part-calls.ts'
+import { connectShard } from '../../src/peer/shards/hosting/shard-calls.ts'
 import { folderToGguf } from '../../src/pretrained/gguf/folder-to-gguf.ts'
 import { ggufTokenizerJson } from '../../src/pretrained/gguf/gguf-tokenizer.ts'
 import { storedBase } from '../../src/pretrained/gguf/locate-tensors.ts'
@@ -75,7 +75,7 @@ for (const transport of transports) await transport.start()
 for (const [part, transport] of transports.entries()) {
   const trainer = await open(part)
   const ports = { transport, clock: systemClock, telemetry: silentTelemetry, reputation: new Reputation(systemClock) }
-  await connectPart({
+  await connectShard({
     ...ports,
     trainer,
     run: 'loss',

@@ -1,11 +1,11 @@
-import type { PartHost, PartLink } from './part-host.ts'
+import type { ShardHost, ShardLink } from './shard-host.ts'
 
 /**
  * The interface between the thread that computes a stage of a model and the peers with the other stages. A micro-batch passes from
  * stage to stage in nested calls, and its gradient comes back as their result. `pass` takes its activations through all later stages,
  * fills `answer` with their gradient if it trains, and returns the loss, in nats per token.
  */
-export type StageLink = PartLink<StageCall, number>
+export type StageLink = ShardLink<StageCall, number>
 
 export interface StageCall {
   /** Names the micro-batch, in all stages and at every attempt. */
@@ -45,7 +45,7 @@ export interface StagePace {
 }
 
 /** A stage, as the rest of its peer sees it: takes the micro-batches of other peers, and hands its own on. */
-export interface StageHost extends PartHost<StageCall, number> {
+export interface StageHost extends ShardHost<StageCall, number> {
   /** Holds from the next step on. Until it is called, steps flush. */
   pace?(pace: StagePace): void
 }

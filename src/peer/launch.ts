@@ -40,7 +40,7 @@ import { TransferAudit } from './rounds/transfer-audit.ts'
 import { runPeer } from './run-peer.ts'
 import { type RunPeerInit, type RunRole, siteName } from './run-role.ts'
 import { type HostingInit, openHosting } from './shards/hosting/hosted-experts.ts'
-import { choosePart } from './shards/hosting/hosted-part.ts'
+import { chooseShard } from './shards/hosting/hosted-shard.ts'
 import { type NetworkInit, openTransport, signerOf, type TransportInit } from './starting/connection/open-transport.ts'
 import { fetchFile } from './starting/joining/file-protocol.ts'
 import { type FindRunInit, type FoundRun, findRun } from './starting/joining/find-run.ts'
@@ -139,7 +139,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const sign = signerOf(directory.paths)
   const partition = init.partition ?? (isFirst ? 0 : undefined)
   const hosting =
-    (await choosePart(
+    (await chooseShard(
       { ...own, transport, isFirst, hasText: true, bringsData: Boolean(files.data && specification.sites) },
       init,
       signal,
@@ -252,7 +252,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const files = isKeeper ? {} : await siteData(directory.paths.root, specification, init)
   const hasText = files.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
-  const shared = await choosePart(
+  const shared = await chooseShard(
     { ...place, isFirst: false, hasText, bringsData: files.data !== undefined },
     init,
     signal,

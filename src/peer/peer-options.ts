@@ -1,7 +1,7 @@
 import type { SharedMoments } from '../exchange/averager.ts'
 import type { CheckpointStore } from '../run/checkpoint/checkpoint-store.ts'
 import type { FinishInit } from './ending/finish.ts'
-import type { CollectionComponents } from './shards/hosting/part-collection.ts'
+import type { CollectionComponents } from './shards/hosting/shard-collection.ts'
 import type { Throttle } from './training/limits/cpu-throttle.ts'
 import type { PauseReason } from './training/limits/pauses.ts'
 import type { PrivacyBudget } from './training/progress/privacy-budget.ts'

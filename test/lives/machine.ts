@@ -9,14 +9,14 @@ import { matchTensors } from '../../src/peer/starting/external/match-tensors.ts'
 import { MemoryNeed } from '../../src/peer/starting/external/memory-need.ts'
 import { layoutOfList, tensorListSchema } from '../../src/peer/starting/external/tensor-list.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
-import type { PartCopy } from '../../src/run/checkpoint/copy-store.ts'
+import type { ShardCopy } from '../../src/run/checkpoint/copy-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../src/run/specification/schema.ts'
 import type { Fault, Life } from './life.ts'
 import { freshOptimizer, type Mark, markingLoop, type Optimizer } from './marking-loop.ts'
 import { lossOf, MATRIX, startingModel } from './model.ts'
-import { ageOf, partTrainer } from './part-trainer.ts'
 import type { Secrecy } from './secrecy.ts'
+import { ageOf, shardTrainer } from './shard-trainer.ts'
 
 export type Checkpoint = Parameters<CheckpointStore['write']>[0]
 
@@ -66,7 +66,7 @@ export class Machine {
   readonly collected: Record<string, number> = {}
   readonly #site: string
   readonly #play: Play
-  readonly #copies = new Map<string, PartCopy>()
+  readonly #copies = new Map<string, ShardCopy>()
   #optimizer = freshOptimizer()
   #savedOptimizer: Optimizer = freshOptimizer()
   #best: Checkpoint | undefined
@@ -83,7 +83,7 @@ export class Machine {
     const { split, ballast, hasDeadline } = life
     const { step: seconds, plans = life.length, validates, examples } = life.sites[site]!
     const onTrained = (shard: string, age: number): void => void this.trained.push({ at: play.now, shard, age })
-    if (split) return partTrainer({ clock, split, part: this.part, seconds, onTrained })
+    if (split) return shardTrainer({ clock, split, part: this.part, seconds, onTrained })
     const [values, optimizer] = [startingModel(ballast), structuredClone(this.#savedOptimizer)]
     play.models[site] = values
     this.#optimizer = optimizer

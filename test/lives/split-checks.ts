@@ -1,6 +1,6 @@
 import { endsBy, isCalm } from './faults.ts'
-import { agesIn, layoutOf } from './part-trainer.ts'
 import type { Check, Play } from './play.ts'
+import { agesIn, layoutOf } from './shard-trainer.ts'
 
 /** Seconds of a shard's training that may be lost with its host. */
 const RECENT = 60

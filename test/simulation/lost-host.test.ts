@@ -1,6 +1,6 @@
 import test from 'ava'
 import { mixtureOf } from '../../src/compute/models/registry.ts'
-import { PartTrainers } from '../../src/compute/trainer/part-trainers.ts'
+import { ShardTrainers } from '../../src/compute/trainer/shard-trainers.ts'
 import { expertName } from '../../src/core/expert-layout.ts'
 import { random } from '../../src/core/random.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
@@ -46,7 +46,7 @@ async function speed(form: object, parts: readonly number[], victim?: number): P
   const peers = ids.map(
     (id, i) =>
       new VirtualPeer(
-        { ...components, parts: division && new PartTrainers(pool, division) },
+        { ...components, parts: division && new ShardTrainers(pool, division) },
         {
           ...{
             id,

@@ -1,5 +1,5 @@
 import { expertsOf, mixtureOf } from '../../src/compute/models/registry.ts'
-import { PartTrainers } from '../../src/compute/trainer/part-trainers.ts'
+import { ShardTrainers } from '../../src/compute/trainer/shard-trainers.ts'
 import type { TrainerState } from '../../src/compute/trainer/trainer.ts'
 import type { TrainerPool } from '../../src/compute/trainer/trainer-pool.ts'
 import { expertName, trainedShards } from '../../src/core/expert-layout.ts'
@@ -102,7 +102,7 @@ export class ShardHosts {
     const role = { partition: 0, stream: id, clock }
     const { trainer } = await time.busy(
       division
-        ? new PartTrainers(pool, division).trainer({
+        ? new ShardTrainers(pool, division).trainer({
             ...role,
             part,
             compute: (task, share) =>

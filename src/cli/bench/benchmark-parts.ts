@@ -3,15 +3,15 @@ import { workerTrainer } from '../../compute/trainer/worker-trainer.ts'
 import { abortable } from '../../core/abortable.ts'
 import { systemClock, systemTimer } from '../../core/clock.ts'
 import { median } from '../../core/median.ts'
-import { type Division, partName, partNames } from '../../core/part-layout.ts'
 import { random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
+import { type Division, splitShardName, splitShardNames } from '../../core/split-layout.ts'
 import type { CallsEvent, TelemetryEvent } from '../../core/telemetry.ts'
 import { libp2pTransport } from '../../network/libp2p/transport.ts'
 import { createLinks } from '../../network/simulation/links.ts'
 import { simulatedNetwork } from '../../network/simulation/simulated-network.ts'
 import type { Transport } from '../../network/transport.ts'
-import { connectPart } from '../../peer/shards/hosting/part-calls.ts'
+import { connectShard } from '../../peer/shards/hosting/shard-calls.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'
 
@@ -81,7 +81,7 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
     repetitions.push({ ideal: await speed(whole, steps, signal), reached: await speed(parts, steps, signal) })
   }
   measured.abort()
-  const passed = calls.filter(({ shard }) => shard === partName(division.kind, 1))
+  const passed = calls.filter(({ shard }) => shard === splitShardName(division.kind, 1))
   const times = passed.flatMap(({ ms }) => ms).toSorted((a, b) => a - b)
   const quantile = (share: number) => times[Math.floor(share * times.length)]!
   const bytes = calls.reduce((sum, { bytesSent, bytesReceived }) => sum + bytesSent + bytesReceived, 0)
@@ -120,14 +120,14 @@ async function connect(
     await transport.start()
     resources.defer(() => transport.stop())
   }
-  const names = partNames(division)
+  const names = splitShardNames(division)
   const hosts = (shard: string) =>
     transports.filter((_, peer) => names[peer % names.length] === shard).map(({ id }) => id)
   for (const [peer, transport] of transports.entries()) {
     const trainer = trainers[peer]!
     const reputation = new Reputation(systemClock)
     const components = { transport, clock: systemClock, telemetry, reputation, trainer, stopping, hosts }
-    await connectPart({ ...components, run: 'bench' })!.server.start()
+    await connectShard({ ...components, run: 'bench' })!.server.start()
     for (const other of transports) if (other !== transport) await transport.learn(other.id, other.addresses())
   }
   return calls

@@ -84,7 +84,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { resolveDefaults } = await import('../../run/specification/resolve-defaults.ts')
   const { withoutChoices } = await import('../../run/specification/unset-keys.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
-  const { partsOf, runSplitDemo } = await import('../demo/split-model.ts')
+  const { splitShardsOf, runSplitDemo } = await import('../demo/split-model.ts')
   const { identifyFiles } = await import('../../peer/starting/setup/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
   const { fineTune, data, stages, experts } = options
@@ -106,7 +106,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
     { key: 'data.partitions', value: `${fineTune ? 1 : count}`, from: 'murmur demo' },
   ]
   const draft = await loadSpecification(path, { overrides: withPartitions(options.peers ?? PEERS) })
-  const parts = fineTune ? undefined : partsOf(draft.specification)
+  const parts = fineTune ? undefined : splitShardsOf(draft.specification)
   const peers = fineTune ? SITES.length : (options.peers ?? parts?.length ?? PEERS)
   if (parts && peers < parts.length) {
     const message = `Expected at least ${parts.length} peers, to host ${parts[0]} to ${parts.at(-1)}, got --peers ${peers}`

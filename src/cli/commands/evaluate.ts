@@ -174,7 +174,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const { showTokenising } = await import('../progress/tokenising.ts')
   const { measuringConfig } = await import('../../peer/starting/setup/measuring-config.ts')
 
-  const { allParts } = await import('../../run/checkpoint/checkpoint-parts.ts')
+  const { withAllShards } = await import('../../run/checkpoint/checkpoint-shards.ts')
   const held = await openCheckpoint(path, ({ message }) => output.warn(message), options)
   const { specification } = held
   const { streamLanguageModel } = await import('../../run/model/open-language-model.ts')
@@ -185,7 +185,7 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   )
     return
   if (options.weights) output.warn("--weights has no effect: a run's documents and images are measured as in training")
-  const found = await allParts({ fetchShards }, held, options.from, signal)
+  const found = await withAllShards({ fetchShards }, held, options.from, signal)
   const { opened, experts, missingExperts } = await expertsOf(found, options.from, signal)
   const { path: checkpoint, state } = opened
   const { evaluationData } = await import('../data/evaluation-data.ts')

@@ -2,7 +2,7 @@ import { join as joinPath } from 'node:path'
 import { type Command, Option } from 'commander'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { partName } from '../../core/part-layout.ts'
+import { splitShardName } from '../../core/split-layout.ts'
 import type { JoinInit } from '../../peer/launch.ts'
 import { openGate } from '../../peer/starting/connection/open-gate.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
@@ -127,7 +127,7 @@ function needsText({ run, name, data, model, models, parameters }: FoundRun, opt
     parameters &&
     `, ${model.part ? `a ${model.part} of at most ` : ''}${formatCount(parameters.count)} parameters: ${formatBytes(parameters.fetchBytes)} to fetch`
   const source = data.files.length > 0 ? `your own files of ${what}: --data` : `${what} that ships with murmur`
-  const first = model.part && partName(model.part, 0)
+  const first = model.part && splitShardName(model.part, 0)
   const mayHostFirst = options.host?.includes(first ?? '') ?? (options.data !== undefined || data.files.length === 0)
   const rows = pairs([
     ['data', first && !mayHostFirst ? `none, as only the hosts of ${first} read any` : source],

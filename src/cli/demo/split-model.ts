@@ -1,6 +1,6 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import { expertName } from '../../core/expert-layout.ts'
-import { isPart, partNames } from '../../core/part-layout.ts'
+import { isSplitShard, splitShardNames } from '../../core/split-layout.ts'
 import { resultLines } from '../../run/records/result-text.ts'
 import { summarizeSwarm } from '../../run/records/swarm-summary.ts'
 import { divisionOf } from '../../run/specification/division.ts'
@@ -11,9 +11,9 @@ import { tableWithin } from '../table.ts'
 import { type DemoInit, trainDemo } from './run-demo.ts'
 
 /** The names of a run's stages, slices or sequence-routed experts; undefined if every peer holds the whole model. */
-export function partsOf(specification: RunSpecification): string[] | undefined {
+export function splitShardsOf(specification: RunSpecification): string[] | undefined {
   const [division, experts] = [divisionOf(specification), expertsOf(specification.model)]
-  if (division) return partNames(division)
+  if (division) return splitShardNames(division)
   return experts ? Array.from({ length: experts }, (_, index) => expertName(index)) : undefined
 }
 
@@ -28,7 +28,7 @@ export async function runSplitDemo(context: CommandContext, init: DemoInit): Pro
   const summaries = finished.map(({ summary }) => summary!)
   const hosts = summaries.map(({ shards, validation, bytesSent }, i) => ({
     name: finished[i]!.name,
-    shard: shards.find(isPart)!,
+    shard: shards.find(isSplitShard)!,
     parameters: first[i]!.length,
     validationLoss: validation ? { start: validation.first.loss, end: validation.last.loss } : null,
     bytesSent,

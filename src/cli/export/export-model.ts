@@ -12,7 +12,7 @@ import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
 import { trainedChat } from '../../run/adapters/trained-chat.ts'
 import { onePath } from '../../run/checkpoint/checkpoint-experts.ts'
 import { textModel } from '../../run/checkpoint/checkpoint-model.ts'
-import { allParts } from '../../run/checkpoint/checkpoint-parts.ts'
+import { withAllShards } from '../../run/checkpoint/checkpoint-shards.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from '../../run/model/run-language-model.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
@@ -82,7 +82,7 @@ async function wholeCheckpoint(
   if (options.prompt !== undefined && expertsOf(found.specification.model) === undefined) {
     throw usage(`--prompt selects a sequence-routed expert, but ${found.path} has none: leave it out`)
   }
-  const whole = await allParts({ fetchShards }, found, options.from, signal)
+  const whole = await withAllShards({ fetchShards }, found, options.from, signal)
   return await onePath({ fetchShards }, whole, options, signal)
 }
 

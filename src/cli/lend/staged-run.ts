@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import { partName } from '../../core/part-layout.ts'
+import { splitShardName } from '../../core/split-layout.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { familyFolder } from '../../pretrained/variants/family-file.ts'
@@ -38,8 +38,8 @@ export const adviseBorrowing =
     // Borrowing helps only if the cache has shards of the base, but not the whole. A failure to find that is expected.
     if (!hasShards || (await cachedModelPath(base).catch(() => undefined))) throw error
     const { heldIndex } = await import('../../run/model-files/held-stage.ts')
-    if (heldIndex(opened) > 0) throw notAtSite(path, partName('stage', heldIndex(opened)))
-    const later = Array.from({ length: opened.specification.stages! - 1 }, (_, i) => partName('stage', i + 1))
+    if (heldIndex(opened) > 0) throw notAtSite(path, splitShardName('stage', heldIndex(opened)))
+    const later = Array.from({ length: opened.specification.stages! - 1 }, (_, i) => splitShardName('stage', i + 1))
     const flags = later.map(name => `--borrow '<invitation of ${name}>'`).join(' ')
     const message = `This machine holds only stage-0 of ${base.file}, so the model answers through the other hosts. On a host of ${later.join(' and one of ')}, run \`${commandName()} lend <its run directory>\`, which prints an invitation. Then repeat this command with ${flags}`
     throw new MurmurError({ code: 'USAGE', message, details: { path, needs: 'borrow', stages: later } })

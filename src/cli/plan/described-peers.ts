@@ -1,9 +1,9 @@
 import type { TransformerInit } from '../../compute/models/transformer.ts'
 import { freeMemory } from '../../core/free-memory.ts'
 import { median } from '../../core/median.ts'
-import { partOf } from '../../core/part-layout.ts'
-import { relativeSpeed } from '../../experiment/plan/part-work.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import type { PlanInit, PlannedPeer } from '../../experiment/plan/plan-forms.ts'
+import { relativeSpeed } from '../../experiment/plan/shard-work.ts'
 import type { PartTimes } from '../../experiment/plan/time-parts.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { FoundPeer, FoundSwarm } from './find-swarm.ts'
@@ -56,7 +56,7 @@ export function plannedLinks({ bandwidth, latency }: DescribedPeers, swarm: Foun
 function speedOf({ tokensPerSecond, shards }: FoundPeer, { specification, model, times }: FoundSwarm & TimedModel) {
   if (tokensPerSecond === null) return 1
   const division = divisionOf(specification)
-  const index = partOf(shards[0] ?? '')
+  const index = splitIndexOf(shards[0] ?? '')
   const part = division && index !== undefined && index < division.count ? { ...division, index } : undefined
   return relativeSpeed(tokensPerSecond, model, times, part)
 }

@@ -3,7 +3,7 @@ import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import { mayHaveGpu, probePytorch } from '../../compute/pytorch/choose-pytorch.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { freeMemory } from '../../core/free-memory.ts'
-import { partName, partOf } from '../../core/part-layout.ts'
+import { splitIndexOf, splitShardName } from '../../core/split-layout.ts'
 import { fitStages } from '../../experiment/plan/fit-stages.ts'
 import { gpuPipeline, linkLimit } from '../../experiment/plan/gpu-pipeline.ts'
 import { simulatePipeline } from '../../experiment/plan/simulate-pipeline.ts'
@@ -34,7 +34,7 @@ export async function planStages(
   const { model } = await createDescribed(await describeBase(run.base!))
   const given = [described.memory ?? []].flat()
   const known = Array.from({ length: run.stages! }, (_, i) => {
-    const hosts = swarm?.peers.filter(({ shards }) => partOf(shards[0] ?? '') === i) ?? []
+    const hosts = swarm?.peers.filter(({ shards }) => splitIndexOf(shards[0] ?? '') === i) ?? []
     return given[i % given.length] ?? hosts.map(({ memory }) => memory).sort((a, b) => a - b)[0]
   })
   const gpu = known.includes(undefined) && mayHaveGpu() ? await probePytorch(signal) : undefined
@@ -44,7 +44,7 @@ export async function planStages(
   const stages = fitStages(model, { memory, batch: run.batch, context, blocks: run.stageBlocks })
   const lacking = stages.findIndex(({ weights }) => weights === null)
   const rows = stages.map(({ blocks, memory, needs, weights }, i) => [
-    partName('stage', i),
+    splitShardName('stage', i),
     `${blocks}`,
     ...[memory, needs.bfloat16, needs.nf4].map(formatBytes),
     weights ?? 'does not fit',
@@ -72,6 +72,6 @@ export async function planStages(
     ].join('\n'),
   )
   if (lacking < 0) return
-  const message = `${partName('stage', lacking)} does not fit its device: raise \`stages\`, or lower adapter.context`
+  const message = `${splitShardName('stage', lacking)} does not fit its device: raise \`stages\`, or lower adapter.context`
   throw new MurmurError({ code: 'USAGE', message })
 }

@@ -1,6 +1,6 @@
 import { quantity } from '../../browser/format.ts'
 import { isExpert } from '../../core/expert-layout.ts'
-import { partOf } from '../../core/part-layout.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
 import { finalStepOf } from '../../dashboard/page/figures.ts'
 import { shareText } from '../../run/records/delivery-text.ts'
@@ -113,7 +113,7 @@ const MOST_NAMED = 4
 
 /** Names the hosted stage or slice, or the hosted experts, such as "expert-2,5". Otherwise it counts the shards. */
 function shardsText(shards: readonly string[]): string {
-  if (partOf(shards[0] ?? '') !== undefined) return shards[0]!
+  if (splitIndexOf(shards[0] ?? '') !== undefined) return shards[0]!
   const experts = shards.filter(isExpert)
   if (experts.length > MOST_NAMED) return `${experts.length} experts`
   if (experts.length > 0) return experts.join().replaceAll(',expert-', ',')

@@ -1,5 +1,5 @@
 import { dataUnit } from '../../core/data-unit.ts'
-import { isPart } from '../../core/part-layout.ts'
+import { isSplitShard } from '../../core/split-layout.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import { healthOf, WARNED_EARLIER } from '../../dashboard/view/health.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
@@ -171,7 +171,7 @@ function plainPeerView(line: (text: string) => void, specification: RunSpecifica
       const isAlone = state.membership.live <= 1 && !state.progress?.slowest
       if (event.type === 'state' && event.state === 'lingering' && !event.detail && isAlone) return
       // The peer that keeps a shard's copy fetches it again every minute, so only its first transfer is printed.
-      if (event.type === 'transfer' && event.content === 'parameters' && state.shards.some(isPart)) {
+      if (event.type === 'transfer' && event.content === 'parameters' && state.shards.some(isSplitShard)) {
         if (readers.has(event.partner)) return
         readers.add(event.partner)
       }

@@ -42,7 +42,7 @@ export function renderPeer(
     speedLine(state, totals.unit, columns),
     exchangeLine(state, columns),
     copyLine(state, columns),
-    partLine(state, columns),
+    shardLine(state, columns),
     trafficLine(state, columns),
     deliveryLine(state, swarm, columns),
     warningLine(state, columns),
@@ -163,7 +163,7 @@ export function copiesText({ renewed, failed, age }: NonNullable<PeerSummary['co
   return `${renewed} copies, refreshed after ${age} steps${failed > 0 ? `, ${failed} failed` : ''}`
 }
 
-function partLine({ shards, calls }: PeerSummary, columns: number): Span[] | undefined {
+function shardLine({ shards, calls }: PeerSummary, columns: number): Span[] | undefined {
   return calls && fitFields([label('hosts')], [[span(shards[0] ?? '')], [span(callsText(calls))]], columns)
 }
 

@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { withExperts } from '../../run/checkpoint/checkpoint-experts.ts'
-import { allParts } from '../../run/checkpoint/checkpoint-parts.ts'
+import { withAllShards } from '../../run/checkpoint/checkpoint-shards.ts'
 import { openFromRun } from '../../run/checkpoint/complete-model.ts'
 import { meanState } from '../../run/checkpoint/mean-state.ts'
 import { isDirectory, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
@@ -29,7 +29,7 @@ export async function snapshotOfDirectories(
   const { router } = runPaths(first)
   const find = (file: 'tokenizer' | 'router') => readFile(file === 'router' ? router : runPaths(first).tokenizer)
   if (divisionOf(opened.specification)) {
-    const { specification, state } = await allParts({ fetchShards }, opened, others, signal)
+    const { specification, state } = await withAllShards({ fetchShards }, opened, others, signal)
     return { specification, state: { ...state, optimizer: {}, optimizerAge: 0 }, peers: paths, find }
   }
   const { specification } = opened

@@ -64,7 +64,7 @@ export class GatheredGradients {
   #update = Promise.resolve()
   #endUpdate = () => {}
 
-  /** @param microBatches see `PartGraphInit` */
+  /** @param microBatches see `ShardGraphInit` */
   constructor(components: GatheredGradientsComponents, gradients: Float32Array, microBatches = 1) {
     this.#microBatches = microBatches
     this.#c = components

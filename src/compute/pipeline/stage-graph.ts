@@ -11,11 +11,11 @@ import type { HeadGraph } from '../engine/stage/head-graph.ts'
 import { rehearse } from '../replica/rehearse.ts'
 import type { OpenPass } from './gathered-gradients.ts'
 import { headRows, type MicroBatch, rowsOf } from './packed-passes.ts'
-import { PartGraph, type PartGraphComponents, type PartGraphInit } from './part-graph.ts'
 import type { PredictedWeights } from './predicted-weights.ts'
+import { ShardGraph, type ShardGraphComponents, type ShardGraphInit } from './shard-graph.ts'
 import type { BackwardPass, Pass, StageRow, StageSlot, Turn } from './stage-row.ts'
 
-export interface StageGraphComponents extends PartGraphComponents {
+export interface StageGraphComponents extends ShardGraphComponents {
   row: StageRow
   /** The model's head, which only the first stage has. */
   head: HeadGraph | undefined
@@ -61,7 +61,7 @@ interface Passing {
  * (PipeDream-2BW, Narayanan et al. 2021, arXiv:2006.09503). Later stages need not be told: each sees by itself which
  * passes will come back after its next update.
  */
-export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
+export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
   readonly activationBytes: number
   /** Whether this is the run's last step. No batch is then sent ahead, as only the other stages would learn from it. */
   isLastStep = false
@@ -78,7 +78,7 @@ export class StageGraph extends PartGraph implements TrainingGraph, StageHost {
   #stop = new AbortController()
   readonly #onTheirWay = new Set<Promise<void>>()
 
-  constructor(components: StageGraphComponents, init: PartGraphInit) {
+  constructor(components: StageGraphComponents, init: ShardGraphInit) {
     const { row } = components
     super(components, init, row.slots.length)
     this.#c = components

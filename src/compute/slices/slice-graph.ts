@@ -5,9 +5,9 @@ import type { SliceCall, SliceHost } from '../../core/slice-host.ts'
 import type { GradientInit, TrainingGraph } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { RowGraph } from '../engine/stage/row-graph.ts'
-import { PartGraph, type PartGraphComponents, type PartGraphInit } from '../pipeline/part-graph.ts'
+import { ShardGraph, type ShardGraphComponents, type ShardGraphInit } from '../pipeline/shard-graph.ts'
 
-export interface SliceGraphComponents extends PartGraphComponents {
+export interface SliceGraphComponents extends ShardGraphComponents {
   /** This peer's slice of each branch, that is, of each attention and feed-forward layer. */
   branches: readonly RowGraph[]
   arena: Arena
@@ -23,7 +23,7 @@ interface Open {
  * The training graph of a later slice under tensor parallelism, which computes its share of each layer when the first
  * slice calls it. A step ends when it has got enough micro-batches.
  */
-export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
+export class SliceGraph extends ShardGraph implements TrainingGraph, SliceHost {
   readonly activationBytes: number
   readonly layers: number
   readonly #c: SliceGraphComponents
@@ -33,7 +33,7 @@ export class SliceGraph extends PartGraph implements TrainingGraph, SliceHost {
   /** A copy of the input for each branch and slot, which must stay as it is until the backward pass. */
   readonly #inputs: readonly Float32Array[][]
 
-  constructor(components: SliceGraphComponents, init: PartGraphInit) {
+  constructor(components: SliceGraphComponents, init: ShardGraphInit) {
     const { branches, arena } = components
     const { slots } = branches[0]!
     super(components, init, slots.length)

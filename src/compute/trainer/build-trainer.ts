@@ -19,10 +19,10 @@ import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
 import { requireTrainingMemory } from './estimate-memory.ts'
 import { openExpert, withExpertRank } from './open-expert.ts'
 import { type OpenRun, openRun } from './open-run.ts'
-import { partTrainer, requirePlainCompute } from './part-trainer.ts'
 import { planBase } from './plan-base.ts'
 import { protectedData } from './protected-data.ts'
 import { pytorchFor, pytorchReplica } from './pytorch-replica.ts'
+import { requirePlainCompute, shardTrainer } from './shard-trainer.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
@@ -84,7 +84,7 @@ async function buildOn(
   const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (stage || !order) {
     const cores = threads ?? (await threadShare())
-    return await partTrainer(run, config, {
+    return await shardTrainer(run, config, {
       arena,
       parameters,
       clock: systemClock,

@@ -2,7 +2,7 @@ import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutModel, layoutPath } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { type Division, layoutPart, partName } from '../../core/part-layout.ts'
+import { type Division, layoutSplitShard, splitShardName } from '../../core/split-layout.ts'
 import type { OpenData, OpenDataInit } from '../data/open-data.ts'
 import { textTokenizer } from '../data/open-tokenizer.ts'
 import { type DataConfig, openData } from '../data/registry.ts'
@@ -58,7 +58,7 @@ export async function openRun(config: TrainerConfig, { model: factory, ...cache 
       initTokens,
     })
     const model = await taught(created, config)
-    if (config.division) return { data, model, ...hostedPart(model, config.division, config) }
+    if (config.division) return { data, model, ...hostedShard(model, config.division, config) }
     const layout = (config.own.experts ? layoutPath : layoutModel)(model.parameters, config.shards)
     return { data, model, layout }
   } catch (error) {
@@ -103,14 +103,14 @@ async function taught(model: Model, { distillation, own }: TrainerConfig): Promi
 }
 
 /** Cuts a model into stages or slices, and returns the one that this peer computes, with its layout. */
-export function hostedPart(
+export function hostedShard(
   model: Model,
   { kind, count, blocks }: Division,
   { own, shards }: Pick<TrainerConfig, 'own' | 'shards'>,
 ): Pick<OpenRun, 'layout' | 'stage' | 'slice'> {
   const index = own.part ?? 0
   const layoutsOf = (parts: readonly Pick<Model, 'parameters'>[]) =>
-    parts.map(({ parameters }, i) => layoutPart(parameters, partName(kind, i), shards))
+    parts.map(({ parameters }, i) => layoutSplitShard(parameters, splitShardName(kind, i), shards))
   if (kind === 'stage') {
     const stages = cutStages(model, count, blocks)
     const layouts = layoutsOf(stages)

@@ -1,4 +1,4 @@
-import type { Division } from '../../core/part-layout.ts'
+import type { Division } from '../../core/split-layout.ts'
 import type { ExpertData } from '../data/open-data.ts'
 import type { TokenizerConfig } from '../data/open-tokenizer.ts'
 import type { Redaction } from '../data/personal/redaction.ts'

@@ -9,7 +9,7 @@ import type { Tokenising } from '../data/tokenise.ts'
 import type { BackendNotice } from '../engine/fallback.ts'
 import type { ExpertMoment, ExpertState } from '../replica/site-expert.ts'
 import type { FrozenViews } from './frozen-views.ts'
-import type { HandedOver, HandOver, HandOverCancelled, PartCall } from './part-port.ts'
+import type { HandedOver, HandOver, HandOverCancelled, ShardCall } from './shard-port.ts'
 import type { SharedParameters } from './steady-parameters.ts'
 import type { EvaluateInit, Evaluation, StepReport, TrainerDescription, TrainerState } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
@@ -30,7 +30,7 @@ export interface TrainerCalls {
   apply: { request: { offset: number; delta: VectorLocation; scale: number; withSlope: boolean }; reply: Applied }
   tryOut: { request: { offset: number; delta: VectorLocation; scale: number }; reply: Trial | undefined }
   pass: {
-    request: { call: PartCall; values: VectorLocation; answer: VectorLocation }
+    request: { call: ShardCall; values: VectorLocation; answer: VectorLocation }
     reply: unknown
   }
   readMoments: { request: MomentsLocation; reply: boolean }
@@ -59,7 +59,7 @@ interface MomentsLocation {
 }
 
 /** The stage or slice that the trainer computes, as plain data that its thread can send. */
-export interface PartPlace {
+export interface ShardPlace {
   stage?: Omit<StageHost, 'connect' | 'pass' | 'pace'> | undefined
   slice?: Omit<SliceHost, 'connect' | 'pass'> | undefined
 }
@@ -88,7 +88,7 @@ export type TrainerMessage =
       type: 'ready'
       layout: ParameterLayout
       description: TrainerDescription
-      place: PartPlace
+      place: ShardPlace
       hasExpert: boolean
       steady: (Pick<SharedParameters, 'state'> & { values: VectorLocation }) | undefined
     }

@@ -2,7 +2,7 @@ import { type Arena, createArena, type VectorLocation } from '../../core/arena.t
 import { errorFromData, MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { Applied, GradientReducer, MomentShares, Moments, Stamp, Trial } from '../../core/parameters.ts'
-import type { PartHost } from '../../core/part-host.ts'
+import type { ShardHost } from '../../core/shard-host.ts'
 import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
@@ -10,7 +10,7 @@ import { startThread, type Thread, threadsShareMemory } from '../../core/thread.
 import { copyVector } from '../../core/vector.ts'
 import type { BuildTrainerInit } from './build-trainer.ts'
 import { frozenViews } from './frozen-views.ts'
-import { LinkAnswers, type PartCall } from './part-port.ts'
+import { LinkAnswers, type ShardCall } from './shard-port.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type {
   EvaluateInit,
@@ -188,7 +188,7 @@ class WorkerTrainer implements Trainer {
     this.layout = layout
     this.description = description
     this.steady = steady && new SteadyParameters({ ...steady, values: arena.at(steady.values) })
-    const link = <Call extends PartCall, Result>(): Pick<PartHost<Call, Result>, 'connect' | 'pass'> => ({
+    const link = <Call extends ShardCall, Result>(): Pick<ShardHost<Call, Result>, 'connect' | 'pass'> => ({
       connect: next => {
         answers.next = next
       },

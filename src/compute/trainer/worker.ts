@@ -4,10 +4,10 @@ import type { GradientReducer } from '../../core/parameters.ts'
 import { runThread, type ThreadPort } from '../../core/thread.ts'
 import { buildTrainer } from './build-trainer.ts'
 import { restoreViews } from './frozen-views.ts'
-import { ThreadLink } from './part-port.ts'
+import { ThreadLink } from './shard-port.ts'
 import type { StepReport, Trainer } from './trainer.ts'
 import type {
-  PartPlace,
+  ShardPlace,
   ToTrainer,
   TrainerCalls,
   TrainerCancellation,
@@ -91,7 +91,7 @@ async function serveTrainer(port: StarterPort, { config, memory, views }: Traine
 }
 
 /** Returns the trainer's stage or slice without its functions, which cannot be sent to another thread. */
-function placeOf({ stage, slice }: Trainer): PartPlace {
+function placeOf({ stage, slice }: Trainer): ShardPlace {
   const place = ({ index, count, activations, places, layouts }: NonNullable<Trainer['stage' | 'slice']>) => {
     return { index, count, activations, places, layouts }
   }

@@ -15,7 +15,7 @@ import { listenToGraph } from './graph/graph-input.ts'
 import { graphView, type Pointed } from './graph/graph-view.ts'
 import { PULSES } from './graph/pulses.ts'
 import type { Target } from './graph/target.ts'
-import { hostedParts } from './hosted-parts.ts'
+import { hostedShards } from './hosted-shards.ts'
 import { joinCard } from './join-card.ts'
 import { legend } from './legend.ts'
 import { linkMemory } from './link-memory.ts'
@@ -201,7 +201,7 @@ export function dashboardPage(): { start(): void } {
     const { model } = source
     table.show(model.peers.values(), {
       ...momentOf(model),
-      parts: hostedParts(model),
+      parts: hostedShards(model),
       statusOf: attention.statusOf,
       selected: selectedPeer(),
       search: link.search,

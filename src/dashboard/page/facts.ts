@@ -15,7 +15,7 @@ import type { Exchange } from '../api/exchange.ts'
 import type { EdgeState, PeerState } from '../api/state.ts'
 import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import { outcomeWords } from './curves/outcome-words.ts'
-import { apart, partOf } from './graph/marks.ts'
+import { apart, splitShardOf } from './graph/marks.ts'
 import { densityWords, type Moment, stateWords } from './lists/columns.ts'
 
 /** Rows of a name and a text. */
@@ -58,7 +58,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
 
 /** Describes a peer's shards: how many, which experts, or its stage or slice of a split model. */
 function shardsText(shards: readonly string[]): string {
-  if (partOf(shards)) return shards[0]!
+  if (splitShardOf(shards)) return shards[0]!
   const { experts, others } = apart(shards)
   return [...(others.length > 0 || experts.length === 0 ? [whole(others.length)] : []), ...experts].join(', ')
 }

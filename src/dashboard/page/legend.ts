@@ -1,12 +1,12 @@
 import { element } from '../../browser/element.ts'
 import { whole } from '../../browser/format.ts'
 import { type ColourBy, measures } from './colour-by.ts'
-import { apart, backendMark, partOf } from './graph/marks.ts'
+import { apart, backendMark, splitShardOf } from './graph/marks.ts'
 import type { PeerStatus, Picture } from './graph/picture.ts'
 import type { Domain } from './graph/scales.ts'
 
 const STATUSES: readonly PeerStatus[] = ['live', 'finished', 'warning', 'critical', 'lost', 'left']
-const MOST_PARTS = 8
+const MOST_SHARDS = 8
 const PATHS = ['direct', 'relayed'] as const
 
 /** Creates the legend, which explains those of the graph's colours, letters and rings that are in view. */
@@ -16,7 +16,7 @@ export function legend(root: HTMLElement): (colourBy: ColourBy, domain: Domain |
     const entries = [
       ...(isAlone(picture) ? [element('p', {}, 'Only one peer: it averages as soon as another one joins.')] : []),
       ...(picture.notes ? [element('p', {}, picture.notes.join(' '))] : []),
-      ...partsLine(picture),
+      ...shardsLine(picture),
       ...ramp(colourBy, domain),
       ...marks(picture),
       ...backends(picture),
@@ -33,16 +33,16 @@ function isAlone({ peers: [first, second] }: Picture): boolean {
 }
 
 /**
- * Lists the model's parts, since one without a host may have no node. Of many, it lists only those that lack something.
+ * Lists the model's shards, since one without a host may have no node. Of many, it lists only those that lack something.
  */
-function partsLine({ parts = [] }: Picture): HTMLElement[] {
-  const wanted = parts.length > MOST_PARTS ? parts.filter(({ lack }) => lack) : parts
+function shardsLine({ parts = [] }: Picture): HTMLElement[] {
+  const wanted = parts.length > MOST_SHARDS ? parts.filter(({ lack }) => lack) : parts
   if (wanted.length === 0) return []
   const separator = wanted === parts && parts[0]!.name.startsWith('stage') ? ' → ' : ' · '
   const words = wanted
-    .slice(0, MOST_PARTS)
+    .slice(0, MOST_SHARDS)
     .flatMap(({ name, lack }) => [separator, lack ? element('strong', {}, `${name} (${lack})`) : name])
-  const more = wanted.length > MOST_PARTS ? ` and ${wanted.length - MOST_PARTS} more` : ''
+  const more = wanted.length > MOST_SHARDS ? ` and ${wanted.length - MOST_SHARDS} more` : ''
   return [element('p', { class: 'parts' }, ...words.slice(1), more)]
 }
 
@@ -55,7 +55,7 @@ function ramp(colourBy: ColourBy, domain: Domain | undefined): HTMLElement[] {
 /** Returns the legend's entries for the marks in the picture. Their CSS classes draw the symbols. */
 function marks({ peers, shards, connections, omitted, sizeMeans = 'speed' }: Picture): HTMLElement[] {
   const statuses = STATUSES.filter(status => peers.some(peer => peer.status === status))
-  const part = peers.map(({ shards: own }) => partOf(own)).find(found => found)
+  const part = peers.map(({ shards: own }) => splitShardOf(own)).find(found => found)
   const mark = (name: string, meaning: string) => element('span', { class: `mark ${name}` }, meaning)
   return [
     ...(statuses.length > 1 ? statuses.map(status => mark(`is-${status}`, status)) : []),

@@ -2,9 +2,9 @@ import { percent, plural, whole } from '../../browser/format.ts'
 import type { PeerState } from '../api/state.ts'
 import type { Attention } from './attention.ts'
 import { type ColourBy, measures } from './colour-by.ts'
-import { partOf } from './graph/marks.ts'
+import { splitShardOf } from './graph/marks.ts'
 import type { Picture } from './graph/picture.ts'
-import { hostedParts, lackOf, partsText } from './hosted-parts.ts'
+import { hostedShards, lackOf, shardsText } from './hosted-shards.ts'
 import { matches } from './lists/columns.ts'
 import { outlierWords } from './outlier-words.ts'
 import { type SwarmModel, unitOf } from './swarm-model.ts'
@@ -21,11 +21,11 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
   const all = [...model.edges].filter(([, edge]) => present.has(edge.a) && present.has(edge.b))
   const edges = all.length <= MAX_DRAWN ? all : all.toSorted(([, x], [, y]) => y.lastAt - x.lastAt).slice(0, MAX_DRAWN)
   const most = edges.reduce((greatest, [, edge]) => Math.max(greatest, edge.bytes), 0)
-  const parts = hostedParts(model)
+  const parts = hostedShards(model)
   const { overview } = model
   const outliers = outlierWords(overview)
   // Later stages and slices count no data of their own, so their speed would make them look idle.
-  const isCut = [...present.values()].some(peer => partOf(peer.shards))
+  const isCut = [...present.values()].some(peer => splitShardOf(peer.shards))
   const knowsShares = [...present.values()].every(({ known }) => known === 'events')
   const busyShare = (peer: PeerState): number | null => (knowsShares ? peer.trainingShare : null)
   const caption = (peer: PeerState): string => {
@@ -42,7 +42,7 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
       status: attention.statusOf(peer),
       value: value(peer),
       caption: caption(peer),
-      hosts: partsText(peer),
+      hosts: shardsText(peer),
       lack: lackOf(peer, parts),
       shards: peer.shards,
       backend: peer.backend ?? '',

@@ -2,7 +2,7 @@ import type { DataUnit } from '../../core/data-unit.ts'
 import { noExchanges } from '../../core/exchange-counts.ts'
 import { isLinkLimited, linkRemedy } from '../../core/link-limit.ts'
 import { median } from '../../core/median.ts'
-import { partOf } from '../../core/part-layout.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import { awaitedText } from '../../core/wait.ts'
 import { costOf } from '../../run/records/cost-totals.ts'
 import { limitText } from '../../run/records/delivery-text.ts'
@@ -93,7 +93,7 @@ const stepOf = ({ summary, heartbeat }: PeerRecord): number => Math.max(summary?
 
 /** The furthest host of a first stage or slice, if there is any. */
 export function leaderOf(swarm: Swarm): PeerRecord | null {
-  const first = Array.from(swarm.peers.values()).filter(record => partOf(shardsOf(record)[0] ?? '') === 0)
+  const first = Array.from(swarm.peers.values()).filter(record => splitIndexOf(shardsOf(record)[0] ?? '') === 0)
   return first.sort((a, b) => stepOf(b) - stepOf(a) || lastSeenAt(b) - lastSeenAt(a))[0] ?? null
 }
 

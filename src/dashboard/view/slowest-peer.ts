@@ -1,6 +1,6 @@
 import { percent } from '../../browser/format.ts'
 import { median } from '../../core/median.ts'
-import { partOf } from '../../core/part-layout.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import type { PeerState, Totals } from '../api/state.ts'
 import type { PeerRecord } from '../timeline/peer-record.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
@@ -13,7 +13,7 @@ type Found = Pick<Totals, 'slowest'>
 /** Finds the peer that holds the others up, whatever the order of the states. Pure. */
 export function slowestPeer(swarm: Swarm, states: readonly PeerState[]): Found {
   const peers = states.toSorted((a, b) => (a.id < b.id ? -1 : 1))
-  if (peers.some(({ shards }) => partOf(shards[0] ?? '') !== undefined)) return busiest(peers)
+  if (peers.some(({ shards }) => splitIndexOf(shards[0] ?? '') !== undefined)) return busiest(peers)
   const paces = states.flatMap(
     ({ id, sites }) => (sites?.slowest && swarm.peers.get(id)?.summary?.progress?.slowest) || [],
   )

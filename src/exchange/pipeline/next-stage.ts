@@ -1,8 +1,8 @@
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
-import { partName, partNames } from '../../core/part-layout.ts'
 import type { Reputation } from '../../core/reputation.ts'
+import { splitShardName, splitShardNames } from '../../core/split-layout.ts'
 import type { StageCall, StageHost, StageLink } from '../../core/stage-host.ts'
 import { warn } from '../../core/telemetry.ts'
 import { allFinite } from '../../core/vector.ts'
@@ -69,9 +69,9 @@ export class NextStage implements StageLink {
     this.#c = components
     this.#choice = new HostChoice(components)
     const { index, count } = components.stage
-    const others = [...partNames({ kind: 'stage', count }).entries()].slice(1)
+    const others = [...splitShardNames({ kind: 'stage', count }).entries()].slice(1)
     this.#awaited = new AwaitedHosts(components, new Map(others))
-    this.#next = partName('stage', (index + 1) % count)
+    this.#next = splitShardName('stage', (index + 1) % count)
     this.#watch = index === 0 ? new LinkWatch(components, components.staleness ?? 1) : undefined
     this.#tally = new CallTally(components, { role: 'initiator', shard: this.#next })
   }

@@ -1,6 +1,6 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { partName } from '../../core/part-layout.ts'
+import { splitShardName } from '../../core/split-layout.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { Channel } from '../../network/transport.ts'
 import type { CallBuffers } from '../calls/buffers.ts'
@@ -36,7 +36,7 @@ export class StageServer {
     const answer: ConstructorParameters<typeof CallServer>[1]['answer'] = (...call) => this.#pass(...call)
     this.#server = new CallServer(components, {
       protocol: STAGE_PROTOCOL.id,
-      shard: partName('stage', index),
+      shard: splitShardName('stage', index),
       parts: count,
       activations,
       answer,

@@ -2,9 +2,9 @@ import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
-import { partName, partNames } from '../../core/part-layout.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import type { SliceCall, SliceHost, SliceLink } from '../../core/slice-host.ts'
+import { splitShardName, splitShardNames } from '../../core/split-layout.ts'
 import { warn } from '../../core/telemetry.ts'
 import { addScaled, allFinite } from '../../core/vector.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
@@ -64,7 +64,7 @@ export class SliceGroup implements SliceLink {
 
   constructor(components: SliceGroupComponents) {
     this.#c = components
-    const names = [...partNames({ kind: 'slice', count: components.slice.count }).entries()].slice(1)
+    const names = [...splitShardNames({ kind: 'slice', count: components.slice.count }).entries()].slice(1)
     this.#awaited = new AwaitedHosts(components, new Map(names))
     this.#others = names.map(([slice, shard]) => ({
       slice,
@@ -130,7 +130,7 @@ export class SliceGroup implements SliceLink {
   ): Promise<Member> {
     const { transport, clock, run, hosts } = this.#c
     const peer = choice.choose(hosts(slice))
-    if (peer === undefined) throw unavailable(`Nobody hosts ${partName('slice', slice)}`)
+    if (peer === undefined) throw unavailable(`Nobody hosts ${splitShardName('slice', slice)}`)
     const since = choice.begin(peer)
     let opened: Channel | undefined
     try {

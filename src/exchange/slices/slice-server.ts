@@ -1,7 +1,7 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
-import { partName } from '../../core/part-layout.ts'
 import { randomId } from '../../core/random-id.ts'
 import type { SliceCall, SliceHost } from '../../core/slice-host.ts'
+import { splitShardName } from '../../core/split-layout.ts'
 import type { Channel } from '../../network/transport.ts'
 import { UsualSize } from '../aggregation/usual-size.ts'
 import type { CallBuffers } from '../calls/buffers.ts'
@@ -33,7 +33,7 @@ export class SliceServer {
     this.#places = new FairPlaces(components.clock, components.slice.places)
     this.#server = new CallServer(components, {
       protocol: SLICE_PROTOCOL.id,
-      shard: partName('slice', components.slice.index),
+      shard: splitShardName('slice', components.slice.index),
       parts: components.slice.count,
       activations: components.slice.activations,
       answer: (channel, buffers, signal) => this.#answer(channel, buffers, signal),

@@ -12,7 +12,7 @@ import { feedbackBytes, trainingBytes } from '../../compute/trainer/memory-limit
 import { layoutModel, layoutPath, trunkLength } from '../../core/expert-layout.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import type { LinksInit } from '../../network/simulation/links.ts'
-import { sliceWork, stageWork, wholeWork } from './part-work.ts'
+import { sliceWork, stageWork, wholeWork } from './shard-work.ts'
 import { type PipelineOutcome, type PipelineScenario, simulatePipeline } from './simulate-pipeline.ts'
 import type { PartTimes } from './time-parts.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { hasLabelSkew } from '../../compute/data/peer-partition.ts'
 import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
-import { PartTrainers } from '../../compute/trainer/part-trainers.ts'
+import { ShardTrainers } from '../../compute/trainer/shard-trainers.ts'
 import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
 import { expertName } from '../../core/expert-layout.ts'
@@ -114,7 +114,7 @@ function trainedBy(index: number, peers: number, { model }: RunSpecification): s
 class Simulation {
   readonly #pool: TrainerPool
   /** The trainers of stages or slices, if the model is split. */
-  readonly #parts: PartTrainers | undefined
+  readonly #parts: ShardTrainers | undefined
   readonly #scenario: Scenario
   readonly #init: SimulateInit
   readonly #time = new VirtualTime()
@@ -147,7 +147,7 @@ class Simulation {
     this.#runsToEnd = (run.sites ?? run.time) !== undefined || hasLabelSkew(run.data)
     const endThemselves = ownSteps || tokens !== undefined || this.#runsToEnd
     const division = divisionOf(run)
-    this.#parts = division && new PartTrainers(pool, division)
+    this.#parts = division && new ShardTrainers(pool, division)
     const withText = Math.ceil(honest / (division?.count ?? 1))
     this.#pool = pool
     this.#scenario = scenario

@@ -1,4 +1,4 @@
-import type { PartTrainers } from '../../compute/trainer/part-trainers.ts'
+import type { ShardTrainers } from '../../compute/trainer/shard-trainers.ts'
 import type { PooledTrainer, TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
@@ -26,7 +26,7 @@ export interface VirtualPeerComponents {
   network: SimulatedNetwork
   pool: TrainerPool
   /** The trainers of stages or slices, if the model is split. */
-  parts?: PartTrainers | undefined
+  parts?: ShardTrainers | undefined
   random: Random
 }
 

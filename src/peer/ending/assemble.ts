@@ -6,12 +6,12 @@ import { Semaphore } from '../../core/semaphore.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { FinalShard } from '../../run/checkpoint/part-claims.ts'
+import type { FinalShard } from '../../run/checkpoint/shard-claims.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { MixtureHosting } from '../shards/copies/mixture-hosting.ts'
-import { fetchPart } from '../shards/hosting/fetch-part.ts'
-import type { PartVersions } from '../shards/hosting/part-versions.ts'
+import { fetchShardVector } from '../shards/hosting/fetch-shard-vector.ts'
+import type { ShardVersions } from '../shards/hosting/shard-versions.ts'
 import { oversizedExperts } from '../starting/joining/expert-size.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
 import type { Site } from '../training/progress/roster.ts'
@@ -29,7 +29,7 @@ interface AssembleComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   /** A mixture has `mixture`, and every other split model `parts`. */
-  parts?: PartVersions
+  parts?: ShardVersions
   mixture?: Pick<MixtureHosting, 'madeAt'>
 }
 
@@ -190,7 +190,9 @@ async function copyExperts(
     const values = state.parameters.subarray(range.offset, range.offset + range.length)
     const before = values.slice()
     try {
-      values.set((await fetchPart(components, expertLayout(trainer.layout, name), [host.peer], signal)).parameters)
+      values.set(
+        (await fetchShardVector(components, expertLayout(trainer.layout, name), [host.peer], signal)).parameters,
+      )
       if (oversizedExperts(trainer.layout, state.parameters).includes(range))
         throw new Error('its values are far too large')
     } catch (error) {

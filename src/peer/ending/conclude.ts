@@ -90,7 +90,7 @@ export async function conclude(
   const matters = (site: Site): boolean =>
     (site.hasParticipated || member.averaging.refused.has(site.peer)) &&
     !site.gone &&
-    ((isDistinct && !site.hostsLaterPart) || roster.isPresent(site) || ending.members.includes(site.peer))
+    ((isDistinct && !site.hostsLaterShard) || roster.isPresent(site) || ending.members.includes(site.peer))
   // Silence is no evidence of another model.
   const isUnheard = (site: Site): boolean =>
     (shards ? site.hasFinished : ending.isMean && ending.members.includes(site.peer)) &&

@@ -102,6 +102,6 @@ function stepWatch(sites: () => readonly Site[], steps = 0): () => boolean {
 function isIncomplete(member: SwarmMember, init: LingerInit): boolean {
   const { plan, roster } = init.progress
   if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && member.hosting.lacksHost())
-  const awaitsHost = roster.sites.some(site => site.hostsLaterPart && roster.isPresent(site) && !site.hasFinished)
+  const awaitsHost = roster.sites.some(site => site.hostsLaterShard && roster.isPresent(site) && !site.hasFinished)
   return awaitsHost || (member.hosting.form === 'cut' && !plan.cut.aborted && member.hosting.lacksHost())
 }

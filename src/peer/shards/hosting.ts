@@ -2,9 +2,9 @@ import type { ShardResult } from '../../core/run-report.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ExpertHosting } from '../starting/joining/expert-hosting.ts'
-import type { KeptParts } from './hosting/kept-parts.ts'
-import type { PartHosting } from './hosting/part-hosting.ts'
-import type { PartVersions } from './hosting/part-versions.ts'
+import type { KeptShards } from './hosting/kept-shards.ts'
+import type { ShardHosting } from './hosting/shard-hosting.ts'
+import type { ShardVersions } from './hosting/shard-versions.ts'
 
 /**
  * What a peer does because its model is split among peers, into pipeline stages, tensor slices or experts. A site calls
@@ -14,13 +14,13 @@ export interface Hosting {
   /** A `cut` model has stages or slices. With `experts` a peer holds only its own ones, and in a `mixture` also copies of the others. */
   readonly form: 'whole' | 'cut' | 'experts' | 'mixture'
   /** The versions of all stages, slices or experts, for reports and checkpoints. Only a peer that may lack some of them has this. */
-  readonly versions?: Pick<PartVersions, 'claims' | 'onClaims' | 'save'>
+  readonly versions?: Pick<ShardVersions, 'claims' | 'onClaims' | 'save'>
   /** The copies of other hosts' shards that this peer keeps, and that joiners may fetch. */
-  readonly kept?: KeptParts
+  readonly kept?: KeptShards
   /** Tells a download which experts no other peer can send. */
   readonly experts?: Pick<ExpertHosting, 'unshared' | 'begin'>
   /** The sites for which the host of a later stage or slice works. A peer that trains on its own data has none. */
-  readonly servedSites?: Pick<PartHosting, 'step' | 'isOver'> | undefined
+  readonly servedSites?: Pick<ShardHosting, 'step' | 'isOver'> | undefined
   /** Fires when this peer is to host the stage or slice `movesTo` instead of its own. */
   readonly moving: AbortSignal
   readonly movesTo: number | undefined

@@ -8,7 +8,7 @@ import { layoutParameters, type ParameterLayout, type Shard } from '../../core/l
 import { sharedFloats } from '../../core/parameters.ts'
 import { isInvitation, parseInvitation } from '../access/invitation.ts'
 import { ALL_EXPERTS, namedExperts } from '../specification/named-experts.ts'
-import { collectedParts } from './collected-parts.ts'
+import { collectedShards } from './collected-shards.ts'
 import { openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
 import type { FetchShards } from './shard-source.ts'
@@ -79,7 +79,7 @@ export async function withExperts(
 ): Promise<OpenedCheckpoint & { hosted: readonly number[]; absent: string[] }> {
   const { state, specification } = opened
   const held = heldExperts(opened)
-  const collected = await collectedParts(opened.path)
+  const collected = await collectedShards(opened.path)
   const available = from.length === 0 ? [...held, ...collected.keys()] : [ALL_EXPERTS]
   const hosted = namedExperts(names ?? available, expertsOf(specification.model))
   const layout = layoutHosted(layoutPath((await wholeModel(opened)).parameters, specification.shards), hosted)

@@ -2,8 +2,8 @@ import { open, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { ModelVersion } from '../../core/model-version.ts'
-import { partOf } from '../../core/part-layout.ts'
 import { renameFile } from '../../core/rename-file.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { invalidCheckpoint } from '../../pretrained/huggingface/safetensors.ts'
 import {
@@ -139,10 +139,10 @@ export async function lastHosted(directory: string): Promise<readonly string[] |
 }
 
 /** Returns the index of the stage or slice that the peer of a folder's newest checkpoint hosted, if any. */
-export async function lastPart(directory: string): Promise<number | undefined> {
+export async function lastShardIndex(directory: string): Promise<number | undefined> {
   const [newest] = await listCheckpoints(directory)
   const [first] = newest ? await readHosts(join(directory, newest.name)).catch(() => []) : [] // `resume` reports damage
-  return first === undefined ? undefined : partOf(first)
+  return first === undefined ? undefined : splitIndexOf(first)
 }
 
 /**

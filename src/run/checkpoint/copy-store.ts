@@ -1,15 +1,15 @@
 import type { ParameterLayout } from '../../core/layout.ts'
-import type { PartState } from './part-claims.ts'
+import type { ShardState } from './shard-claims.ts'
 
-export interface PartCopy extends PartState {
+export interface ShardCopy extends ShardState {
   parameters: Float32Array
 }
 
 /** Where a peer keeps the stages, slices or experts of other hosts: one copy of each. */
 export interface CopyStore {
   /** Replaces the copy of that name. The new one is durable once the promise resolves. */
-  write(name: string, copy: PartCopy, layout: ParameterLayout): Promise<void>
-  read(name: string): Promise<PartCopy | undefined>
+  write(name: string, copy: ShardCopy, layout: ParameterLayout): Promise<void>
+  read(name: string): Promise<ShardCopy | undefined>
 }
 
 /**
@@ -17,7 +17,7 @@ export interface CopyStore {
  * @param room the most values that it holds
  */
 export function memoryCopies(room = Infinity): CopyStore {
-  const copies = new Map<string, PartCopy>()
+  const copies = new Map<string, ShardCopy>()
   return {
     async write(name, copy) {
       const all = new Map(copies).set(name, copy).values()

@@ -3,7 +3,7 @@ import { logCounts } from '../../core/log-counts.ts'
 import { modelVersion } from '../../core/model-version.ts'
 import { resultSchema } from '../records/event-schema.ts'
 import { missingReason } from '../records/report-schema.ts'
-import { savedParts } from './part-claims.ts'
+import { savedShards } from './shard-claims.ts'
 
 const share = z.number().min(0).max(1)
 
@@ -35,7 +35,7 @@ export const savedProgress = z.object({
   /** Whether it was the organizer, and not early stopping, that ended the run at `stoppedAt`. */
   isOrdered: z.boolean().optional(),
   sites: z.array(knownSite),
-  parts: savedParts.optional(),
+  parts: savedShards.optional(),
   result: resultSchema.optional(),
   modelVersion: modelVersion.optional().catch(undefined),
   /** The number of this site's steps that no exchange has carried yet. See `ModelVersionTracker`. */

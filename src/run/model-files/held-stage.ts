@@ -6,9 +6,9 @@ import { baseStages, cutStages } from '../../compute/models/stages.ts'
 import { copyTensors, tensorValues } from '../../compute/replica/named-tensors.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
-import { partName, partOf } from '../../core/part-layout.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { sha256Of } from '../../core/sha256.ts'
+import { splitIndexOf, splitShardName } from '../../core/split-layout.ts'
 import type { StagedModel } from '../../pretrained/blocks/staged-model.ts'
 import type { DescribedModel } from '../../pretrained/load-model.ts'
 import { type StreamedModel, streamModel } from '../../pretrained/streamed-model.ts'
@@ -20,7 +20,7 @@ import { runLanguageModel } from '../model/run-language-model.ts'
 import { describeBase } from './cached-model-path.ts'
 
 /** Returns the index of the stage whose parameters a checkpoint holds. */
-export const heldIndex = ({ state }: OpenedCheckpoint): number => partOf(state.hosts?.[0] ?? '') ?? 0
+export const heldIndex = ({ state }: OpenedCheckpoint): number => splitIndexOf(state.hosts?.[0] ?? '') ?? 0
 
 /**
  * Opens the one stage that a checkpoint of a run with `stages` holds. It needs neither the other stages' checkpoints nor their blocks of
@@ -37,7 +37,7 @@ export async function openHeldStage(opened: OpenedCheckpoint): Promise<StagedMod
   const held = heldIndex(opened)
   const blocks = rows.map(parts => parts.filter(({ name }) => name.startsWith('blocks-')))
   const stages = blocks.map(({ length }, index) => {
-    const name = partName('stage', index)
+    const name = splitShardName('stage', index)
     const inResult = state.progress?.result?.shards?.find(shard => shard.name === name)?.hash ?? undefined
     return {
       name,

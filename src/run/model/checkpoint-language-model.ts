@@ -4,7 +4,7 @@ import { streamAdapted } from '../adapters/adapted-model.ts'
 import { storedSitePrompt } from '../adapters/stored-system-message.ts'
 import { type ExpertChoice, onePath } from '../checkpoint/checkpoint-experts.ts'
 import { type ModelPlaces, textModel } from '../checkpoint/checkpoint-model.ts'
-import { allParts } from '../checkpoint/checkpoint-parts.ts'
+import { withAllShards } from '../checkpoint/checkpoint-shards.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../checkpoint/open-checkpoint.ts'
 import type { FetchShards } from '../checkpoint/shard-source.ts'
 import { runLanguageModel } from './run-language-model.ts'
@@ -28,7 +28,7 @@ export async function openCheckpointModel(
   signal: AbortSignal,
 ): Promise<AnyModel & { path: string; step: number; run: Pick<OpenedCheckpoint, 'specification' | 'tokenizer'> }> {
   const found = await openCheckpoint(path, onProblem, places)
-  const whole = await allParts({ fetchShards }, found, places.from, signal)
+  const whole = await withAllShards({ fetchShards }, found, places.from, signal)
   const opened = await onePath({ fetchShards }, whole, places, signal)
   const { path: from, specification, state, tokenizer } = opened
   const run = { specification, tokenizer }

@@ -1,4 +1,4 @@
-import { partOf } from '../../core/part-layout.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import type { PeerSummary } from './summary.ts'
 
 /**
@@ -14,7 +14,7 @@ export interface RunLength {
  * Whether a peer hosts a later stage or slice, and so trains only on others' text. It takes as many steps as they need.
  */
 export function servesOthers({ shards }: Pick<PeerSummary, 'shards'>): boolean {
-  return shards.some(shard => (partOf(shard) ?? 0) > 0)
+  return shards.some(shard => (splitIndexOf(shard) ?? 0) > 0)
 }
 
 /** Returns the run's length as it applies to one of its peers. */

@@ -1,5 +1,5 @@
 // The promise to a site: the final model has learned what only that site knows, or the result names the site.
-import { PartTrainers } from '../../../src/compute/trainer/part-trainers.ts'
+import { ShardTrainers } from '../../../src/compute/trainer/shard-trainers.ts'
 import { traitsOf } from '../../../src/core/combinations/algorithms.ts'
 import { expertName, trainedShards } from '../../../src/core/expert-layout.ts'
 import { outlived } from '../../../src/experiment/simulation/abortable-clock.ts'
@@ -77,8 +77,8 @@ function specificationOf(combination: Combination, task: Task): RunSpecification
   )
 }
 
-const partsOf = ({ layout }: Combination, { pools }: Task, site: string): PartTrainers =>
-  new PartTrainers(pools[site] ?? pools.a!, { kind: layout === 'stages' ? 'stage' : 'slice', count: 2 })
+const partsOf = ({ layout }: Combination, { pools }: Task, site: string): ShardTrainers =>
+  new ShardTrainers(pools[site] ?? pools.a!, { kind: layout === 'stages' ? 'stage' : 'slice', count: 2 })
 
 function workloadOf(combination: Combination, task: Task, examples: Record<string, number>) {
   const specification = specificationOf(combination, task)

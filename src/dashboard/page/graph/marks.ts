@@ -43,7 +43,7 @@ export function apart(shards: readonly string[]): { experts: string[]; others: s
 }
 
 /** Returns the stage or slice of the model that a peer hosts, such as `stage-1`; undefined if the model is not cut. */
-export function partOf([first = '']: readonly string[]): { kind: string; index: number } | undefined {
+export function splitShardOf([first = '']: readonly string[]): { kind: string; index: number } | undefined {
   const [, kind, index] = /^(stage|slice)-(\d+)$/.exec(first) ?? []
   return kind === undefined ? undefined : { kind, index: Number(index) }
 }

@@ -1,5 +1,5 @@
 import { type Body, Layout, type Tie } from './force-layout.ts'
-import { apart, backendMark, type Look, orbitOf, partOf, ringOf, statusMarks } from './marks.ts'
+import { apart, backendMark, type Look, orbitOf, ringOf, splitShardOf, statusMarks } from './marks.ts'
 import type { Picture, PicturedConnection } from './picture.ts'
 import { type Domain, domainOf, levelOf, radiusOf, STATE } from './scales.ts'
 
@@ -63,7 +63,7 @@ export class Scene {
     this.layout.align(
       new Map(
         picture.peers.flatMap(({ id, shards }) => {
-          const part = partOf(shards)
+          const part = splitShardOf(shards)
           return part ? [[id, part.index]] : []
         }),
       ),
@@ -84,7 +84,7 @@ export class Scene {
         radius: shrunk * radiusOf(peer.throughput, fastest),
         look: this.#look({
           level: picture.range ? levelOf(peer.value, this.domain) : STATE,
-          ring: partOf(peer.shards) ? '1' : ringOf(apart(peer.shards).others, apart(picture.shards).others),
+          ring: splitShardOf(peer.shards) ? '1' : ringOf(apart(peer.shards).others, apart(picture.shards).others),
           orbit: orbitOf(peer.shards, picture.shards),
           mark: statusMarks[peer.status] ?? (backends.size > 1 ? backendMark(peer.backend) : ''),
           status: peer.status,
@@ -96,7 +96,7 @@ export class Scene {
     })
     for (const node of before.values()) this.ghosts.push({ node, goneAt: now })
     if (this.ghosts.length > MAX_GHOSTS) this.ghosts.splice(0, this.ghosts.length - MAX_GHOSTS)
-    const parts = new Map(picture.peers.map(({ id, shards }) => [id, partOf(shards)]))
+    const parts = new Map(picture.peers.map(({ id, shards }) => [id, splitShardOf(shards)]))
     const feeds = (from: Body, to: Body): boolean =>
       parts.get(from.id)?.kind === 'stage' && parts.get(from.id)!.index + 1 === parts.get(to.id)?.index
     this.arrows = this.layout.ties.flatMap(({ source: a, target: b }) =>

@@ -1,6 +1,6 @@
 import { ago, bytes, capitalized, count, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
-import { type HostedPart, lackOf, partsText } from '../hosted-parts.ts'
+import { type HostedShard, lackOf, shardsText } from '../hosted-shards.ts'
 import type { TableColumn } from './table-column.ts'
 
 /** What the words for a peer's state depend on. */
@@ -9,7 +9,7 @@ export interface Moment {
   /** The step with which a peer has finished. */
   readonly finalStep: number
   readonly unit?: string
-  readonly parts?: readonly HostedPart[]
+  readonly parts?: readonly HostedShard[]
 }
 
 type Column = TableColumn<PeerState, Moment>
@@ -32,9 +32,9 @@ export const columns: readonly Column[] = [
     title: 'Its stage, slice or experts',
     words: true,
     optional: true,
-    sortBy: peer => partsText(peer) || null,
+    sortBy: peer => shardsText(peer) || null,
     text: (peer, { parts = [] }) =>
-      [partsText(peer), lackOf(peer, parts).split(',')[0]].filter(Boolean).join(': ') || NONE,
+      [shardsText(peer), lackOf(peer, parts).split(',')[0]].filter(Boolean).join(': ') || NONE,
   },
   numeric('loss', 'Loss', peer => peer.loss, loss, { title: 'Training loss, mean of the recent steps' }),
   numeric('speed', 'Speed', peer => peer.tokensPerSecond, count, {
@@ -119,6 +119,6 @@ export function matches(peer: PeerState, search: string): boolean {
     peer.backend ?? '',
     peer.presence,
     peer.state,
-    ...(partsText(peer) ? peer.shards : []),
+    ...(shardsText(peer) ? peer.shards : []),
   ].some(text => text.toLowerCase().includes(wanted))
 }

@@ -1,7 +1,7 @@
 import { expertsOf } from '../../../compute/models/registry.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { expertName } from '../../../core/expert-layout.ts'
-import { partNames } from '../../../core/part-layout.ts'
+import { splitShardNames } from '../../../core/split-layout.ts'
 import { resetOf, resetsIn } from '../../../network/access/revocations.ts'
 import { readRevocations } from '../../../run/access/run-key.ts'
 import { readRunSpecification, runPaths } from '../../../run/checkpoint/run-directory.ts'
@@ -19,7 +19,7 @@ export async function orderReset(directory: string, part: string, signal: AbortS
   const specification = await readRunSpecification(paths)
   const division = specification && divisionOf(specification)
   const experts = (specification && expertsOf(specification.model)) ?? 0
-  const names = division ? partNames(division) : Array.from({ length: experts }, (_, index) => expertName(index))
+  const names = division ? splitShardNames(division) : Array.from({ length: experts }, (_, index) => expertName(index))
   if (!names.includes(part)) {
     const message =
       names.length > 0

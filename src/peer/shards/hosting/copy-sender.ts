@@ -1,7 +1,7 @@
 import { withDeadline } from '../../../core/deadline.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { heirsOf, offerPart } from '../../starting/joining/hand-over.ts'
+import { heirsOf, offerShards } from '../../starting/joining/hand-over.ts'
 import { transferTimeout } from '../../starting/joining/state-protocol.ts'
 import type { SplitComponents } from './split-components.ts'
 
@@ -70,7 +70,7 @@ export class CopySender {
       if (version > 0) await progress.reports.exchangeReports(holder, signal)
       // If an offer fails, the next member is asked. A warning follows if none takes the copy.
       const isKept = await withDeadline(clock, transferTimeout(length), `copying ${name}`, signal, inner =>
-        offerPart({ ...this.#c, reputation: member.reputation }, holder, shards, inner),
+        offerShards({ ...this.#c, reputation: member.reputation }, holder, shards, inner),
       ).catch(() => signal.throwIfAborted())
       if (!isKept) continue
       this.#sent.set(name, { holder, steps, at: clock.now() })

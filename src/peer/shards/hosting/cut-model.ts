@@ -1,33 +1,33 @@
 import { lingerMs } from '../../ending/finish.ts'
 import type { Hosting } from '../hosting.ts'
-import { PartHosting, type PartSite } from './part-hosting.ts'
+import { ShardHosting, type ShardSite } from './shard-hosting.ts'
 import { type HostingComponents, type HostingInit, SplitModel } from './split-model.ts'
 
 /** Hosts one pipeline stage or tensor slice. Each step calls the hosts of the others. */
 export class CutModel extends SplitModel {
   override readonly moving: AbortSignal
   readonly servedSites: Hosting['servedSites']
-  readonly #part: PartHosting
+  readonly #shard: ShardHosting
 
   constructor(components: HostingComponents, init: HostingInit) {
     super('cut', components, init)
     const { progress } = components
-    const site: PartSite = {
+    const site: ShardSite = {
       weight: () => progress.finalWeight() ?? 1,
       awaitsSite: () => progress.pacer.expected().length > 0,
     }
-    this.#part = PartHosting.of({ ...this.c, site })!
-    this.moving = this.#part.moving
-    this.servedSites = this.#part.hasText ? undefined : this.#part
+    this.#shard = ShardHosting.of({ ...this.c, site })!
+    this.moving = this.#shard.moving
+    this.servedSites = this.#shard.hasText ? undefined : this.#shard
   }
 
   override get movesTo(): number | undefined {
-    return this.#part.movesTo
+    return this.#shard.movesTo
   }
 
   override async open(): Promise<void> {
     await super.open()
-    await this.#part.start()
+    await this.#shard.start()
   }
 
   override watch(signal: AbortSignal): Promise<void>[] {
@@ -35,22 +35,22 @@ export class CutModel extends SplitModel {
     const { interval, timeout } = specification.heartbeat
     return [
       ...super.watch(signal),
-      this.#part.hearMembers(interval, signal).then(this.c.onHeardAll),
-      this.#part.watchText(timeout, signal),
-      ...(moves ? [this.#part.watchOthers(moves, this.c.random.fork('move'), interval, signal)] : []),
+      this.#shard.hearMembers(interval, signal).then(this.c.onHeardAll),
+      this.#shard.watchText(timeout, signal),
+      ...(moves ? [this.#shard.watchOthers(moves, this.c.random.fork('move'), interval, signal)] : []),
     ]
   }
 
   override awaitHosts(signal: AbortSignal): Promise<void> {
-    return this.#part.awaitHosts(signal)
+    return this.#shard.awaitHosts(signal)
   }
 
   override async finish(signal: AbortSignal): Promise<void> {
     await super.finish(signal)
-    await this.#part.serveOut(lingerMs(this.init), signal)
+    await this.#shard.serveOut(lingerMs(this.init), signal)
   }
 
   override close(): void {
-    this.#part.stop()
+    this.#shard.stop()
   }
 }

@@ -1,13 +1,13 @@
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
 import type { RunProgress } from '../../training/progress/run-progress.ts'
-import type { PartVersions } from './part-versions.ts'
+import type { ShardVersions } from './shard-versions.ts'
 
 /** The components of a peer whose model is split into stages, slices or sequence-routed experts. */
 export interface SplitComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
-  parts: PartVersions
+  parts: ShardVersions
   specification: RunSpecification
   run: string
 }

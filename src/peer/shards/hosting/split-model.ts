@@ -1,7 +1,7 @@
 import type { ShardResult } from '../../../core/run-report.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { partLayouts } from '../../../run/checkpoint/part-layouts.ts'
+import { shardLayouts } from '../../../run/checkpoint/shard-layouts.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import { assemble } from '../../ending/assemble.ts'
 import type { FinishInit } from '../../ending/finish.ts'
@@ -9,11 +9,11 @@ import { handOver } from '../../starting/joining/hand-over.ts'
 import type { SwarmMember, SwarmMemberInit } from '../../swarm-member.ts'
 import { type Hosting, WholeModel } from '../hosting.ts'
 import { CopySender } from './copy-sender.ts'
-import { KeptParts } from './kept-parts.ts'
-import { type CollectionComponents, PartCollection } from './part-collection.ts'
-import { type Arrival, PartRecovery, type RecoveryComponents } from './part-recovery.ts'
-import { PartVersions } from './part-versions.ts'
-import { PartWatch } from './part-watch.ts'
+import { KeptShards } from './kept-shards.ts'
+import { type CollectionComponents, ShardCollection } from './shard-collection.ts'
+import { type Arrival, type RecoveryComponents, ShardRecovery } from './shard-recovery.ts'
+import { ShardVersions } from './shard-versions.ts'
+import { ShardWatch } from './shard-watch.ts'
 
 export interface HostingComponents
   extends CollectionComponents,
@@ -33,15 +33,15 @@ export interface HostingInit extends SwarmMemberInit, FinishInit, Pick<Arrival, 
  * model at the end.
  */
 export abstract class SplitModel extends WholeModel {
-  readonly versions: PartVersions
-  readonly kept: KeptParts
+  readonly versions: ShardVersions
+  readonly kept: KeptShards
   protected readonly c: HostingComponents &
     RecoveryComponents &
     Pick<SwarmMember, 'membership' | 'reputation' | 'layout' | 'nameOf'>
   protected readonly init: HostingInit
-  protected readonly partWatch: PartWatch
-  readonly #recovery: PartRecovery
-  readonly #collection: PartCollection
+  protected readonly partWatch: ShardWatch
+  readonly #recovery: ShardRecovery
+  readonly #collection: ShardCollection
   /**
    * The time until which this peer counts as just back from an absence. Only then does another host's step count make
    * it give up its own values.
@@ -54,20 +54,20 @@ export abstract class SplitModel extends WholeModel {
     const { membership, reputation, layout, nameOf } = member
     const { specification, resumed } = init
     const shared = { ...components, membership, reputation, layout, nameOf, specification, run: runId(specification) }
-    this.versions = new PartVersions(
+    this.versions = new ShardVersions(
       { ...shared, step: () => member.progress.step },
       {
-        layouts: partLayouts(trainer, specification),
+        layouts: shardLayouts(trainer, specification),
         held: member.hosts.filter(name => resumed && resumed.hosts?.includes(name) !== false),
         saved: resumed?.progress?.parts,
       },
     )
     this.c = { ...shared, parts: this.versions }
     this.init = init
-    this.kept = new KeptParts(this.c)
-    this.partWatch = new PartWatch(this.c)
-    this.#recovery = new PartRecovery(this.c, this.partWatch, init)
-    this.#collection = new PartCollection(this.c, member, { ...init, layouts: this.versions.layouts })
+    this.kept = new KeptShards(this.c)
+    this.partWatch = new ShardWatch(this.c)
+    this.#recovery = new ShardRecovery(this.c, this.partWatch, init)
+    this.#collection = new ShardCollection(this.c, member, { ...init, layouts: this.versions.layouts })
     membership.watch(({ change }) => {
       const isBack = change === 'joined' && membership.peers().length === 1 && member.progress.step > 0
       if (isBack) this.#backUntil = clock.now() + 2000 * specification.heartbeat.timeout

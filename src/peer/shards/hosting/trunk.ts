@@ -3,9 +3,9 @@ import { layoutShards, trainedShards } from '../../../core/expert-layout.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { MISSED_STEPS } from '../../../run/checkpoint/part-claims.ts'
+import { MISSED_STEPS } from '../../../run/checkpoint/shard-claims.ts'
 import { objectionTo } from '../../recovery/vet-model.ts'
-import { fetchPart } from './fetch-part.ts'
+import { fetchShardVector } from './fetch-shard-vector.ts'
 import type { SplitComponents } from './split-components.ts'
 
 /** Two hosts count as equally far along within this share of the run, or within these steps. */
@@ -124,7 +124,7 @@ export class Trunk {
     const { layout } = layoutShards(trainer.layout, trainedShards(trainer.layout, []))
     const claimed = this.#stepsOf(expert)
     telemetry.record({ type: 'state', state: 'fetching', detail: `the trunk of step ${claimed}` })
-    const { parameters: trunk } = await fetchPart(this.#c, layout, member.membership.hosts(expert), signal)
+    const { parameters: trunk } = await fetchShardVector(this.#c, layout, member.membership.hosts(expert), signal)
     const own = await trainer.save()
     const parameters = own.parameters.slice()
     parameters.set(trunk)

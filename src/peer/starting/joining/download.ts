@@ -2,7 +2,7 @@ import { withDeadline } from '../../../core/deadline.ts'
 import { isExpert } from '../../../core/expert-layout.ts'
 import { copyLong, filling, type LongVector } from '../../../core/long-vector.ts'
 import { scratchOf, sharedFloats } from '../../../core/parameters.ts'
-import { partOf } from '../../../core/part-layout.ts'
+import { splitIndexOf } from '../../../core/split-layout.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { isEstablished } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
@@ -189,7 +189,9 @@ export class Download {
    */
   async awaitHosts(signal: AbortSignal): Promise<void> {
     const { member, pace } = this.#c
-    const shards = this.#isNew ? member.hosts.filter(name => isExpert(name) || partOf(name) !== undefined) : this.added
+    const shards = this.#isNew
+      ? member.hosts.filter(name => isExpert(name) || splitIndexOf(name) !== undefined)
+      : this.added
     // The introducer has all that is needed. Other runs wait all the same, because a short loop could end before the
     // first heartbeat arrives, and would then wait for nobody.
     if (this.#isNew && shards.length === 0 && pace.mode === 'free' && pace.sites === 'replaceable') return

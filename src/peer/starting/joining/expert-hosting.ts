@@ -3,7 +3,7 @@ import { expertLayout, expertName, isExpert } from '../../../core/expert-layout.
 import type { ParameterLayout } from '../../../core/layout.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 import type { Transport } from '../../../network/transport.ts'
-import { fetchPart } from '../../shards/hosting/fetch-part.ts'
+import { fetchShardVector } from '../../shards/hosting/fetch-shard-vector.ts'
 
 interface ExpertHostingComponents {
   transport: Transport
@@ -48,9 +48,12 @@ export class ExpertHosting {
     if (names.length === 0) return
     for (const other of this.#all.filter(expert => !names.includes(expert) && membership.hosts(expert).length > 0)) {
       // If this expert cannot be fetched, the next one is tried.
-      const fetched = await fetchPart(this.#c, expertLayout(layout, other), membership.hosts(other), signal).catch(() =>
-        signal.throwIfAborted(),
-      )
+      const fetched = await fetchShardVector(
+        this.#c,
+        expertLayout(layout, other),
+        membership.hosts(other),
+        signal,
+      ).catch(() => signal.throwIfAborted())
       if (!fetched) continue
       for (const { name, offset } of layout.shards) if (names.includes(name)) into.set(fetched.parameters, offset)
       return

@@ -99,7 +99,7 @@ export async function handOver(
         deadline.throwIfAborted()
         const detail = `handing ${name} over to ${training.find(({ peer }) => peer === heir)!.name ?? heir}`
         telemetry.record({ type: 'state', state: 'stopping', detail })
-        if (await offerPart(components, heir, shards, deadline)) return true
+        if (await offerShards(components, heir, shards, deadline)) return true
       }
       return false
     }).catch(() => false) // The warning below reports it.
@@ -113,7 +113,7 @@ export async function handOver(
  * rejects: a failure counts as a refusal.
  * @returns whether the peer has them all
  */
-export async function offerPart(
+export async function offerShards(
   components: Pick<HandOverComponents, 'transport' | 'run' | 'reputation'>,
   peer: PeerId,
   shards: readonly Shard[],

@@ -8,7 +8,7 @@ import { drainMs } from '../../../core/slowest-link.ts'
 import { float32 } from '../../../exchange/compression/float32.ts'
 import { sendValues } from '../../../exchange/compression/streaming.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
-import type { KeptParts } from '../../shards/hosting/kept-parts.ts'
+import type { KeptShards } from '../../shards/hosting/kept-shards.ts'
 import { GIVEN_UP, Readers } from './readers.ts'
 import {
   ANSWER_TIMEOUT,
@@ -27,7 +27,7 @@ export interface ServeStateComponents extends SnapshotComponents {
   transport: Transport
   run: string
   /** The shards that this peer keeps for other hosts. @default none */
-  kept?: KeptParts
+  kept?: KeptShards
   reputation: Reputation
   /** Returns whether this peer has the swarm's parameters. Until then, joiners have to wait. */
   ready(): boolean

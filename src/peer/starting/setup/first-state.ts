@@ -4,7 +4,7 @@ import type { PeerTrainer, TrainerState } from '../../../compute/trainer/trainer
 import { alignStored } from '../../../core/aligned-layout.ts'
 import { isExpert, withoutExperts } from '../../../core/expert-layout.ts'
 import { sharedFloats } from '../../../core/parameters.ts'
-import { partOf } from '../../../core/part-layout.ts'
+import { splitIndexOf } from '../../../core/split-layout.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import { latestCheckpoint, latestPaged, stateFolderOf } from '../../../run/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts'
@@ -39,7 +39,7 @@ export async function resume(
 
 /** Whether the trainer's tensors may differ from its checkpoint's: a peer may host other experts, or another stage. */
 const mayDiffer = ({ layout }: PeerTrainer): boolean =>
-  layout.shards.some(({ name }) => isExpert(name) || partOf(name) !== undefined)
+  layout.shards.some(({ name }) => isExpert(name) || splitIndexOf(name) !== undefined)
 
 /** Gives the trainer all that fits it of a checkpoint, as that was read from its file. */
 export async function restoreCheckpoint(
@@ -68,7 +68,7 @@ export async function fittedState(
   const { parameters, optimizer } = initial
   const known = new Set(state.tensors.map(({ name }) => name))
   // All slices have tensors of the same names, so only the hosted shards tell them apart.
-  const isOtherPart = partIn(state.hosts) !== partIn(trainer.layout.shards.map(({ name }) => name))
+  const isOtherPart = splitIndexIn(state.hosts) !== splitIndexIn(trainer.layout.shards.map(({ name }) => name))
   if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
   copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
   for (const [name, vector] of Object.entries(optimizer)) {
@@ -80,7 +80,7 @@ export async function fittedState(
 }
 
 /** Returns the index of the stage or slice that a peer with these shards hosts. */
-const partIn = (shards: readonly string[] = []): number | undefined => partOf(shards[0] ?? '')
+const splitIndexIn = (shards: readonly string[] = []): number | undefined => splitIndexOf(shards[0] ?? '')
 
 /** Gives the trainer the parameters of `--weights`, or only warns if it has resumed from a checkpoint. */
 export async function loadWeights(

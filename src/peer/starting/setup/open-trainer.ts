@@ -3,7 +3,7 @@ import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
 import { workerTrainer } from '../../../compute/trainer/worker-trainer.ts'
 import { systemClock } from '../../../core/clock.ts'
 import { isExpert, trainedShards } from '../../../core/expert-layout.ts'
-import { partOf } from '../../../core/part-layout.ts'
+import { splitIndexOf } from '../../../core/split-layout.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import { tokenisingReport } from './tokenising-report.ts'
 
@@ -51,7 +51,7 @@ export async function openTrainer(config: TrainerConfig, telemetry: Telemetry, s
 function describe({ description, layout, expert }: Trainer, shards: readonly string[]): string {
   const { backend, threads, data, privacy } = description
   const cores = navigator.hardwareConcurrency
-  const parts = shards.filter(name => isExpert(name) || partOf(name) !== undefined)
+  const parts = shards.filter(name => isExpert(name) || splitIndexOf(name) !== undefined)
   if (expert) parts.push('as many in an expert that stays at this site')
   const hosted = parts.length > 0 ? ` with ${parts.join(', ')}` : ''
   const noise = privacy

@@ -2,8 +2,8 @@ import type { Clock } from '../../../core/clock.ts'
 import { Condition } from '../../../core/condition.ts'
 import { lowerMedian } from '../../../core/median.ts'
 import { neighboursOf, SMALL_SWARM } from '../../../core/neighbours.ts'
-import { partOf } from '../../../core/part-layout.ts'
 import { distinctName, PEER_ID } from '../../../core/peer-name.ts'
+import { splitIndexOf } from '../../../core/split-layout.ts'
 import type { NamedSite } from '../../../core/telemetry.ts'
 import { isEstablished, type Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
@@ -31,7 +31,7 @@ export interface Site extends KnownSite {
   /** Whether the site has done more than send heartbeats: it has averaged with this one, or reported its progress. */
   hasParticipated: boolean
   /** Whether the peer hosts a later stage or slice. It then has no data, so it sets no pace and is never missing. */
-  hostsLaterPart?: boolean
+  hostsLaterShard?: boolean
   /** The milliseconds that this site has waited for the other in all. */
   heldMs: number
 }
@@ -89,7 +89,7 @@ export class Roster {
 
   /** The sites without the hosts of later stages and slices. */
   get withData(): Site[] {
-    return this.sites.filter(site => !site.hostsLaterPart)
+    return this.sites.filter(site => !site.hostsLaterShard)
   }
 
   get(peer: PeerId): Site | undefined {
@@ -137,7 +137,7 @@ export class Roster {
     site.status = status
     if (this.isPresent(site)) site.awaySince = undefined
     else this.onAbsent(peer)
-    if (status.shards[0]) site.hostsLaterPart = Boolean(partOf(status.shards[0]))
+    if (status.shards[0]) site.hostsLaterShard = Boolean(splitIndexOf(status.shards[0]))
     site.name = status.name ?? ''
     site.hasParticipated ||= this.#c.isProven(peer)
     if (status.state === 'training' || status.state === 'lingering') {

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { declareProtocol, declareTopic } from '../../../core/protocols.ts'
-import { finalShards, partClaims } from '../../../run/checkpoint/part-claims.ts'
+import { finalShards, shardClaims } from '../../../run/checkpoint/shard-claims.ts'
 import {
   deliverySchema,
   measured,
@@ -83,7 +83,7 @@ export const siteReport = z.object({
   /** Whether the run has as many peers as it may. Sent only in an answer to a joiner. */
   isFull: z.boolean().optional(),
   /** What the site knows of each stage, slice or expert. Sent only where the model is split. */
-  parts: partClaims.optional().catch(undefined),
+  parts: shardClaims.optional().catch(undefined),
   finalShards: finalShards.optional().catch(undefined),
   result: z
     .object({

@@ -67,7 +67,7 @@ export class StepScaler {
     if (!this.#isNeeded) return
     if (gradientNorm > 0 && this.#recent.push(gradientNorm) > RECENT) this.#recent.shift()
     const { roster, trainer } = this.#c
-    const others = roster.sites.filter(site => !site.hostsLaterPart && roster.isPresent(site) && !isLeftOut(site))
+    const others = roster.sites.filter(site => !site.hostsLaterShard && roster.isPresent(site) && !isLeftOut(site))
     const scaling: StepScaling =
       others.length > (this.#c.plan.pace.servesSites ? 1 : 0)
         ? { norms: this.#norms(), pooledSites: this.#pooledSites(others) }

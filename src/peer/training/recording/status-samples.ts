@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/clock.ts'
 import { isExpert } from '../../../core/expert-layout.ts'
-import { partOf } from '../../../core/part-layout.ts'
+import { splitIndexOf } from '../../../core/split-layout.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 
@@ -86,5 +86,5 @@ export class StatusSamples {
 /** Whether a peer's shards are worth recording. Without experts, stages or slices, every peer hosts the same. */
 function isWorthRecording(shards: readonly string[]): boolean {
   if (JSON.stringify(shards).length > MAX_SHARDS_CHARACTERS) return false
-  return shards.some(shard => isExpert(shard) || partOf(shard) !== undefined)
+  return shards.some(shard => isExpert(shard) || splitIndexOf(shard) !== undefined)
 }

@@ -3,13 +3,13 @@ import { createModel } from '../../../../../src/compute/models/registry.ts'
 import { cutSlices } from '../../../../../src/compute/models/slices.ts'
 import type { Trainer, TrainerState } from '../../../../../src/compute/trainer/trainer.ts'
 import { sharedFloats } from '../../../../../src/core/parameters.ts'
-import { layoutPart } from '../../../../../src/core/part-layout.ts'
+import { layoutSplitShard } from '../../../../../src/core/split-layout.ts'
 import { fittedState } from '../../../../../src/peer/starting/setup/first-state.ts'
 
 test('a peer that takes over another slice does not begin with the values of its former one', async t => {
   const settings = { kind: 'gpt', layers: 1, width: 16, heads: 2, context: 16 } as const
   const model = await createModel(settings)({ data: { kind: 'text', vocabulary: 48 }, seed: 0, file: '' })
-  const layout = layoutPart(cutSlices(model, 2)[1]!.parameters, 'slice-1', 1)
+  const layout = layoutSplitShard(cutSlices(model, 2)[1]!.parameters, 'slice-1', 1)
   const stateWith = (value: number): TrainerState => ({
     parameters: sharedFloats(layout.length).fill(value),
     optimizer: {},

@@ -3,11 +3,11 @@ import { isExpert } from '../../../core/expert-layout.ts'
 import { lowerMedian } from '../../../core/median.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { MISSED_STEPS, newestFirst, type PartState, standsIn } from '../../../run/checkpoint/part-claims.ts'
+import { MISSED_STEPS, newestFirst, type ShardState, standsIn } from '../../../run/checkpoint/shard-claims.ts'
 import type { EndingActions } from '../../ending/ending.ts'
 import { oversizedExperts } from '../../starting/joining/expert-size.ts'
-import { fetchPart } from './fetch-part.ts'
-import type { PartWatch } from './part-watch.ts'
+import { fetchShardVector } from './fetch-shard-vector.ts'
+import type { ShardWatch } from './shard-watch.ts'
 import type { SplitComponents } from './split-components.ts'
 
 export interface RecoveryComponents extends SplitComponents, Pick<EndingActions, 'setAside'> {}
@@ -24,12 +24,12 @@ export interface Arrival {
  * else the newer of its own checkpoint and a member's copy. Without any, it waits. Initial values replace trained ones
  * only by the organizer's order.
  */
-export class PartRecovery {
+export class ShardRecovery {
   readonly #c: RecoveryComponents
-  readonly #watch: PartWatch
+  readonly #watch: ShardWatch
   readonly #arrival: Arrival
 
-  constructor(components: RecoveryComponents, watch: PartWatch, arrival: Arrival) {
+  constructor(components: RecoveryComponents, watch: ShardWatch, arrival: Arrival) {
     this.#arrival = arrival
     this.#c = components
     this.#watch = watch
@@ -63,7 +63,7 @@ export class PartRecovery {
   }
 
   /** Whether averaging these values with the shard's other hosts would set most of them back. */
-  lagsHosts(name: string, own: PartState | undefined): boolean {
+  lagsHosts(name: string, own: ShardState | undefined): boolean {
     const {
       parts,
       member: { membership },
@@ -94,7 +94,7 @@ export class PartRecovery {
    * Records the recovered states, and sets the peer's step to that of its least trained shard, which so makes up what
    * it has missed. A paced site stays at its step, with the others.
    */
-  async #goOnFrom(states: ReadonlyMap<string, PartState | undefined>, trunkSteps: number): Promise<void> {
+  async #goOnFrom(states: ReadonlyMap<string, ShardState | undefined>, trunkSteps: number): Promise<void> {
     const { parts, member, trainer, progress } = this.#c
     const least = Math.min(...states.values().map(state => state?.steps ?? member.progress.step))
     const step = progress.pace.mode === 'paced' && progress.roster.followed().length > 0 ? member.progress.step : least
@@ -105,7 +105,7 @@ export class PartRecovery {
   }
 
   /** Returns the version and steps of a shard that has just been downloaded from its other hosts. */
-  #ofHosts(name: string): PartState {
+  #ofHosts(name: string): ShardState {
     const {
       parts,
       member: { membership, progress },
@@ -120,7 +120,7 @@ export class PartRecovery {
   /**
    * Returns the state from which a shard goes on. It fetches newer values if there are any, and waits if it has none.
    */
-  async #recover(name: string, own: PartState | undefined, signal: AbortSignal): Promise<PartState> {
+  async #recover(name: string, own: ShardState | undefined, signal: AbortSignal): Promise<ShardState> {
     const { parts, member, clock, transport, telemetry, specification } = this.#c
     for (;;) {
       const isHosted = member.membership.hosts(name).length > 0
@@ -171,7 +171,7 @@ export class PartRecovery {
     return inviter?.state === 'training' && inviter.step === 0
   }
 
-  async #takeNewer(name: string, own: PartState | undefined, signal: AbortSignal): Promise<PartState | undefined> {
+  async #takeNewer(name: string, own: ShardState | undefined, signal: AbortSignal): Promise<ShardState | undefined> {
     const { parts, member, progress, telemetry } = this.#c
     const isHost = (peer: PeerId): boolean => member.membership.hosts(name).includes(peer)
     const holders = parts.holders(name).filter(held => !own || newestFirst(held, own) < 0)
@@ -195,7 +195,7 @@ export class PartRecovery {
     // If a fetch fails, the caller tries the next holder, and later asks again.
     const copy = await (peer === transport.id
       ? member.hosting.kept?.read(name)
-      : fetchPart(this.#c, parts.layouts.get(name)!, [peer], signal).catch(() => signal.throwIfAborted()))
+      : fetchShardVector(this.#c, parts.layouts.get(name)!, [peer], signal).catch(() => signal.throwIfAborted()))
     if (!copy) return undefined
     const { parameters, step } = await trainer.save()
     parameters.set(copy.parameters, member.shards.find(shard => shard.name === name)!.offset)

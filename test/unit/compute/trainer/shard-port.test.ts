@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import test from 'ava'
-import { LinkAnswers } from '../../../../src/compute/trainer/part-port.ts'
+import { LinkAnswers } from '../../../../src/compute/trainer/shard-port.ts'
 import { createArena } from '../../../../src/core/arena.ts'
 
 test('when the thread of a trainer ends, so do its calls of other peers', async t => {

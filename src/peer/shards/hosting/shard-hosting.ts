@@ -1,30 +1,30 @@
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import type { Clock } from '../../../core/clock.ts'
 import { median } from '../../../core/median.ts'
-import { partNames, partOf } from '../../../core/part-layout.ts'
 import type { Random } from '../../../core/random.ts'
 import { remember } from '../../../core/remember.ts'
 import type { Reputation } from '../../../core/reputation.ts'
+import { splitIndexOf, splitShardNames } from '../../../core/split-layout.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import { AwaitedHosts } from '../../../exchange/calls/awaited-hosts.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 import type { Member } from '../../../network/membership/membership-view.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { stageSettings } from '../../../run/specification/stage-settings.ts'
-import { connectPart, type PartCalls } from './part-calls.ts'
-import type { PartVersions } from './part-versions.ts'
-import { starvedPart } from './starved-part.ts'
+import { connectShard, type ShardCalls } from './shard-calls.ts'
+import type { ShardVersions } from './shard-versions.ts'
+import { starvedShard } from './starved-shard.ts'
 
 /** What a stage or slice asks of the rest of its peer. */
-export interface PartSite {
+export interface ShardSite {
   /** Returns this site's weight, relative to that of the median site. */
   weight(): number
   /** Whether a site is away that may still come back in time. */
   awaitsSite(): boolean
 }
 
-interface PartHostingComponents {
-  site?: PartSite
+interface ShardHostingComponents {
+  site?: ShardSite
   transport: Transport
   clock: Clock
   telemetry: Telemetry
@@ -33,7 +33,7 @@ interface PartHostingComponents {
   trainer: PeerTrainer
   run: string
   specification?: Parameters<typeof stageSettings>[0]
-  parts?: Pick<PartVersions, 'known' | 'isAvailable'> | undefined
+  parts?: Pick<ShardVersions, 'known' | 'isAvailable'> | undefined
   nameOf?(peer: PeerId): string
 }
 
@@ -42,9 +42,9 @@ interface PartHostingComponents {
  * should move to another. Only the first stage or slice reads data, so its hosts are called *peers with text*. The
  * later ones serve those, and take the run's progress and its end from them.
  */
-export class PartHosting {
-  readonly #c: PartHostingComponents
-  readonly #calls: PartCalls
+export class ShardHosting {
+  readonly #c: ShardHostingComponents
+  readonly #calls: ShardCalls
   /** The names of all stages or slices, by index. */
   readonly #names: readonly string[]
   /** Whether a peer with text has finished the run. */
@@ -55,12 +55,12 @@ export class PartHosting {
   #movesTo: number | undefined
 
   /** Connects the trainer's stage or slice. Returns undefined for a model that has neither. */
-  static of(components: PartHostingComponents): PartHosting | undefined {
+  static of(components: ShardHostingComponents): ShardHosting | undefined {
     const { membership } = components
     const hosts = (shard: string) => membership.hosts(shard)
     const stopping = new AbortController()
     const telemetry = reportingCalls(components)
-    const calls = connectPart({
+    const calls = connectShard({
       ...components,
       ...stageSettings(components.specification ?? {}),
       weight: components.site?.weight,
@@ -69,15 +69,15 @@ export class PartHosting {
       hadHost: hadHost(components),
       stopping: stopping.signal,
     })
-    return calls && new PartHosting(components, calls, stopping)
+    return calls && new ShardHosting(components, calls, stopping)
   }
 
-  private constructor(components: PartHostingComponents, calls: PartCalls, stopping: AbortController) {
+  private constructor(components: ShardHostingComponents, calls: ShardCalls, stopping: AbortController) {
     const { kind, part } = calls
     this.#c = components
     this.#calls = calls
     this.#stopping = stopping
-    this.#names = partNames({ kind, count: part.count })
+    this.#names = splitShardNames({ kind, count: part.count })
   }
 
   /**
@@ -137,7 +137,7 @@ export class PartHosting {
         accepts(part) && (part === own || isOpen(name)) ? membership.hosts(name).length : Infinity,
       )
       hosts[own]!++
-      const part = starvedPart(hosts, own)
+      const part = starvedShard(hosts, own)
       if (part === undefined || random.next() * hosts[own]! >= 1) continue
       const detail = `moving from ${names[own]} (${hosts[own]} hosts) to ${names[part]} (${hosts[part]} hosts)`
       telemetry.record({ type: 'state', state: 'stopping', detail })
@@ -219,7 +219,7 @@ const MOST_NAMED = 1024
 const LOOK_MS = 250
 
 const hadHost =
-  ({ parts }: PartHostingComponents) =>
+  ({ parts }: ShardHostingComponents) =>
   (name: string): boolean =>
     Boolean(parts?.known(name).steps)
 
@@ -227,10 +227,10 @@ const hadHost =
  * Returns telemetry that also reports this peer's calls to observers. At the first stage it adds the later hosts, which
  * the site may never call itself, for its audit log.
  */
-function reportingCalls({ membership, telemetry, trainer }: PartHostingComponents): Telemetry {
+function reportingCalls({ membership, telemetry, trainer }: ShardHostingComponents): Telemetry {
   const named = new Map<PeerId, true>()
   const newHosts = (): PeerId[] =>
-    membership.peers().flatMap(({ peer, shards }) => (partOf(shards[0] ?? '') && !named.has(peer) ? [peer] : []))
+    membership.peers().flatMap(({ peer, shards }) => (splitIndexOf(shards[0] ?? '') && !named.has(peer) ? [peer] : []))
   return {
     record: event => {
       if (event.type !== 'calls' || event.role !== 'initiator') return telemetry.record(event)

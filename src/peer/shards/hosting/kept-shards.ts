@@ -4,13 +4,13 @@ import { Semaphore } from '../../../core/semaphore.ts'
 import { type Telemetry, warn } from '../../../core/telemetry.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
-import { type CopyStore, memoryCopies, type PartCopy } from '../../../run/checkpoint/copy-store.ts'
-import { newestFirst, standsIn } from '../../../run/checkpoint/part-claims.ts'
+import { type CopyStore, memoryCopies, type ShardCopy } from '../../../run/checkpoint/copy-store.ts'
+import { newestFirst, standsIn } from '../../../run/checkpoint/shard-claims.ts'
 import { serveKeeping } from '../../starting/joining/hand-over.ts'
 import { shardDigest } from '../../starting/joining/state-protocol.ts'
 import { describeShards, type StateSnapshot } from '../../starting/joining/state-snapshot.ts'
-import { fetchPart } from './fetch-part.ts'
-import type { PartVersions } from './part-versions.ts'
+import { fetchShardVector } from './fetch-shard-vector.ts'
+import type { ShardVersions } from './shard-versions.ts'
 
 /** The most parameters of copies that a peer keeps in memory, for each of its own: half of what training takes. */
 const MOST_KEPT = 2
@@ -20,26 +20,26 @@ interface KeepingComponents {
   clock: Clock
   telemetry: Telemetry
   membership: Pick<Membership, 'hosts'>
-  parts: PartVersions
+  parts: ShardVersions
   copies?: CopyStore | undefined
   run: string
   /** The layout of this peer's own parameter vector. */
   layout: ParameterLayout
 }
 
-type KeptPart = StateSnapshot & { layout: ParameterLayout }
+type KeptShard = StateSnapshot & { layout: ParameterLayout }
 
 /**
  * Keeps copies of other peers' stages, slices or experts that have one host or none, so that the run survives the loss
  * of a host. This peer does not train them: it sends them to the next host.
  */
-export class KeptParts {
+export class KeptShards {
   readonly #c: KeepingComponents
   readonly #store: CopyStore
   /** Lets only one copy at a time pass through memory. */
   readonly #turns = new Semaphore(1)
   /** The copies that are in memory, which peers that ask at the same time share. */
-  readonly #loaded = new Map<string, WeakRef<KeptPart>>()
+  readonly #loaded = new Map<string, WeakRef<KeptShard>>()
 
   constructor(components: KeepingComponents) {
     const { parts, layout, copies } = components
@@ -56,7 +56,7 @@ export class KeptParts {
   }
 
   /** Reads the copy of a stage, slice or expert. Returns undefined if there is none, or it is damaged. */
-  async read(name: string): Promise<PartCopy | undefined> {
+  async read(name: string): Promise<ShardCopy | undefined> {
     const { parts, telemetry } = this.#c
     const stored = await this.#store.read(name).catch(error => void warn(telemetry, 'checkpoint-damaged', error))
     const copy = stored?.parameters.length === parts.layouts.get(name)!.length ? stored : undefined
@@ -73,7 +73,7 @@ export class KeptParts {
   }
 
   /** Returns this peer's copy of one of the shards that another peer asks for, if `isNeeded` holds for it. */
-  async find(asked: readonly { name: string; layout: string }[]): Promise<KeptPart | undefined> {
+  async find(asked: readonly { name: string; layout: string }[]): Promise<KeptShard | undefined> {
     for (const [name, layout] of this.#c.parts.layouts) {
       const isAsked = layout.shards.some(shard =>
         asked.some(each => each.name === shard.name && each.layout === shardDigest(layout, shard)),
@@ -84,12 +84,12 @@ export class KeptParts {
     return undefined
   }
 
-  async #load(name: string, layout: ParameterLayout): Promise<KeptPart | undefined> {
+  async #load(name: string, layout: ParameterLayout): Promise<KeptShard | undefined> {
     const copy = await this.read(name)
     if (!copy) return undefined
     const { parameters: values, steps: step } = copy
     const shards = await describeShards({ values, layout, clock: this.#c.clock })
-    const part: KeptPart = { values, layout, manifest: shards && { type: 'manifest', step, tokens: 0, shards } }
+    const part: KeptShard = { values, layout, manifest: shards && { type: 'manifest', step, tokens: 0, shards } }
     this.#loaded.set(name, new WeakRef(part))
     return part
   }
@@ -102,7 +102,7 @@ export class KeptParts {
     if (!layout) return parts.copies.has(name.split('.')[0]!)
     const hosts = membership.hosts(name)
     if (parts.own(name) || hosts.some(peer => peer !== from)) return false
-    const { parameters, steps } = await fetchPart(this.#c, layout, [from], signal)
+    const { parameters, steps } = await fetchShardVector(this.#c, layout, [from], signal)
     const [state, before] = [{ version: parts.heldBy(from, name)?.version ?? 0, steps }, parts.copies.get(name)]
     // Only a host may replace the copy with older values, as when it resumes from its checkpoint, and not by much.
     if (before && (hosts.length > 0 ? !standsIn(state, before) : newestFirst(state, before) >= 0)) return true

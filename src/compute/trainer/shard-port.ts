@@ -1,16 +1,16 @@
 import type { Arena, VectorLocation } from '../../core/arena.ts'
 import { type ErrorData, errorFromData, errorToData, MurmurError } from '../../core/errors.ts'
-import type { PartLink } from '../../core/part-host.ts'
+import type { ShardLink } from '../../core/shard-host.ts'
 import type { SliceCall } from '../../core/slice-host.ts'
 import type { StageCall } from '../../core/stage-host.ts'
 
-export type PartCall = StageCall | SliceCall
+export type ShardCall = StageCall | SliceCall
 
 /** A call to the peers with the model's other stages or slices, which the trainer's thread hands to the main one. */
 export interface HandOver {
   type: 'hand-over'
   id: number
-  call: PartCall
+  call: ShardCall
   values: VectorLocation
   answer: VectorLocation
 }
@@ -36,7 +36,7 @@ interface Port<M> {
  * The link to other stages or slices in the trainer's thread. It turns calls into messages to the main thread, which
  * has the network.
  */
-export class ThreadLink<Call extends PartCall, Result> implements PartLink<Call, Result> {
+export class ThreadLink<Call extends ShardCall, Result> implements ShardLink<Call, Result> {
   readonly #port: Port<HandOver | HandOverCancelled>
   readonly #arena: Arena
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>()
@@ -83,7 +83,7 @@ export class ThreadLink<Call extends PartCall, Result> implements PartLink<Call,
 /** The main thread's end of a `ThreadLink`. It passes each call on to the real link, and sends back the result. */
 export class LinkAnswers {
   /** The link to other peers, which takes the calls of the stage or slice that the trainer hosts. */
-  next: PartLink<never, unknown> | undefined
+  next: ShardLink<never, unknown> | undefined
   readonly #port: Port<HandedOver>
   readonly #arena: Arena
   readonly #running = new Map<number, AbortController>()
@@ -112,7 +112,7 @@ export class LinkAnswers {
     this.#port.postMessage({ handedOver: id, result })
   }
 
-  async #pass(call: PartCall, ...rest: [Values, Values, AbortSignal]): Promise<HandedOver['result']> {
+  async #pass(call: ShardCall, ...rest: [Values, Values, AbortSignal]): Promise<HandedOver['result']> {
     try {
       if (!this.next) throw new Error('Expected `connect` before the first micro-batch')
       return { value: await this.next.pass(call as never, ...rest) }

@@ -1,5 +1,5 @@
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
-import type { Division } from '../../core/part-layout.ts'
+import type { Division } from '../../core/split-layout.ts'
 import { isBlockwise } from '../blockwise/prepare-base.ts'
 import { type BackendName, isEager, type TracedBackend } from '../engine/engine.ts'
 import { type BackendOrder, type FallbackInit, onFirstBackend } from '../engine/fallback.ts'
@@ -19,7 +19,7 @@ import type { ComputeInit, TrainerConfig } from './trainer-config.ts'
 
 type StageBackend = TracedBackend | 'pytorch'
 
-export interface PartTrainerInit
+export interface ShardTrainerInit
   extends Pick<AssembleTrainerComponents, 'arena' | 'clock' | 'position'>,
     Pick<FallbackInit, 'onNotice'> {
   /** The backends that a stage tries, in order. @default cpu */
@@ -34,10 +34,10 @@ export interface PartTrainerInit
 }
 
 /** Builds the trainer of a peer that hosts one stage or slice of a model, in this thread. */
-export async function partTrainer(
+export async function shardTrainer(
   { data, model, layout, stage, slice }: OpenRun,
   config: TrainerConfig,
-  init: PartTrainerInit,
+  init: ShardTrainerInit,
 ): Promise<Trainer> {
   const { arena, clock, position, threads, signal } = init
   const { optimizer, gradientClip, batch: batchSize, own, division } = config

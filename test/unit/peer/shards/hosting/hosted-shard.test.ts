@@ -1,6 +1,6 @@
 import test from 'ava'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
-import { choosePart } from '../../../../../src/peer/shards/hosting/hosted-part.ts'
+import { chooseShard } from '../../../../../src/peer/shards/hosting/hosted-shard.ts'
 import type { RunDirectory } from '../../../../../src/run/checkpoint/run-directory.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 
@@ -14,22 +14,22 @@ const peer = {
 const { signal } = new AbortController()
 
 test('the first peer of a run takes the first part, unless its user names another', async t => {
-  t.deepEqual(await choosePart(peer, {}, signal), { part: 0, movesTo: [0, 1] })
-  t.deepEqual(await choosePart(peer, { experts: ['slice-1'] }, signal), { part: 1, movesTo: [] })
+  t.deepEqual(await chooseShard(peer, {}, signal), { part: 0, movesTo: [0, 1] })
+  t.deepEqual(await chooseShard(peer, { experts: ['slice-1'] }, signal), { part: 1, movesTo: [] })
 })
 
 test('a joiner that named no text never hosts the part that trains on it', async t => {
   await using resources = new AsyncDisposableStack()
   resources.defer(() => peer.transport.stop())
   await peer.transport.start()
-  const chosen = await choosePart({ ...peer, isFirst: false, hasText: false }, {}, signal)
+  const chosen = await chooseShard({ ...peer, isFirst: false, hasText: false }, {}, signal)
   t.deepEqual(chosen, { part: 1, movesTo: [1] })
 })
 
 test('what a model in slices does not have is refused', async t => {
   const message = 'Expected --host to name one of slice-0, slice-1, got stage-1'
-  await t.throwsAsync(choosePart(peer, { experts: ['stage-1'] }, signal), { code: 'USAGE', message })
-  await t.throwsAsync(choosePart(peer, { ownText: true }, signal), {
+  await t.throwsAsync(chooseShard(peer, { experts: ['stage-1'] }, signal), { code: 'USAGE', message })
+  await t.throwsAsync(chooseShard(peer, { ownText: true }, signal), {
     code: 'USAGE',
     message: /^--own-text needs sequence-routed experts/,
   })
@@ -40,7 +40,7 @@ test('a site with its own data hosts the part that reads it, or is refused', asy
   const site = { ...peer, specification, transport: memoryNetwork().transport('b'), isFirst: false, bringsData: true }
   await site.transport.start()
   t.teardown(() => site.transport.stop())
-  t.deepEqual(await choosePart({ ...site, isFirst: true }, {}, signal), { part: 0, movesTo: [] })
-  await t.throwsAsync(choosePart(site, { experts: ['slice-1'] }, signal), { message: /^slice-1 reads no data/ })
-  await t.throwsAsync(choosePart(site, {}, signal), { code: 'USAGE', message: /^The run needs a host for slice-1/ })
+  t.deepEqual(await chooseShard({ ...site, isFirst: true }, {}, signal), { part: 0, movesTo: [] })
+  await t.throwsAsync(chooseShard(site, { experts: ['slice-1'] }, signal), { message: /^slice-1 reads no data/ })
+  await t.throwsAsync(chooseShard(site, {}, signal), { code: 'USAGE', message: /^The run needs a host for slice-1/ })
 })

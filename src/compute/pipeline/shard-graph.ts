@@ -6,7 +6,7 @@ import { type Compute, ComputingQueue } from './computing-queue.ts'
 import { GatheredGradients } from './gathered-gradients.ts'
 import type { StageRow } from './stage-row.ts'
 
-export interface PartGraphComponents {
+export interface ShardGraphComponents {
   clock: Pick<Clock, 'now' | 'turn'>
   /** Wraps each computation, so that a simulation can give it virtual time. @default it runs as it is */
   compute?: Compute | undefined
@@ -16,7 +16,7 @@ export interface PartGraphComponents {
   row?: Pick<StageRow, 'collect'>
 }
 
-export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'activations' | 'layouts'> {
+export interface ShardGraphInit extends Pick<StageHost, 'index' | 'count' | 'activations' | 'layouts'> {
   /**
    * The number of a step's micro-batches if they are equal, else 1. Each one's gradient is that of its mean loss, times
    * this number and its share.
@@ -31,7 +31,7 @@ export interface PartGraphInit extends Pick<StageHost, 'index' | 'count' | 'acti
  * The base class of the training graphs of a pipeline stage and of a tensor-parallel slice. It has a queue of
  * computations, and adds up the gradients of micro-batches to those of a step.
  */
-export class PartGraph {
+export class ShardGraph {
   readonly backend: BackendName
   readonly threads: number
   readonly index: number
@@ -41,10 +41,10 @@ export class PartGraph {
   readonly layouts: StageHost['layouts']
   protected readonly queue: ComputingQueue
   protected readonly gathered: GatheredGradients
-  readonly #c: PartGraphComponents
+  readonly #c: ShardGraphComponents
 
   /** @param places the number of micro-batches for which it has room */
-  constructor(components: PartGraphComponents, init: PartGraphInit, places: number) {
+  constructor(components: ShardGraphComponents, init: ShardGraphInit, places: number) {
     const { clock, memory, compute = (_, task) => task() } = components
     this.#c = components
     this.backend = init.backend ?? 'cpu'

@@ -3,7 +3,7 @@ import type { Recorded } from '../../../../src/core/telemetry.ts'
 import { attentionOf } from '../../../../src/dashboard/page/attention.ts'
 import { positionsOf } from '../../../../src/dashboard/page/curves/series.ts'
 import { Scene } from '../../../../src/dashboard/page/graph/scene.ts'
-import { hostedParts, partsText } from '../../../../src/dashboard/page/hosted-parts.ts'
+import { hostedShards, shardsText } from '../../../../src/dashboard/page/hosted-shards.ts'
 import { pictureOf } from '../../../../src/dashboard/page/picture-of.ts'
 import { applyRun, applyState, emptyModel } from '../../../../src/dashboard/page/swarm-model.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
@@ -37,7 +37,7 @@ function shown(...events: (Recorded | Recorded[])[]) {
   const view = new RunView({ clock, source }, { version: 'test' })
   const state = swarmState(source.timeline.head, NOW, viewContext(source))
   const model = applyRun(applyState(emptyModel, state), view.info())
-  return { curves: source.timeline.curves(), state, model, lacks: hostedParts(model).map(({ lack }) => lack) }
+  return { curves: source.timeline.curves(), state, model, lacks: hostedShards(model).map(({ lack }) => lack) }
 }
 
 test('a stage is marked while it has no host, or one host and no copy', t => {
@@ -78,8 +78,8 @@ test('nodes name what they host, and arrows lead to the next stage', t => {
     scene.arrows.flat().map(({ id }) => scene.node(id)!.hosts),
     ['stage-0', 'stage-1'],
   )
-  t.is(partsText({ shards: ['trunk', 'expert-0', 'expert-2'] }), 'expert-0, 2')
-  t.is(partsText({ shards: ['shard-0'] }), '')
+  t.is(shardsText({ shards: ['trunk', 'expert-0', 'expert-2'] }), 'expert-0, 2')
+  t.is(shardsText({ shards: ['shard-0'] }), '')
 })
 
 test("a stage that serves two peers shows the run's step, and its updates apart", t => {

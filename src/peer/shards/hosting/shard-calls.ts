@@ -1,7 +1,7 @@
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import type { Clock } from '../../../core/clock.ts'
-import { type Division, partName } from '../../../core/part-layout.ts'
 import type { Reputation } from '../../../core/reputation.ts'
+import { type Division, splitShardName } from '../../../core/split-layout.ts'
 import type { StageHost } from '../../../core/stage-host.ts'
 import type { Telemetry } from '../../../core/telemetry.ts'
 import { NextStage, type NextStageComponents } from '../../../exchange/pipeline/next-stage.ts'
@@ -11,7 +11,7 @@ import { SliceServer } from '../../../exchange/slices/slice-server.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { weighSlices, weighStage } from './weighted-calls.ts'
 
-interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'staleness' | 'nameOf' | 'hadHost'> {
+interface ShardCallsComponents extends Pick<NextStageComponents, 'format' | 'staleness' | 'nameOf' | 'hadHost'> {
   transport: Transport
   clock: Clock
   telemetry: Telemetry
@@ -27,7 +27,7 @@ interface PartCallsComponents extends Pick<NextStageComponents, 'format' | 'stal
 }
 
 /** The remote calls between peers that host different stages or slices of a model. */
-export interface PartCalls {
+export interface ShardCalls {
   kind: Division['kind']
   part: Pick<StageHost, 'index' | 'count' | 'layouts'>
   /** Calls the hosts of the other stages or slices. */
@@ -40,17 +40,22 @@ export interface PartCalls {
  * Connects a trainer's stage or slice with the peers that host the others.
  * @returns undefined if the trainer has the whole model
  */
-export function connectPart({ trainer, hosts, weight = () => 1, ...rest }: PartCallsComponents): PartCalls | undefined {
+export function connectShard({
+  trainer,
+  hosts,
+  weight = () => 1,
+  ...rest
+}: ShardCallsComponents): ShardCalls | undefined {
   const { slice } = trainer
   const stage = trainer.stage?.index === 0 ? weighStage(trainer.stage, weight) : trainer.stage
   const components = { ...rest, parameters: trainer }
   if (stage) {
-    const next = new NextStage({ ...components, stage, hosts: index => hosts(partName('stage', index)) })
+    const next = new NextStage({ ...components, stage, hosts: index => hosts(splitShardName('stage', index)) })
     stage.connect(next)
     return { kind: 'stage', part: stage, caller: next, server: new StageServer({ ...components, stage, next }) }
   }
   if (!slice) return undefined
-  const caller = new SliceGroup({ ...components, slice, hosts: index => hosts(partName('slice', index)) })
+  const caller = new SliceGroup({ ...components, slice, hosts: index => hosts(splitShardName('slice', index)) })
   slice.connect(weighSlices(caller, weight))
   return { kind: 'slice', part: slice, caller, server: new SliceServer({ ...components, slice }) }
 }

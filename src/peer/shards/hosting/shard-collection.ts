@@ -9,12 +9,12 @@ import { warn } from '../../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import { askOn, inTime, longRequest } from '../../../network/request.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
-import type { PartStore } from '../../../run/checkpoint/collected-parts.ts'
+import type { PartStore } from '../../../run/checkpoint/collected-shards.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import { type FinishInit, lingerMs } from '../../ending/finish.ts'
 import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-protocol.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
-import { fetchPart } from './fetch-part.ts'
+import { fetchShardVector } from './fetch-shard-vector.ts'
 
 const offerSchema = z.object({ part: z.string().max(64) })
 const answerSchema = z.object({ wanted: z.boolean() })
@@ -45,11 +45,11 @@ type CollectionInit = FinishInit &
  * Brings the stages, slices or experts of a model together at the end of a run. By default the hosts of the first one
  * collect the others. They fetch one at a time, so the whole model need not fit in memory.
  */
-export class PartCollection {
+export class ShardCollection {
   readonly #c: CollectionComponents
   readonly #member: SwarmMember
   readonly #init: CollectionInit
-  readonly #parts: ReadonlyMap<string, ParameterLayout>
+  readonly #shards: ReadonlyMap<string, ParameterLayout>
   /** The shards whose final parameters this peer has yet to collect. */
   readonly #wanted: Set<string>
   /** For each shard: the hosts whose offer this peer has accepted. Each gets one turn. */
@@ -63,15 +63,15 @@ export class PartCollection {
     this.#c = components
     this.#member = member
     this.#init = init
-    this.#parts = components.storePart ? init.layouts : new Map()
-    const names = [...this.#parts.keys()]
+    this.#shards = components.storePart ? init.layouts : new Map()
+    const names = [...this.#shards.keys()]
     const { collect = member.hosts.includes(names[0] ?? '') } = init
     this.#wanted = new Set(collect ? names.filter(name => !member.hosts.includes(name)) : [])
   }
 
   /** Begins to accept offers. Call it early, since a host may finish long before this peer. */
   async start(): Promise<void> {
-    if (this.#parts.size === 0) return
+    if (this.#shards.size === 0) return
     await this.#c.transport.handle(PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
   }
 
@@ -90,12 +90,12 @@ export class PartCollection {
    * with the signal's reason.
    */
   async finish(signal: AbortSignal): Promise<void> {
-    if (this.#parts.size === 0) return
+    if (this.#shards.size === 0) return
     const { clock, telemetry } = this.#c
     const { membership, hosts } = this.#member
     const end = clock.now() + lingerMs(this.#init)
     this.#hasFinished = true
-    for (const part of hosts.filter(name => this.#parts.has(name))) {
+    for (const part of hosts.filter(name => this.#shards.has(name))) {
       const others = membership.peers().filter(({ shards }) => !shards.includes(part))
       // A failed offer is ignored here, because the collector warns of what it lacks.
       await Promise.allSettled(others.map(({ peer }) => this.#offer(peer, part, signal)))
@@ -116,7 +116,7 @@ export class PartCollection {
       if (!wanted) return
       this.#say(`sending ${part} to ${this.#member.nameOf(peer)}`)
       // Every other shard may be ahead of this one in the collector's queue.
-      const length = this.#parts.values().reduce((sum, layout) => sum + layout.length, 0)
+      const length = this.#shards.values().reduce((sum, layout) => sum + layout.length, 0)
       await withDeadline(clock, transferTimeout(length), `offering ${part}`, signal, inner => channel.receive(inner))
     })
   }
@@ -143,9 +143,9 @@ export class PartCollection {
     const { transport, clock, storePart } = this.#c
     const run = runId(this.#init.specification)
     const isLast = this.#chosen.has(name) || this.#member.membership.training(name).every(peer => peer === host)
-    const layout = this.#parts.get(name)!
+    const layout = this.#shards.get(name)!
     this.#say(`collecting ${name} from ${this.#member.nameOf(host)}`)
-    const { parameters, steps: step } = await fetchPart({ transport, clock, run }, layout, [host], signal)
+    const { parameters, steps: step } = await fetchShardVector({ transport, clock, run }, layout, [host], signal)
     await storePart?.({ name, layout, parameters, step })
     if (isLast) this.#wanted.delete(name)
   }

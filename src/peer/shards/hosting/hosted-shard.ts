@@ -1,8 +1,8 @@
 import { systemClock } from '../../../core/clock.ts'
 import { MurmurError } from '../../../core/errors.ts'
-import { partNames } from '../../../core/part-layout.ts'
+import { splitShardNames } from '../../../core/split-layout.ts'
 import type { Transport } from '../../../network/transport.ts'
-import { lastPart } from '../../../run/checkpoint/checkpoint.ts'
+import { lastShardIndex } from '../../../run/checkpoint/checkpoint.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
 import { divisionOf } from '../../../run/specification/division.ts'
@@ -11,7 +11,7 @@ import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { countHosts, leastHosted, refuseOwnText } from '../../starting/joining/choose-experts.ts'
 import type { HostingInit } from './hosted-experts.ts'
 
-interface PartPeer {
+interface ShardPeer {
   specification: RunSpecification
   directory: RunDirectory
   transport: Transport
@@ -23,7 +23,7 @@ interface PartPeer {
 }
 
 /** Which pipeline stage or tensor slice a peer hosts, by index. */
-export interface PartRole {
+export interface ShardRole {
   part: number
   /** The stages or slices for which the peer may leave its own, if they need it more. */
   movesTo: readonly number[]
@@ -36,21 +36,21 @@ export interface PartRole {
  * @returns undefined for a model that is not cut into stages or slices
  * @throws MurmurError `USAGE`
  */
-export async function choosePart(
-  { specification, directory, transport, isFirst, hasText, bringsData }: PartPeer,
+export async function chooseShard(
+  { specification, directory, transport, isFirst, hasText, bringsData }: ShardPeer,
   { experts: wanted, ownText }: HostingInit,
   signal: AbortSignal,
-): Promise<PartRole | undefined> {
+): Promise<ShardRole | undefined> {
   const division = divisionOf(specification)
   if (!division) return undefined
   refuseOwnText(ownText)
-  const names = partNames(division)
-  const last = await lastPart(directory.paths.checkpoints)
+  const names = splitShardNames(division)
+  const last = await lastShardIndex(directory.paths.checkpoints)
   const listener = { transport, clock: systemClock }
   const run = { run: runId(specification), heartbeat: specification.heartbeat.interval }
   // Earlier releases let the host of a later stage or slice have data, and such a peer must still resume.
   if (bringsData && !dividesCorpus(specification) && (specification.sites || !last)) {
-    const part = wanted ? namedPart(wanted, names) : (last ?? 0)
+    const part = wanted ? namedShard(wanted, names) : (last ?? 0)
     if (part > 0) throw unusedData(`${names[part]} reads no data`, names, 'to train on your data')
     if (wanted || isFirst || last === 0) return { part, movesTo: [] }
     const vacant = (await countHosts(listener, { ...run, shards: names }, signal)).indexOf(0, 1)
@@ -62,7 +62,7 @@ export async function choosePart(
       )
     return { part, movesTo: [] }
   }
-  if (wanted) return { part: namedPart(wanted, names), movesTo: [] }
+  if (wanted) return { part: namedShard(wanted, names), movesTo: [] }
   // The first stage or slice trains on text. A peer that named none would read the files that the specification names,
   // and the specification may come from another peer.
   const open = hasText ? names : names.slice(1)
@@ -80,7 +80,7 @@ function unusedData(cause: string, [first]: readonly string[], purpose: string):
   return new MurmurError({ code: 'USAGE', message, details: { option: '--data' } })
 }
 
-function namedPart(wanted: readonly string[], names: readonly string[]): number {
+function namedShard(wanted: readonly string[], names: readonly string[]): number {
   const index = names.indexOf(wanted[0] ?? '')
   if (index >= 0 && wanted.length === 1) return index
   const message = `Expected --host to name one of ${names.join(', ')}, got ${wanted.join(' ')}`

@@ -6,8 +6,8 @@ import { Reputation } from '../../../../../src/core/reputation.ts'
 import { silentTelemetry, type TelemetryEvent } from '../../../../../src/core/telemetry.ts'
 import type { Member } from '../../../../../src/network/membership/membership-view.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
-import { KeptParts } from '../../../../../src/peer/shards/hosting/kept-parts.ts'
-import { PartVersions } from '../../../../../src/peer/shards/hosting/part-versions.ts'
+import { KeptShards } from '../../../../../src/peer/shards/hosting/kept-shards.ts'
+import { ShardVersions } from '../../../../../src/peer/shards/hosting/shard-versions.ts'
 import { handOver } from '../../../../../src/peer/starting/joining/hand-over.ts'
 import { serveState } from '../../../../../src/peer/starting/joining/serve-state.ts'
 import { LocalHost } from '../../../../support/local-host.ts'
@@ -38,8 +38,8 @@ async function lostWith(t: ExecutionContext, heirs: readonly string[]): Promise<
   for (const heir of heirs) {
     const membership = { hosts: () => [], get: () => undefined, watch: () => () => {} }
     const components = { ...shared, transport: await start(heir), membership, telemetry: silentTelemetry }
-    const parts = new PartVersions({ ...components, step: () => 0, nameOf: String }, { layouts, held: [] })
-    await new KeptParts({ ...components, parts, layout: layouts[0]! }).start()
+    const parts = new ShardVersions({ ...components, step: () => 0, nameOf: String }, { layouts, held: [] })
+    await new KeptShards({ ...components, parts, layout: layouts[0]! }).start()
     await leaver.dial(`/memory/${heir}`, new AbortController().signal)
   }
   const lost: TelemetryEvent[] = []

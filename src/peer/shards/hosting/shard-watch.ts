@@ -13,7 +13,7 @@ const MOST_ASKED = 32
  * Notices a stage, slice or expert that has lost its last host, finds out who has a copy, and tells the user whom the
  * run waits for.
  */
-export class PartWatch {
+export class ShardWatch {
   /** Whether training has to wait for an absent host. */
   isHeld = false
   readonly #c: SplitComponents

@@ -1,14 +1,14 @@
-import { placePart } from '../../compute/models/place-part.ts'
+import { placeShard } from '../../compute/models/place-shard.ts'
 import { cutSlices } from '../../compute/models/slices.ts'
 import { cutStages } from '../../compute/models/stages.ts'
 import { tensorValues } from '../../compute/replica/named-tensors.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
-import { layoutPart, partNames, partOf } from '../../core/part-layout.ts'
+import { layoutSplitShard, splitIndexOf, splitShardNames } from '../../core/split-layout.ts'
 import { isInvitation, parseInvitation } from '../access/invitation.ts'
 import { divisionOf } from '../specification/division.ts'
-import { collectedParts } from './collected-parts.ts'
+import { collectedShards } from './collected-shards.ts'
 import { openFromRun, wholeModel } from './complete-model.ts'
 import type { OpenedCheckpoint } from './open-checkpoint.ts'
 import type { FetchShards } from './shard-source.ts'
@@ -22,7 +22,7 @@ type Tensors = ReadonlyMap<string, Float32Array>
  * the running swarm
  * @throws MurmurError `USAGE` if stages or slices are missing, `RUN_MISMATCH`; whatever `fetchShards` throws
  */
-export async function allParts(
+export async function withAllShards(
   { fetchShards }: { fetchShards: FetchShards },
   opened: OpenedCheckpoint,
   from: readonly string[] = [],
@@ -33,18 +33,18 @@ export async function allParts(
   const { stages, stageBlocks, slices, ...specification } = opened.specification
   const model = await wholeModel(opened)
   const parts = stages === undefined ? cutSlices(model, division.count) : cutStages(model, stages, stageBlocks)
-  const names = partNames(division)
-  const found = new Map([heldPart(opened)])
+  const names = splitShardNames(division)
+  const found = new Map([heldShard(opened)])
   const missing = () => [...parts.keys()].filter(index => !found.has(index))
-  for (const place of [...from, ...(await collectedParts(opened.path)).values()]) {
+  for (const place of [...from, ...(await collectedShards(opened.path)).values()]) {
     if (missing().length === 0) break
     if (!isInvitation(place)) {
-      const [index, tensors] = heldPart(await openFromRun(place, opened.state.runId))
+      const [index, tensors] = heldShard(await openFromRun(place, opened.state.runId))
       if (!found.has(index)) found.set(index, tensors)
       continue
     }
     const fetched = missing().map(async index => {
-      const layout = layoutPart(parts[index]!.parameters, names[index]!, specification.shards)
+      const layout = layoutSplitShard(parts[index]!.parameters, names[index]!, specification.shards)
       const into = sharedFloats(layout.length)
       await fetchShards(parseInvitation(place), { run: opened.state.runId, layout, into }, signal)
       found.set(index, tensorValues({ tensors: layout.tensors, values: into }))
@@ -61,13 +61,13 @@ export async function allParts(
     layout.tensors.map(({ name, offset, length }) => [name, parameters.subarray(offset, offset + length)]),
   )
   for (const [index, part] of parts.entries()) {
-    placePart(part.parameters, found.get(index)!, places)
+    placeShard(part.parameters, found.get(index)!, places)
   }
   return { ...opened, specification, state: { ...opened.state, tensors: layout.tensors, hosts: undefined, parameters } }
 }
 
-function heldPart({ state }: OpenedCheckpoint): [index: number, Tensors] {
-  const index = partOf(state.hosts?.[0] ?? '') ?? 0
+function heldShard({ state }: OpenedCheckpoint): [index: number, Tensors] {
+  const index = splitIndexOf(state.hosts?.[0] ?? '') ?? 0
   return [index, tensorValues({ tensors: state.tensors, values: state.parameters })]
 }
 

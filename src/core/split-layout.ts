@@ -9,26 +9,30 @@ export interface Division {
 }
 
 /** The name of a stage or slice, which is also that of its first shard. */
-export const partName = (kind: Division['kind'], index: number): string => `${kind}-${index}`
+export const splitShardName = (kind: Division['kind'], index: number): string => `${kind}-${index}`
 
 /** Whether this names a whole stage, slice or expert. */
-export const isPart = (name: string): boolean => /^(stage|slice|expert)-\d+$/.test(name)
+export const isSplitShard = (name: string): boolean => /^(stage|slice|expert)-\d+$/.test(name)
 
 /** The names of all stages or slices, in the order of their indices. */
-export const partNames = ({ kind, count }: Division): string[] =>
-  Array.from({ length: count }, (_, index) => partName(kind, index))
+export const splitShardNames = ({ kind, count }: Division): string[] =>
+  Array.from({ length: count }, (_, index) => splitShardName(kind, index))
 
 /** The index of the stage or slice that a shard belongs to; undefined for a shard of a model that is not cut. */
-export function partOf(shard: string): number | undefined {
+export function splitIndexOf(shard: string): number | undefined {
   const [, index] = /^(?:stage|slice)-(\d+)(?:\.\d+)?$/.exec(shard) ?? []
   return index === undefined ? undefined : Number(index)
 }
 
 /**
- * Lays out the vector of a peer that hosts one stage or slice of a model. Its shards are named after that part, so that
+ * Lays out the vector of a peer that hosts one stage or slice of a model. Its shards are named after it, so that
  * others find its hosts: `stage-1`, `stage-1.1`, `stage-1.2`.
  */
-export function layoutPart(specs: readonly TensorSpec[], part: string, shardCount: number | 'auto'): ParameterLayout {
+export function layoutSplitShard(
+  specs: readonly TensorSpec[],
+  part: string,
+  shardCount: number | 'auto',
+): ParameterLayout {
   const { tensors, shards, length } = layoutParameters(specs, shardCount)
   const names = new Map(shards.map(({ name }, i) => [name, i === 0 ? part : `${part}.${i}`]))
   return {

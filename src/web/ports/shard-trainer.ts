@@ -5,4 +5,4 @@ export function requirePlainCompute(): never {
   throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: 'A browser cannot host a stage or a slice' })
 }
 
-export const partTrainer = (): never => requirePlainCompute()
+export const shardTrainer = (): never => requirePlainCompute()

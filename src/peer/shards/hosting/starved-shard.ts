@@ -4,7 +4,7 @@
  * @param hosts the number of live hosts of each stage or slice, the peer included
  * @returns undefined if there is none
  */
-export function starvedPart(hosts: readonly number[], own: number): number | undefined {
+export function starvedShard(hosts: readonly number[], own: number): number | undefined {
   const later = hosts.slice(1)
   const poorest = 1 + later.indexOf(Math.min(...later))
   return hosts[own]! - hosts[poorest]! >= 2 ? poorest : undefined

@@ -3,15 +3,15 @@ import { dirname, join, resolve } from 'node:path'
 import { copyTensors } from '../../compute/replica/named-tensors.ts'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
-import { isPart } from '../../core/part-layout.ts'
 import { random } from '../../core/random.ts'
+import { isSplitShard } from '../../core/split-layout.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { CheckpointState } from './checkpoint-file.ts'
 import type { CopyStore } from './copy-store.ts'
-import { partLayouts } from './part-layouts.ts'
 import type { RunPaths } from './run-directory.ts'
+import { shardLayouts } from './shard-layouts.ts'
 
 /**
  * The run directory's folder for the final stages, slices or experts that the peer collected from others. Each has a
@@ -69,7 +69,7 @@ export async function storeFormerShards(
 ): Promise<void> {
   const isFormer = (name: string): boolean =>
     hosted.includes(name) && !trainer.layout.shards.some(shard => shard.name === name)
-  const former = partLayouts(trainer, specification).filter(({ shards }) => isFormer(shards[0]!.name))
+  const former = shardLayouts(trainer, specification).filter(({ shards }) => isFormer(shards[0]!.name))
   const found = former.length > 0 && (await latestCheckpoint(paths.checkpoints))
   if (!found) return
   const { tensors, parameters: values, step, progress } = found.state
@@ -94,13 +94,13 @@ function stateOf(
 }
 
 /** Returns the folders of the shards that were collected in a checkpoint file's run directory, by name. */
-export async function collectedParts(checkpoint: string): Promise<Map<string, string>> {
+export async function collectedShards(checkpoint: string): Promise<Map<string, string>> {
   const folder = join(dirname(dirname(resolve(checkpoint))), FOLDER)
   const parts = new Map<string, string>()
   // Most run directories have no such folder. Callers report the shards that they then lack.
   for (const name of await readdir(folder).catch(() => [])) {
     const path = join(folder, name)
-    if (isPart(name) && (await listCheckpoints(path)).length > 0) parts.set(name, path)
+    if (isSplitShard(name) && (await listCheckpoints(path)).length > 0) parts.set(name, path)
   }
   return parts
 }

@@ -4,8 +4,8 @@ import { Condition } from '../../src/core/condition.ts'
 import { layoutHosted, layoutPath } from '../../src/core/expert-layout.ts'
 import type { ParameterLayout } from '../../src/core/layout.ts'
 import { sharedFloats } from '../../src/core/parameters.ts'
-import { layoutPart, partName } from '../../src/core/part-layout.ts'
 import { random } from '../../src/core/random.ts'
+import { layoutSplitShard, splitShardName } from '../../src/core/split-layout.ts'
 import type { StageHost, StageLink } from '../../src/core/stage-host.ts'
 import { bareState } from '../../src/run/checkpoint/model-state.ts'
 import type { Split } from './life.ts'
@@ -28,7 +28,7 @@ export const ageOf = (shard: string, values: Float32Array): number =>
 export function layoutOf({ kind }: Split, part: number): ParameterLayout {
   const tensor = (name: string) => ({ name, part: name, shape: [16, LENGTH / 16] })
   return kind === 'stage'
-    ? layoutPart([tensor(`blocks-${part}`)], partName(kind, part), 1)
+    ? layoutSplitShard([tensor(`blocks-${part}`)], splitShardName(kind, part), 1)
     : layoutHosted(layoutPath([tensor('attention'), { ...tensor('mlp'), expert: true }], 1), [part])
 }
 
@@ -44,7 +44,7 @@ interface PartInit {
   onTrained(shard: string, age: number): void
 }
 
-export function partTrainer({ clock, split, part, seconds, onTrained }: PartInit): PeerTrainer {
+export function shardTrainer({ clock, split, part, seconds, onTrained }: PartInit): PeerTrainer {
   const layout = layoutOf(split, part)
   const values = Float32Array.from({ length: layout.length }, (_, i) => START[i % LENGTH]!)
   const stage = split.kind === 'stage' ? new Stage(clock, split, part) : undefined

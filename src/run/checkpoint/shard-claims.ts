@@ -5,10 +5,10 @@ import { modelHash, namedSite, shardName } from '../records/report-schema.ts'
 const count = z.int().min(0)
 
 /** Which values of a stage, slice or expert somebody has. A reset begins a new version, whose steps count from 0. */
-const partState = z.object({ version: count, steps: count })
+const shardState = z.object({ version: count, steps: count })
 
 /** The newest state that a peer has heard of, whether or not anybody still has it. */
-const knownPart = partState.extend({
+const knownShard = shardState.extend({
   name: shardName,
   host: namedSite.optional(),
   /** The number of the organizer's reset orders that a host has outlived. These permit no further reset. */
@@ -18,28 +18,28 @@ const knownPart = partState.extend({
 /**
  * What a peer of a split model adds to its site report: the newest state it knows of each shard, and the one it holds.
  */
-export const partClaims = z.array(knownPart.extend({ held: partState.optional() })).max(MAX_SHARDS)
+export const shardClaims = z.array(knownShard.extend({ held: shardState.optional() })).max(MAX_SHARDS)
 
 /** The shards that a peer ends with. */
 export const finalShards = z
-  .array(partState.extend({ name: shardName, hash: modelHash, isCopy: z.boolean().optional() }))
+  .array(shardState.extend({ name: shardName, hash: modelHash, isCopy: z.boolean().optional() }))
   .max(MAX_SHARDS)
 
 /** What a checkpoint stores about a split model. A `lead` is the steps by which a shard is ahead of its host's step. */
-export const savedParts = z.object({
-  known: z.array(knownPart),
+export const savedShards = z.object({
+  known: z.array(knownShard),
   proven: z.array(shardName).optional(),
   own: z.record(z.string(), z.object({ version: count, lead: count })),
   trunkLead: count,
 })
 
-export type PartState = z.output<typeof partState>
-export type KnownPart = z.output<typeof knownPart>
-export type PartClaims = z.output<typeof partClaims>
+export type ShardState = z.output<typeof shardState>
+export type KnownShard = z.output<typeof knownShard>
+export type ShardClaims = z.output<typeof shardClaims>
 export type FinalShard = z.output<typeof finalShards>[number]
-export type SavedParts = z.output<typeof savedParts>
+export type SavedShards = z.output<typeof savedShards>
 
-export const newestFirst = (a: PartState, b: PartState): number => b.version - a.version || b.steps - a.steps
+export const newestFirst = (a: ShardState, b: ShardState): number => b.version - a.version || b.steps - a.steps
 
 /** The number of steps that a copy may lack in any case. */
 const FEW_STEPS = 20
@@ -51,6 +51,6 @@ export const MISSED_STEPS = 100
  * Whether training may go on from this copy of a shard. A copy that lacks most of the training would be a reset in all
  * but name.
  */
-export const standsIn = (copy: PartState, part: PartState): boolean =>
+export const standsIn = (copy: ShardState, part: ShardState): boolean =>
   copy.version > part.version ||
   (copy.version === part.version && part.steps - copy.steps <= Math.max(FEW_STEPS, copy.steps))

@@ -9,7 +9,7 @@ import { silentTelemetry, type TelemetryEvent } from '../../../../../src/core/te
 import { NextStage } from '../../../../../src/exchange/pipeline/next-stage.ts'
 import type { Membership } from '../../../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
-import { PartHosting } from '../../../../../src/peer/shards/hosting/part-hosting.ts'
+import { ShardHosting } from '../../../../../src/peer/shards/hosting/shard-hosting.ts'
 import { virtualClock } from '../../../../support/virtual-clock.ts'
 
 /** Of the second of three stages, at peer `b`. */
@@ -17,7 +17,7 @@ function secondStage(membership: object, events: TelemetryEvent[] = [], clock: C
   const network = memoryNetwork()
   const transport = network.transport('b')
   const stage = { index: 1, count: 3, activations: 1, places: 1, layouts: [], connect() {}, pass: async () => 1 }
-  const part = PartHosting.of({
+  const part = ShardHosting.of({
     transport,
     clock,
     reputation: new Reputation(clock),

@@ -1,26 +1,26 @@
 import { createArena } from '../../core/arena.ts'
-import type { Division } from '../../core/part-layout.ts'
 import { SecretRandom } from '../../core/secret-random.ts'
+import type { Division } from '../../core/split-layout.ts'
 import { meanVector } from '../../core/vector.ts'
-import { placePart } from '../models/place-part.ts'
+import { placeShard } from '../models/place-shard.ts'
 import { microBatchesOf } from '../pipeline/open-stage.ts'
 import { tensorValues } from '../replica/named-tensors.ts'
 import { SLICED_MICRO_BATCHES } from '../slices/open-slice.ts'
 import { initialParameters } from './assemble-trainer.ts'
-import { hostedPart, type OpenRun } from './open-run.ts'
-import { partTrainer } from './part-trainer.ts'
+import { hostedShard, type OpenRun } from './open-run.ts'
 import { protectedData } from './protected-data.ts'
+import { shardTrainer } from './shard-trainer.ts'
 import type { Trainer } from './trainer.ts'
 import type { PooledTrainerInit, TrainerPool } from './trainer-pool.ts'
 
-interface PartTrainerInit extends Pick<PooledTrainerInit, 'partition' | 'stream' | 'clock' | 'position'> {
+interface ShardTrainerInit extends Pick<PooledTrainerInit, 'partition' | 'stream' | 'clock' | 'position'> {
   /** Index of the stage or slice. */
   part: number
   /** Runs one computation, which takes this share of the whole model's step. */
   compute<T>(task: () => Promise<T>, share: number): Promise<T>
 }
 
-interface HostedPart {
+interface HostedShard {
   part: number
   /** The parameters of that stage or slice. */
   parameters: Float32Array
@@ -33,7 +33,7 @@ const SHARES = { forward: 1 / 3, backward: 2 / 3, head: 0, update: 0 }
  * Creates the trainers of single stages or slices for a simulation. They run in one thread, and share the data of a
  * pool.
  */
-export class PartTrainers {
+export class ShardTrainers {
   readonly #pool: TrainerPool
   readonly #division: Division
 
@@ -42,17 +42,17 @@ export class PartTrainers {
     this.#division = division
   }
 
-  async trainer(init: PartTrainerInit): Promise<{ trainer: Trainer; parameters: Float32Array }> {
+  async trainer(init: ShardTrainerInit): Promise<{ trainer: Trainer; parameters: Float32Array }> {
     const { part, stream, clock, position, compute } = init
     const { run, config: whole } = await this.#pool.open(init.partition, stream)
     const config = { ...whole, division: this.#division, own: { ...whole.own, part, stream } }
     // This is called only to refuse what differential privacy cannot protect.
     protectedData(run.data, run.model, config, new SecretRandom())
-    const hosted = hostedPart(run.model, this.#division, config)
+    const hosted = hostedShard(run.model, this.#division, config)
     const arena = createArena()
     const parameters = initialParameters(hosted.slice ?? run.model, hosted.layout, config.seed, arena)
     const passes = this.#division.count * passesOf(hosted, config.batch, part)
-    const trainer = await partTrainer({ ...run, ...hosted }, config, {
+    const trainer = await shardTrainer({ ...run, ...hosted }, config, {
       ...{ arena, parameters, clock, position, threads: 1 },
       compute: (kind, task) => compute(task, SHARES[kind] / passes),
     })
@@ -63,15 +63,15 @@ export class PartTrainers {
    * Returns for each peer the whole model with its own stage or slice. Each other one is the mean over its hosts, or
    * has its initial values if nobody hosts it.
    */
-  async complete(peers: readonly HostedPart[]): Promise<Float32Array[]> {
+  async complete(peers: readonly HostedShard[]): Promise<Float32Array[]> {
     const { run, config, initial } = await this.#pool.open(0, '')
-    const place = ({ part, parameters }: HostedPart, whole: Float32Array) => {
-      const { layout, slice, stage } = hostedPart(run.model, this.#division, {
+    const place = ({ part, parameters }: HostedShard, whole: Float32Array) => {
+      const { layout, slice, stage } = hostedShard(run.model, this.#division, {
         ...config,
         own: { ...config.own, part },
       })
       const into = tensorValues({ tensors: run.layout.tensors, values: whole })
-      placePart((slice ?? stage)!.parameters, tensorValues({ tensors: layout.tensors, values: parameters }), into)
+      placeShard((slice ?? stage)!.parameters, tensorValues({ tensors: layout.tensors, values: parameters }), into)
       return whole
     }
     const mean = initial.slice()

@@ -1,6 +1,6 @@
 import { cutStages } from '../../compute/models/stages.ts'
 import { type TransformerInit, transformer } from '../../compute/models/transformer.ts'
-import type { Division } from '../../core/part-layout.ts'
+import type { Division } from '../../core/split-layout.ts'
 import type { StageTimes } from './simulate-pipeline.ts'
 import type { PartTimes } from './time-parts.ts'
 
@@ -33,11 +33,12 @@ export function relativeSpeed(
   times: PartTimes,
   part?: Division & { index: number },
 ): number {
-  const own = (1000 * times.sequences * model.context) / (part ? partWork(part, model, times) : wholeWork(model, times))
+  const own =
+    (1000 * times.sequences * model.context) / (part ? shardWork(part, model, times) : wholeWork(model, times))
   return tokensPerSecond / own
 }
 
-function partWork(
+function shardWork(
   { kind, count, index }: Division & { index: number },
   model: TransformerInit,
   times: PartTimes,

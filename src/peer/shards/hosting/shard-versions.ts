@@ -4,29 +4,29 @@ import type { Membership } from '../../../network/membership/membership.ts'
 import { isEstablished, type Status } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import {
-  type KnownPart,
+  type KnownShard,
   newestFirst,
-  type PartClaims,
-  type PartState,
-  type SavedParts,
+  type SavedShards,
+  type ShardClaims,
+  type ShardState,
   standsIn,
-} from '../../../run/checkpoint/part-claims.ts'
+} from '../../../run/checkpoint/shard-claims.ts'
 
-interface PartVersionsComponents {
+interface ShardVersionsComponents {
   transport: Transport
   membership: Pick<Membership, 'get' | 'watch'>
   step(): number
   nameOf(peer: PeerId): string
 }
 
-interface PartVersionsInit {
+interface ShardVersionsInit {
   layouts: readonly ParameterLayout[]
   /** The hosted shards whose values this peer has from an earlier session. */
   held: readonly string[]
-  saved?: SavedParts | undefined
+  saved?: SavedShards | undefined
 }
 
-export interface PartHolder extends PartState {
+export interface ShardHolder extends ShardState {
   peer: PeerId
 }
 
@@ -35,26 +35,26 @@ export interface PartHolder extends PartState {
  * version rises when the organizer resets the shard. The knowledge comes from heartbeats and from the claims in site
  * reports.
  */
-export class PartVersions {
+export class ShardVersions {
   /** The layout of each stage, slice or expert as a vector of its own, by name and in the model's order. */
   readonly layouts: ReadonlyMap<string, ParameterLayout>
   /** The version and steps of each copy that this peer keeps for other hosts. */
-  readonly copies = new Map<string, PartState>()
+  readonly copies = new Map<string, ShardState>()
   /** The experts that have had a host which proved itself by more than heartbeats (see `Reputation.isProven`). */
   readonly proven: Set<string>
   /** The steps by which the trunk of a model with experts is ahead of this peer's step. */
   trunkLead: number
-  readonly #c: PartVersionsComponents
-  readonly #known = new Map<string, KnownPart>()
-  readonly #own: SavedParts['own'] = {}
+  readonly #c: ShardVersionsComponents
+  readonly #known = new Map<string, KnownShard>()
+  readonly #own: SavedShards['own'] = {}
   /**
    * The shards whose host this peer has heard itself in this session, so that it needs nobody's word for their steps.
    */
   readonly #heard = new Set<string>()
   /** The latest claims of each live peer. */
-  readonly #claims = new Map<PeerId, PartClaims>()
+  readonly #claims = new Map<PeerId, ShardClaims>()
 
-  constructor(components: PartVersionsComponents, { layouts, held, saved }: PartVersionsInit) {
+  constructor(components: ShardVersionsComponents, { layouts, held, saved }: ShardVersionsInit) {
     this.#c = components
     this.layouts = new Map(layouts.map(layout => [layout.shards[0]!.name, layout]))
     this.proven = new Set(saved?.proven)
@@ -71,18 +71,18 @@ export class PartVersions {
   }
 
   /** Returns the newest state of a shard that this peer has heard of, whether or not anybody still has it. */
-  known(name: string): Readonly<KnownPart> {
+  known(name: string): Readonly<KnownShard> {
     return this.#known.get(name)!
   }
 
   /** Returns the state of a shard in the trainer; undefined if this peer does not host it, or has yet to get it. */
-  own(name: string): PartState | undefined {
+  own(name: string): ShardState | undefined {
     const own = this.#own[name]
     return own && { version: own.version, steps: this.#c.step() + own.lead }
   }
 
   /** Records that the trainer has a shard's values of this version and step. */
-  hold(name: string, { version, steps }: PartState): void {
+  hold(name: string, { version, steps }: ShardState): void {
     this.#own[name] = { version, lead: Math.max(0, steps - this.#c.step()) }
     Object.assign(this.known(name), { version, steps, orders: this.orders(name) })
   }
@@ -98,13 +98,13 @@ export class PartVersions {
   }
 
   /** Returns the state of a shard at another live peer, whether that hosts it or keeps a copy. */
-  heldBy(peer: PeerId, name: string): PartState | undefined {
+  heldBy(peer: PeerId, name: string): ShardState | undefined {
     const held = this.#claims.get(peer)?.find(part => part.name === name)?.held
     return held && held.version <= this.orders(name) ? held : undefined
   }
 
   /** Returns the peers from whose values a new host may go on, this one included, the newest first. */
-  holders(name: string): PartHolder[] {
+  holders(name: string): ShardHolder[] {
     const { id } = this.#c.transport
     return [id, ...this.#claims.keys()]
       .flatMap(peer => {
@@ -134,7 +134,7 @@ export class PartVersions {
     }
   }
 
-  onClaims(peer: PeerId, claims: PartClaims = []): void {
+  onClaims(peer: PeerId, claims: ShardClaims = []): void {
     if (!this.#c.membership.get(peer)) return
     this.#claims.set(peer, claims)
     for (const { held: _, ...told } of claims) {
@@ -147,11 +147,11 @@ export class PartVersions {
     }
   }
 
-  claims(): PartClaims {
+  claims(): ShardClaims {
     return this.names.map(name => ({ ...this.known(name), held: this.own(name) ?? this.copies.get(name) }))
   }
 
-  save(): SavedParts {
+  save(): SavedShards {
     return structuredClone({
       known: [...this.#known.values()],
       proven: [...this.proven],

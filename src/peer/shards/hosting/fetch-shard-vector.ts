@@ -10,7 +10,7 @@ import { transferTimeout } from '../../starting/joining/state-protocol.ts'
  * Fetches some shards, such as one stage, slice or expert, from any of these peers into a new vector.
  * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason
  */
-export async function fetchPart(
+export async function fetchShardVector(
   { transport, clock, run }: { transport: Transport; clock: Clock; run: string },
   layout: ParameterLayout,
   peers: readonly PeerId[],
