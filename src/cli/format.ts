@@ -54,11 +54,11 @@ export function describeTokenizer(tokenizer: TokenizerConfig): string {
 
 /** Formats a time as "12:51" in the reader's time zone, with the date if that is not today's. */
 export function formatMoment(time: number, now: number): string {
-  const [date, clock] = localParts(time)
-  return date === localParts(now)[0] ? clock : `${clock} on ${date}`
+  const [date, clock] = localDateAndClock(time)
+  return date === localDateAndClock(now)[0] ? clock : `${clock} on ${date}`
 }
 
-function localParts(time: number): [date: string, clock: string] {
+function localDateAndClock(time: number): [date: string, clock: string] {
   const local = new Date(time)
   const two = (value: number) => String(value).padStart(2, '0')
   return [

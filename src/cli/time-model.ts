@@ -2,9 +2,9 @@ import { BlockSession } from '../compute/decoder/block-session.ts'
 import { Decoder } from '../compute/decoder/decoder.ts'
 import { tokenTime } from '../compute/decoder/token-time.ts'
 import { BlockRow } from '../compute/lending/block-row.ts'
-import type { PartsInit } from '../pretrained/blocks/block-parts.ts'
+import type { PiecesInit } from '../pretrained/blocks/block-pieces.ts'
 import { describeDivisible } from '../pretrained/blocks/divisible-model.ts'
-import { decoderParts } from '../pretrained/blocks/model-parts.ts'
+import { decoderPieces } from '../pretrained/blocks/model-pieces.ts'
 
 /** The longest sequence that is timed, in tokens. */
 const CONTEXT = 64
@@ -15,7 +15,7 @@ const CONTEXT = 64
  */
 export async function timeModel(
   path: string,
-  init: Pick<PartsInit, 'weights' | 'threads'>,
+  init: Pick<PiecesInit, 'weights' | 'threads'>,
   signal: AbortSignal,
 ): Promise<number> {
   const model = (await describeDivisible(path))!
@@ -23,7 +23,7 @@ export async function timeModel(
   await using sessions = new AsyncDisposableStack()
   const before = new BlockRow()
   let decoder: Decoder | undefined
-  for await (const part of decoderParts(model, { ...init, sequences: 1, context })) {
+  for await (const part of decoderPieces(model, { ...init, sequences: 1, context })) {
     signal.throwIfAborted()
     if ('open' in part) {
       decoder = await Decoder.open({ ...part.open.decoder, before })

@@ -13,7 +13,7 @@ import { freeMemory, obtainableMemory } from '../core/free-memory.ts'
 import type { BlockRange, LentBlocks } from '../core/lent-blocks.ts'
 import { requireFreeMemory } from '../core/require-free-memory.ts'
 import type { DivisibleModel, WritingLanguageModel } from './blocks/divisible-model.ts'
-import { decoderParts } from './blocks/model-parts.ts'
+import { decoderPieces } from './blocks/model-pieces.ts'
 import { convertedMemory, neededMemory, withoutLent } from './blocks/needed-memory.ts'
 import { convertedWeights } from './converted-weights.ts'
 import { loadModel, REMEDY } from './load-model.ts'
@@ -74,7 +74,7 @@ async function builtInGenerator(model: StreamedModel, init: GeneratorInit): Prom
   if (adapters || softPrompt) return await openGenerator(await loadWhole(model), init)
   const blocks = lent ? withoutLent(network, lent.range) : network.blocks
   requireFreeMemory(base.path, neededMemory(network, weights, { blocks, hasEnds: true }), REMEDY)
-  return await WorkerGenerator.openParts(decoderParts(divisible, sizes, lent), context, signal)
+  return await WorkerGenerator.openPieces(decoderPieces(divisible, sizes, lent), context, signal)
 }
 
 /** Chooses int8, or int4 if a 4-bit base would not fit in int8: where it was fine-tuned, it must also generate. */

@@ -89,7 +89,7 @@ export class AnswerRoute {
       const events = this.#events(question, since, stop)
       const writer = this.#writer(question)
       if (!question.stream) return c.json(await writer.whole(events))
-      await sendParts(c.env.outgoing, writer.parts(events))
+      await sendChunks(c.env.outgoing, writer.parts(events))
       return RESPONSE_ALREADY_SENT
     } finally {
       leave()
@@ -124,7 +124,7 @@ function stopWith(response: ServerResponse, signal: AbortSignal): AbortSignal {
 }
 
 /** Sends the chunks of an answer as server-sent events. */
-async function sendParts(response: ServerResponse, parts: AsyncGenerator<object>): Promise<void> {
+async function sendChunks(response: ServerResponse, parts: AsyncGenerator<object>): Promise<void> {
   let part = await parts.next() // a failure before the first chunk can still set the HTTP status
   const stream = new EventStream(response)
   const send = (data: object | string) =>

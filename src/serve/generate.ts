@@ -1,7 +1,7 @@
 import { type ChatMessage, plainChat } from '../compute/data/chat-template.ts'
 import type { SamplerInit } from '../compute/generate/sampler.ts'
 import { MurmurError } from '../core/errors.ts'
-import { AnswerText, type TextPart } from './answer/answer-text.ts'
+import { AnswerText, type TextChunk } from './answer/answer-text.ts'
 import type { ServedModel } from './served-model.ts'
 
 type Generating = Pick<ServedModel, 'tokenizer' | 'chat' | 'begins' | 'ends' | 'generator'>
@@ -49,7 +49,7 @@ export async function generate(model: Generating, init: GenerateInit): Promise<G
   )
   let text = ''
   let completionTokens = 0
-  const emit = async (part: TextPart) => {
+  const emit = async (part: TextChunk) => {
     text += part.text
     if (part.text !== '') await init.onText?.(part.text)
     signal.throwIfAborted()

@@ -70,7 +70,7 @@ export const FIELDS: Record<string, Classified> = {
   'exchange/slices/protocol': { protocol: 'type run slice trains', activations: 'loss' },
   'exchange/sparse/entries': { model: 'count low high places codes' },
   'exchange/sparse/former-release': { protocol: 'type' },
-  'exchange/sparse/parts': {
+  'exchange/sparse/ranges': {
     setup: 'index offset length blocks columns tensor start end chunks tensors matrices statistics',
   },
   'exchange/sparse/protocol': {

@@ -7,7 +7,7 @@ import type { GeneratedToken } from '../../src/compute/generate/token-generator.
 import { hashFile } from '../../src/core/hash-file.ts'
 import { planGguf } from '../../src/pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../src/pretrained/gguf/write-gguf.ts'
-import type { AnswerPart } from '../../src/web/api/answer-protocol.ts'
+import type { AnswerChunk } from '../../src/web/api/answer-protocol.ts'
 import { PackedFile } from '../../src/web/server/packed-file.ts'
 import { PageServer, type PageServerInit } from '../../src/web/server/page-server.ts'
 import { findChromium, launchChromium, watchedPage } from '../support/browser.ts'
@@ -96,7 +96,7 @@ inBrowser('the model stops writing when it is told to', async t => {
     const next = ask()
     await new Promise(resolve => next.onmessage = ({ data }) => data === null && resolve())
     return pieces
-  })()`)) as AnswerPart[]
+  })()`)) as AnswerChunk[]
   t.true(pieces.length < 10, `${pieces.length} pieces`)
   t.false(pieces.includes(null))
 })

@@ -11,7 +11,7 @@ import { topK } from '../../src/exchange/compression/top-k.ts'
 import { directionsLength } from '../../src/exchange/sparse/directions.ts'
 import { addExactly } from '../../src/exchange/sparse/entries.ts'
 import { sumsLength } from '../../src/exchange/sparse/moment-sums.ts'
-import { cutParts } from '../../src/exchange/sparse/parts.ts'
+import { cutRanges } from '../../src/exchange/sparse/ranges.ts'
 import { decodeUpdate, encodeUpdate } from '../../src/exchange/sparse/update.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
 import { parseInvitation } from '../../src/run/access/invitation.ts'
@@ -81,11 +81,11 @@ function readValues(encoding: Encoding, bytes: Uint8Array): void {
 }
 
 async function updateDecoder(): Promise<Decoder> {
-  const parts = cutParts([
+  const ranges = cutRanges([
     { offset: 0, length: VALUES, shape: [7, 100] },
     { offset: VALUES, length: 2, shape: [2], statistic: true },
   ])
-  const update = await updateOf(parts[0]!, noise(VALUES + 2, 'fuzz'), 0.1)
+  const update = await updateOf(ranges[0]!, noise(VALUES + 2, 'fuzz'), 0.1)
   return {
     name: 'sparse update',
     weight: 100,
@@ -99,7 +99,7 @@ async function updateDecoder(): Promise<Decoder> {
     ].map(encodeUpdate),
     async read(bytes) {
       const room = new Float32Array(2 * VALUES)
-      for (const chunk of (await decodeUpdate(bytes, parts, clock)).chunks) addExactly(room, chunk)
+      for (const chunk of (await decodeUpdate(bytes, ranges, clock)).chunks) addExactly(room, chunk)
       if (!allFinite(room)) throw new Error('The update has values that are not finite')
       if (room.subarray(VALUES).some(Boolean)) throw new Error('The update wrote beside its place')
     },

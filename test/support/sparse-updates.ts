@@ -1,7 +1,7 @@
 import { systemClock } from '../../src/core/clock.ts'
 import { random } from '../../src/core/random.ts'
 import { sketchesLength } from '../../src/exchange/sparse/change-sample.ts'
-import { lengthOf, type Part } from '../../src/exchange/sparse/parts.ts'
+import { lengthOf, type Range } from '../../src/exchange/sparse/ranges.ts'
 import { Selector } from '../../src/exchange/sparse/selection.ts'
 import type { Update } from '../../src/exchange/sparse/update.ts'
 
@@ -14,28 +14,28 @@ export function noise(length: number, seed: string, size = 0.01) {
 
 /** The largest of these values, without any bound. */
 export async function updateOf(
-  part: Part,
+  range: Range,
   values: Float32Array,
   density: number,
   allocate = (length: number): Float32Array => new Float32Array(length),
 ): Promise<Update> {
-  const { chunks, norm } = await new Selector({ allocate, clock, random: random(0) }, part.length).select(
-    part,
+  const { chunks, norm } = await new Selector({ allocate, clock, random: random(0) }, range.length).select(
+    range,
     values,
     density,
   )
   return {
-    part,
+    part: range,
     weight: 0,
     size: norm,
     scale: 1,
     change: norm,
     affordable: 1,
     steps: 1,
-    sketches: new Uint8Array(sketchesLength(part)),
+    sketches: new Uint8Array(sketchesLength(range)),
     directions: new Int8Array(),
     chunks,
-    statistics: new Float32Array(lengthOf(part.statistics)),
+    statistics: new Float32Array(lengthOf(range.statistics)),
     sums: new Uint8Array(),
   }
 }

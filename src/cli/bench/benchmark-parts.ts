@@ -85,7 +85,7 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
   const times = passed.flatMap(({ ms }) => ms).toSorted((a, b) => a - b)
   const quantile = (share: number) => times[Math.floor(share * times.length)]!
   const bytes = calls.reduce((sum, { bytesSent, bytesReceived }) => sum + bytesSent + bytesReceived, 0)
-  const { activations } = partOf(parts[0]!)!
+  const { activations } = shardOf(parts[0]!)!
   const tokens = (times.length * activations) / partsPresets[init.preset].width
   return {
     ...counted,
@@ -97,7 +97,7 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
   }
 }
 
-const partOf = ({ stage, slice }: Trainer) => stage ?? slice
+const shardOf = ({ stage, slice }: Trainer) => stage ?? slice
 
 /**
  * Connects the hosts of the stages or slices with each other.
@@ -151,7 +151,7 @@ async function openTransports(count: number, links: PartsBenchmarkInit['links'])
 async function speed(trainers: readonly Trainer[], steps: number, signal: AbortSignal): Promise<number> {
   const over = new AbortController()
   const times = trainers.map(() => [] as number[])
-  const hasText = (trainer: Trainer) => (partOf(trainer)?.index ?? 0) === 0
+  const hasText = (trainer: Trainer) => (shardOf(trainer)?.index ?? 0) === 0
   const withText = times.filter((_, i) => hasText(trainers[i]!))
   const onStep = (own: number[]) => {
     own.push(performance.now())

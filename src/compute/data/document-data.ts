@@ -17,7 +17,7 @@ import { sumDetails } from './personal/detail-counts.ts'
 import { expertBatches, sortBatches } from './routing/expert-batches.ts'
 import { Router } from './routing/router.ts'
 import { shippedText } from './shipped-text.ts'
-import { evenTextBatches, type TextPart, textBatches, textExamples } from './text-batches.ts'
+import { type CorpusPortion, evenTextBatches, textBatches, textExamples } from './text-batches.ts'
 import { textBytes } from './text-format.ts'
 import type { TextFiles, TextInput } from './text-input.ts'
 import { joinedTokens, type TokenSequence } from './token-sequence.ts'
@@ -35,7 +35,7 @@ export interface SplitDocuments extends Documents {
   split: Split<Segment> | ClassSplit<Segment>
   /** The batches and token count of the user's own validation files. */
   validation?: { batches: Batch[]; tokens: number } | undefined
-  partOf(segments: readonly Segment[]): TextPart
+  portionOf(segments: readonly Segment[]): CorpusPortion
 }
 
 /** A peer's windows of text. @throws MurmurError as `splitDocuments` */
@@ -55,14 +55,14 @@ export async function documentData(
     warnings,
     details,
     split,
-    partOf,
+    portionOf,
     validation: given,
   } = await splitDocuments(found, input, config, init)
   const own = init.experts?.ownText ? split.partitions.flat() : split.partitions[init.partition.index]!
-  const part = partOf(own)
+  const part = portionOf(own)
 
   const shape = { batchSize, context }
-  const even = given?.batches ?? evenTextBatches(partOf(split.validation), shape, init.validationBatches)
+  const even = given?.batches ?? evenTextBatches(portionOf(split.validation), shape, init.validationBatches)
   const router = init.experts && new Router(init.experts.router, tokenizer)
   const targets = even.flatMap(batch => [...batch.targets!])
   const batches: OpenData['reordered'] = (stream, hosted = init.experts?.hosted ?? []) => {
@@ -133,9 +133,9 @@ export async function splitDocuments(
     const parts = found.validation ? split.partitions : [split.validation, ...split.partitions]
     for (const part of parts) requireWindow(lengthOf(part), tokens.length, init)
     // Whole documents follow each other in any order, so that short ones can share a window.
-    const partOf = (segments: readonly Segment[]): TextPart =>
+    const portionOf = (segments: readonly Segment[]): CorpusPortion =>
       config.partition === 'document' ? whole(joinedTokens(tokens, segments)) : { tokens, segments }
-    return { ...documents, split, partOf }
+    return { ...documents, split, portionOf }
   } catch (error) {
     tokens.close()
     throw error
@@ -160,7 +160,7 @@ function splitOf(
   })
 }
 
-const whole = (tokens: TokenSequence): TextPart => ({ tokens, segments: [{ start: 0, length: tokens.length }] })
+const whole = (tokens: TokenSequence): CorpusPortion => ({ tokens, segments: [{ start: 0, length: tokens.length }] })
 
 function requireWindow(length: number, tokens: number, init: OpenDataInit): void {
   const { context } = init

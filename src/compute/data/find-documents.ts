@@ -51,7 +51,7 @@ function documentsAt(path: string, directory: string, onSkip: OnSkip): CorpusDoc
   if (stats?.isFile())
     return stats.size > 0 ? [{ path: absolute, name: basename(absolute), bytes: stats.size, isNamed: true }] : []
   if (stats?.isDirectory()) return described([...filesBelow(absolute, new Set(), onSkip)], absolute, onSkip)
-  const fixed = fixedPart(path)
+  const fixed = fixedFolders(path)
   const base = resolve(directory, fixed)
   const found = globSync(path.slice(fixed.length), { cwd: base, exclude: each => basename(each) === 'node_modules' })
   return described(
@@ -104,7 +104,7 @@ function attempt<T>(path: string, read: (path: string) => T, onSkip: OnSkip): T 
 }
 
 /** The folders of a glob before its first special character: names of documents are relative to them. */
-function fixedPart(pattern: string): string {
+function fixedFolders(pattern: string): string {
   const special = pattern.search(GLOB)
   const fixed = special < 0 ? pattern : pattern.slice(0, special)
   return fixed.slice(0, Math.max(fixed.lastIndexOf('/'), fixed.lastIndexOf(sep)) + 1)

@@ -2,7 +2,7 @@ import { Tokenizer as Native } from '@huggingface/tokenizers'
 import { MurmurError } from '../../core/errors.ts'
 import { byteAlphabet } from './byte-alphabet.ts'
 import { bytePieces } from './byte-pieces.ts'
-import { type EncodePart, encodeText } from './encoding/added-tokens.ts'
+import { type EncodePiece, encodeText } from './encoding/added-tokens.ts'
 import { textEncoder } from './encoding/text-encoder.ts'
 import type { TokenDecoder, Tokenizer } from './tokenizer.ts'
 import type { TokenizerJson } from './tokenizer-json.ts'
@@ -81,7 +81,7 @@ function requireDense({ model, added_tokens: added = [] }: TokenizerJson): void 
 }
 
 /** Encodes a text and explains failures: the package finds some faults of a file only in a text that they concern. */
-function encodedBy(encoder: EncodePart, text: string, id: string): Int32Array {
+function encodedBy(encoder: EncodePiece, text: string, id: string): Int32Array {
   try {
     return encodeText(encoder, text)
   } catch (cause) {

@@ -7,7 +7,7 @@ import type { Segment } from './partition.ts'
 import type { TokenSequence } from './token-sequence.ts'
 
 /** A part of the corpus. Its segments are unrelated to each other, so no window spans two. */
-export interface TextPart {
+export interface CorpusPortion {
   tokens: TokenSequence
   segments: readonly Segment[]
 }
@@ -24,7 +24,7 @@ export interface TextBatchShape {
  * int32 [batchSize * context]; a target is the token that follows its input. A segment must have more than `context`
  * tokens.
  */
-export function textBatches(part: TextPart, shape: TextBatchShape, random: Random): BatchSource {
+export function textBatches(part: CorpusPortion, shape: TextBatchShape, random: Random): BatchSource {
   const windows = new Windows(part, shape)
   const batch = emptyBatch(shape)
   return {
@@ -39,7 +39,7 @@ export function textBatches(part: TextPart, shape: TextBatchShape, random: Rando
 }
 
 /** Returns `batches` batches of windows that are spread evenly over a part, and are the same on every peer. */
-export function evenTextBatches(part: TextPart, shape: TextBatchShape, batches: number): Batch[] {
+export function evenTextBatches(part: CorpusPortion, shape: TextBatchShape, batches: number): Batch[] {
   const windows = new Windows(part, shape)
   const rows = batches * shape.batchSize
   return Array.from({ length: batches }, (_, i) => {
@@ -52,7 +52,7 @@ export function evenTextBatches(part: TextPart, shape: TextBatchShape, batches: 
 }
 
 /** Cuts a part into neighbouring windows. Each token, be it input or target, is in one of them only. */
-export function textExamples(part: TextPart, { context }: Pick<TextBatchShape, 'context'>): Examples {
+export function textExamples(part: CorpusPortion, { context }: Pick<TextBatchShape, 'context'>): Examples {
   const windows = new Windows(part, { context }, context + 1)
   return {
     count: windows.count,
@@ -74,7 +74,7 @@ export function emptyBatch({ batchSize, context }: TextBatchShape): TextBatch {
 export class Windows {
   /** Number of positions at which a window can begin. */
   readonly count: number
-  readonly #part: TextPart
+  readonly #part: CorpusPortion
   readonly #starts: Float64Array
   readonly #context: number
   readonly #stride: number
@@ -82,7 +82,7 @@ export class Windows {
   readonly #window: Int32Array
 
   /** @param stride the tokens from the start of one window to the start of the next */
-  constructor(part: TextPart, { context }: Pick<TextBatchShape, 'context'>, stride = 1) {
+  constructor(part: CorpusPortion, { context }: Pick<TextBatchShape, 'context'>, stride = 1) {
     const counts = part.segments.map(({ length }) => Math.max(0, Math.ceil((length - context) / stride)))
     this.#part = part
     this.#starts = startsOf(counts)

@@ -1,4 +1,4 @@
-import type { EncodePart } from './encoding/added-tokens.ts'
+import type { EncodePiece } from './encoding/added-tokens.ts'
 
 /** Size of the cache in words: some tens of megabytes. A full cache is cleared. */
 const MOST_WORDS = 1 << 17
@@ -9,7 +9,7 @@ const LONGEST_WORD = 64
 export function cachingWords(
   wordsOf: (part: string, isFirst: boolean) => readonly string[],
   encode: (word: string) => readonly number[],
-): EncodePart {
+): EncodePiece {
   const known = new Map<string, readonly number[]>()
   const tokensOf = (word: string) => {
     const found = known.get(word)

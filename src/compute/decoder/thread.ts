@@ -47,7 +47,7 @@ export async function openThread(
  * Runs in the model's thread: once `task` has taken a piece of the model, frees the piece's float weights and answers
  * `openThread`. The caller must not wait for the task, because it would hold on to the message with those weights.
  */
-export function takePart(task: Promise<unknown>): void {
+export function takePiece(task: Promise<unknown>): void {
   const answer = (message: Taken) =>
     setImmediate(() => {
       collectGarbage()

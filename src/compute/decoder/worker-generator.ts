@@ -4,7 +4,7 @@ import { pushed } from '../../core/pushed.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
 import { reservedTokens } from './decoder.ts'
 import { endThread, openThread, threadEnded } from './thread.ts'
-import type { DecoderPart, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
+import type { DecoderPiece, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
 
 /** A `CachedGenerator` in a thread of its own, so that the caller's thread stays free for the network. */
 export class WorkerGenerator implements TokenGenerator {
@@ -19,15 +19,15 @@ export class WorkerGenerator implements TokenGenerator {
   /** @throws MurmurError `BACKEND_UNAVAILABLE`; the signal's reason */
   static async open(open: OpenDecoder, signal?: AbortSignal): Promise<WorkerGenerator> {
     const { network, context = network.context } = open.decoder
-    return await WorkerGenerator.openParts([{ open }], context - reservedTokens(open.decoder), signal)
+    return await WorkerGenerator.openPieces([{ open }], context - reservedTokens(open.decoder), signal)
   }
 
   /**
    * Opens a model whose weights are read piece by piece.
    * @throws MurmurError what `open` throws, or what `parts` throws
    */
-  static async openParts(
-    parts: Iterable<DecoderPart> | AsyncIterable<DecoderPart>,
+  static async openPieces(
+    parts: Iterable<DecoderPiece> | AsyncIterable<DecoderPiece>,
     context: number,
     signal?: AbortSignal,
   ): Promise<WorkerGenerator> {

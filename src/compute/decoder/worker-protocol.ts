@@ -15,7 +15,7 @@ export type DecoderQuestion =
   | { review: readonly number[]; first: number; adapter: string | undefined }
 
 /** A message that gives a thread some consecutive blocks of a model. */
-export interface BlocksPart {
+export interface BlocksPiece {
   blocks: BlockSessionInit
 }
 
@@ -23,14 +23,14 @@ export interface BlocksPart {
  * A message that gives a decoder's thread a piece of its model. The decoder comes first, then the blocks that precede
  * the decoder's own, in their order.
  */
-export type DecoderPart =
+export type DecoderPiece =
   | { open: OpenDecoder }
-  | BlocksPart
+  | BlocksPiece
   /** Blocks that are computed elsewhere, and called through this port. */
   | { elsewhere: MessagePort }
 
 export type DecoderRequest =
-  | DecoderPart
+  | DecoderPiece
   /** A request whose answers go to the port. The caller cancels it by closing the port. */
   | (DecoderQuestion & { port: MessagePort })
   | 'forget'

@@ -7,8 +7,8 @@ import { BlockSession } from './block-session.ts'
 import { CachedGenerator } from './cached-generator.ts'
 import { Decoder } from './decoder.ts'
 import { PairedPasses } from './paired-passes.ts'
-import { takePart, withWholeMemory } from './thread.ts'
-import type { DecoderPart, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
+import { takePiece, withWholeMemory } from './thread.ts'
+import type { DecoderPiece, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
 
 /** Entry point of a decoder's thread. It runs nothing else, because onnxruntime blocks it in every pass. */
 const parent = parentPort
@@ -21,7 +21,7 @@ parent?.on('message', async (request: DecoderRequest) => {
     parent.close()
     await (await opening)?.close()
   } else if (request === 'forget') (await opening)?.forget()
-  else if ('open' in request || 'blocks' in request || 'elsewhere' in request) takePart(take(request))
+  else if ('open' in request || 'blocks' in request || 'elsewhere' in request) takePiece(take(request))
   else {
     const generator = await opening!
     void answer(request.port, signal => answersTo(request, generator, signal))
@@ -33,7 +33,7 @@ async function* answersTo(request: DecoderQuestion, generator: CachedGenerator, 
   else yield await generator.review(request.review, request.first, signal, request.adapter)
 }
 
-async function take(part: DecoderPart): Promise<void> {
+async function take(part: DecoderPiece): Promise<void> {
   if ('blocks' in part) row.add(await BlockSession.open(withWholeMemory(part.blocks)))
   else if ('elsewhere' in part) row.add(new RemoteBlocks(part.elsewhere))
   else {

@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads'
 import type { BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
 import { endThread, openThread, threadEnded } from '../decoder/thread.ts'
-import type { BlocksPart } from '../decoder/worker-protocol.ts'
+import type { BlocksPiece } from '../decoder/worker-protocol.ts'
 import { RemoteBlocks } from './block-calls.ts'
 
 /** Computes the blocks that this peer lends to another machine, in a thread of their own. */
@@ -20,7 +20,7 @@ export class WorkerBlocks implements LentBlocks {
    * @throws MurmurError `BACKEND_UNAVAILABLE`; `USAGE` if the system does not provide the memory; the signal's reason
    */
   static async open(
-    parts: Iterable<BlocksPart> | AsyncIterable<BlocksPart>,
+    parts: Iterable<BlocksPiece> | AsyncIterable<BlocksPiece>,
     signal: AbortSignal,
   ): Promise<WorkerBlocks> {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'

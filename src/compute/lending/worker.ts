@@ -1,7 +1,7 @@
 import { parentPort } from 'node:worker_threads'
 import { BlockSession } from '../decoder/block-session.ts'
-import { takePart, withWholeMemory } from '../decoder/thread.ts'
-import type { BlocksPart } from '../decoder/worker-protocol.ts'
+import { takePiece, withWholeMemory } from '../decoder/thread.ts'
+import type { BlocksPiece } from '../decoder/worker-protocol.ts'
 import { answerCall, type BlockCall } from './block-calls.ts'
 import { BlockRow } from './block-row.ts'
 
@@ -9,9 +9,9 @@ import { BlockRow } from './block-row.ts'
 const parent = parentPort
 const row = new BlockRow()
 
-parent?.on('message', async (request: BlocksPart | BlockCall | 'close') => {
+parent?.on('message', async (request: BlocksPiece | BlockCall | 'close') => {
   if (request === 'close') parent.close()
   else if ('blocks' in request)
-    takePart(BlockSession.open(withWholeMemory(request.blocks)).then(blocks => row.add(blocks)))
+    takePiece(BlockSession.open(withWholeMemory(request.blocks)).then(blocks => row.add(blocks)))
   else await answerCall(row, request)
 })

@@ -34,7 +34,7 @@ export const muon = configurable(
           const vectors = { parameters, gradients, moment1 }
           let second = 0
           for (const slot of others) {
-            const own = { ...partOf(vectors, slot), moment2: moment2.subarray(second, second + slot.length) }
+            const own = { ...viewsOf(vectors, slot), moment2: moment2.subarray(second, second + slot.length) }
             updateRanges(init, [{ start: 0, end: slot.length, decays: decays(slot) }], own, {
               learningRate,
               age,
@@ -45,14 +45,14 @@ export const muon = configurable(
           }
           const gain = (1 - init.beta1) * gradientScale
           for (const slot of matrices) {
-            const { gradients, moment1 } = partOf(vectors, slot)
+            const { gradients, moment1 } = viewsOf(vectors, slot)
             blend(moment1, init.beta1, gradients, gain)
             blend(gradients, gain, moment1, init.beta1)
           }
           if (matrices.length === 0) return
           await graph.orthogonalize(gradients)
           for (const slot of matrices) {
-            const { parameters, gradients } = partOf(vectors, slot)
+            const { parameters, gradients } = viewsOf(vectors, slot)
             blend(parameters, 1 - learningRate * init.weightDecay, gradients, -learningRate)
           }
         },
@@ -66,7 +66,7 @@ interface Vectors {
   moment1: Float32Array
 }
 
-function partOf(vectors: Vectors, { offset, length }: { offset: number; length: number }): Vectors {
+function viewsOf(vectors: Vectors, { offset, length }: { offset: number; length: number }): Vectors {
   const part = (vector: Float32Array) => vector.subarray(offset, offset + length)
   return { parameters: part(vectors.parameters), gradients: part(vectors.gradients), moment1: part(vectors.moment1) }
 }

@@ -123,7 +123,7 @@ export class DeviceVector {
   }
 
   /** Returns the overlap of a range with each tensor that it touches. */
-  #parts(offset: number, count: number): Part[] {
+  #parts(offset: number, count: number): Overlap[] {
     return this.#layout.tensors.flatMap((tensor, at) => {
       const from = tensor.offset - offset
       const start = Math.max(0, -from)
@@ -133,7 +133,7 @@ export class DeviceVector {
     })
   }
 
-  async #session(kind: Transfer, parts: readonly Part[]): Promise<DeviceSession> {
+  async #session(kind: Transfer, parts: readonly Overlap[]): Promise<DeviceSession> {
     const key = `${kind} ${parts[0]?.at} ${parts.length}`
     const session = this.#sessions.get(key) ?? (await this.#open(kind, parts))
     this.#sessions.delete(key)
@@ -146,7 +146,7 @@ export class DeviceVector {
     return session
   }
 
-  #open(kind: Transfer, parts: readonly Part[]): Promise<DeviceSession> {
+  #open(kind: Transfer, parts: readonly Overlap[]): Promise<DeviceSession> {
     const shapes = parts.map(({ at }) => this.#layout.tensors[at]!.shape)
     const graph = kind === 'add' ? additionGraph(shapes) : copyGraph(shapes)
     const resident = kind === 'copy' ? [] : [...graph.outputs.keys()]
@@ -155,7 +155,7 @@ export class DeviceVector {
 }
 
 /** The overlap of a range and a tensor. */
-interface Part {
+interface Overlap {
   /** Index of the tensor in the layout. */
   at: number
   /** The number of elements in the whole tensor. */

@@ -21,7 +21,7 @@ export interface ReadEvent {
   readonly position: FilePosition
 }
 
-interface ReadPart {
+interface ReadPiece {
   events: ReadEvent[]
   /** The place after the last whole line that was read, valid or not. */
   position: FilePosition
@@ -36,7 +36,7 @@ const NEWLINE = 0x0a
  * Reads the whole lines of a part of an events.jsonl, of about `bytes` bytes; a line that is still being written is left
  * for later. @throws MurmurError `STORAGE_FAILED`
  */
-export async function readPart(path: string, from: FilePosition, bytes: number): Promise<ReadPart> {
+export async function readPiece(path: string, from: FilePosition, bytes: number): Promise<ReadPiece> {
   let chunk = await readBytes(path, from.offset, bytes)
   let ended = chunk.length < bytes
   while (!ended && chunk.length < MAX_LINE && chunk.lastIndexOf(NEWLINE) < 0) {
@@ -53,7 +53,7 @@ export async function readPart(path: string, from: FilePosition, bytes: number):
   return { ...parseLines(chunk.subarray(0, end), from, path), ended }
 }
 
-function parseLines(chunk: Buffer, from: FilePosition, path: string): Omit<ReadPart, 'ended'> {
+function parseLines(chunk: Buffer, from: FilePosition, path: string): Omit<ReadPiece, 'ended'> {
   const events: ReadEvent[] = []
   let position = from
   let damaged = 0
@@ -103,11 +103,11 @@ export async function offsetAfter(path: string, size: number, time: number): Pro
   let [low, high] = [0, size]
   while (high - low > MAX_LINE) {
     const offset = Math.floor((low + high) / 2)
-    const [next] = (await readPart(path, { ...FILE_BEGIN, offset }, MAX_LINE)).events
+    const [next] = (await readPiece(path, { ...FILE_BEGIN, offset }, MAX_LINE)).events
     if (next && next.event.time <= time) low = next.position.offset
     else high = offset
   }
-  const { events } = await readPart(path, { ...FILE_BEGIN, offset: low }, 2 * MAX_LINE)
+  const { events } = await readPiece(path, { ...FILE_BEGIN, offset: low }, 2 * MAX_LINE)
   return events.findLast(({ event }) => event.time <= time)?.position.offset ?? low
 }
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Observation } from '../timeline/observation.ts'
 import type { ObservationLog } from '../timeline/observation-log.ts'
-import { FILE_BEGIN, type FilePosition, fileStatus, offsetAfter, type ReadEvent, readPart } from './event-file.ts'
+import { FILE_BEGIN, type FilePosition, fileStatus, offsetAfter, type ReadEvent, readPiece } from './event-file.ts'
 
 /** Where each file was read up to; the beginning, for those that are not there. */
 export type FilesPosition = ReadonlyMap<string, FilePosition>
@@ -130,7 +130,7 @@ export class FileLog implements ObservationLog<FilesPosition> {
     }
     while (cursor.waiting.length === 0 && !cursor.ended) {
       const before = cursor.read.offset
-      const { events, position, damaged, ended } = await readPart(cursor.path, cursor.read, chunk)
+      const { events, position, damaged, ended } = await readPiece(cursor.path, cursor.read, chunk)
       cursor.waiting = events
       if (events[0] && !this.#authors.has(cursor.path)) this.#authors.set(cursor.path, events[0].event.by)
       cursor.read = position

@@ -11,7 +11,7 @@ import type { SourceInfo } from '../api/run.ts'
 import { emptySwarm, observe } from '../timeline/swarm-record.ts'
 import { Timeline } from '../timeline/timeline.ts'
 import { standingAlerts, viewContext } from '../view/swarm-state.ts'
-import { FILE_BEGIN, type FilePosition, fileSize, readPart, tailPosition } from './event-file.ts'
+import { FILE_BEGIN, type FilePosition, fileSize, readPiece, tailPosition } from './event-file.ts'
 import { FileLog, type FilesPosition } from './file-log.ts'
 import { type EventFile, findRecordsOfOneRun } from './find-event-files.ts'
 import { readShownSpecification, type ShownSpecification } from './shown-specification.ts'
@@ -205,7 +205,7 @@ export class RunDirectorySource implements Source {
     const tail: Provisional = { swarm, from: Number.POSITIVE_INFINITY, to: 0, lastActive: undefined }
     for (const { path } of sizes) {
       // A peer's backend and its state at the start are in the first lines.
-      const { events } = await readPart(path, FILE_BEGIN, HEAD)
+      const { events } = await readPiece(path, FILE_BEGIN, HEAD)
       for (const { event } of events) {
         this.timeline.names.learn(event)
         if (event.type === 'trainer' || event.type === 'state') observe(swarm, event)

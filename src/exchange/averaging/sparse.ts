@@ -14,7 +14,7 @@ const options = settings(
       .default('auto')
       .register(keyDocumentation, {
         description:
-          'Time in which a site publishes every part of the model once. `auto`: 1 to 10, as link and processor allow.',
+          'Time in which a site publishes every range of the model once. `auto`: 1 to 10, as link and processor allow.',
         unit: 'local steps',
       }),
     outerLearningRate: z

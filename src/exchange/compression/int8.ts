@@ -40,7 +40,7 @@ export const int8 = scaledBlocks({
     }
   },
   decode(bytes, at, largest, into, start, end) {
-    const [high, low] = partsOf(largest)
+    const [high, low] = termsOf(largest)
     for (let i = start; i < end; i++) {
       const q = (bytes[at++]! << 24) >> 24
       into[i] = q * high + Math.fround(q * low)
@@ -57,7 +57,7 @@ export const int8 = scaledBlocks({
  * first has 16 bits, so its product is exact, and 127 times their sum is m again. For the tiniest numbers, whose terms
  * would vanish, it returns the step in double precision.
  */
-function partsOf(largest: number): readonly [high: number, low: number] {
+function termsOf(largest: number): readonly [high: number, low: number] {
   const step = largest / LEVELS
   if (largest < TINY) return [step, 0]
   const spread = SPLITTER * step

@@ -36,7 +36,7 @@ const WITHDRAWAL_MS = 1000
  * Lets an exchange say when it is the partner's turn, so that only the partner's own time is held against it. Call
  * `begins` before `ends`.
  */
-export interface PartnersPart {
+export interface PartnersTurn {
   /** Says that this peer has done what others have to wait for, such as a step. What is left is up to the partner. */
   begins(): void
   /**
@@ -118,7 +118,7 @@ export class IncomingExchanges<Answer> {
     offer: Offer,
     accepted: Accepted | Refusal,
     signal: AbortSignal,
-    exchange: (accepted: Accepted, report: ExchangeReport, part: PartnersPart) => Promise<void>,
+    exchange: (accepted: Accepted, report: ExchangeReport, part: PartnersTurn) => Promise<void>,
     terms: object = {},
   ): Promise<void> {
     const { clock, telemetry } = this.#components
@@ -158,7 +158,7 @@ export class IncomingExchanges<Answer> {
     channel: Channel,
     shard: string,
     signal: AbortSignal,
-    exchange: (part: PartnersPart) => Promise<void>,
+    exchange: (part: PartnersTurn) => Promise<void>,
   ): Promise<void> {
     const { clock, reputation } = this.#components
     const { peer, bytesReceived: offered } = channel

@@ -7,7 +7,7 @@ import type { NamedCodec } from '../compression/codecs.ts'
 import {
   IncomingExchanges,
   type IncomingExchangesInit,
-  type PartnersPart,
+  type PartnersTurn,
   refuse,
 } from '../exactly-once/incoming-exchanges.ts'
 import type { Refusal } from '../exactly-once/offer.ts'
@@ -110,7 +110,7 @@ export class Responder {
     channel: MeteredChannel,
     id: string,
     view: View,
-    { report, part }: { report: ExchangeReport; part: PartnersPart },
+    { report, part }: { report: ExchangeReport; part: PartnersTurn },
     signal: AbortSignal,
   ): Promise<void> {
     const { peer } = channel
@@ -140,7 +140,7 @@ export class Responder {
     channel: MeteredChannel,
     id: string,
     view: View,
-    part: PartnersPart,
+    part: PartnersTurn,
     signal: AbortSignal,
   ): Promise<Correction> {
     try {

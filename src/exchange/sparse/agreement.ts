@@ -11,8 +11,8 @@ import type { Channel, PeerId } from '../../network/transport.ts'
 import { ExchangeRefused, failureOf } from '../failure.ts'
 import { branchesOf, type Gaps, type Survey } from './gaps.ts'
 import type { SparseState } from './inbox.ts'
-import { inTurns, type Range } from './parts.ts'
 import { ask, type Holdings, receiveBytes, SILENCE_MS, SPARSE_PROTOCOL, sendBytes, whileMoving } from './protocol.ts'
+import { inTurns, type Span } from './ranges.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
 /** The milliseconds between two polls of the sites that are not ready. The pause grows from `first` to `most`. */
@@ -48,14 +48,14 @@ export class Agreement {
   /** The sites that voted for the model with which this one ends. */
   holders: readonly PeerId[] = []
   readonly #c: AgreementComponents
-  /** The ranges of the model that a repair compares and sends one by one. Untrained ones are batch statistics. */
-  readonly #pieces: (Range & { isTrained: boolean })[]
+  /** The spans of the model that a repair compares and sends one by one. Untrained ones are batch statistics. */
+  readonly #pieces: (Span & { isTrained: boolean })[]
   /** The digests of all pieces, which only a repair needs. */
   #digests: Promise<string> | undefined
 
   constructor(components: AgreementComponents) {
     this.#c = components
-    this.#pieces = components.parts.flatMap(({ offset, chunks, statistics }) =>
+    this.#pieces = components.ranges.flatMap(({ offset, chunks, statistics }) =>
       [...chunks, ...statistics].map(({ start, end }, i) => ({
         start: offset + start,
         end: offset + end,
@@ -66,7 +66,7 @@ export class Agreement {
 
   /** Arrives at one model with these sites, and returns those that took part: see `SharedModel.agree`. */
   async agree(sites: () => readonly PeerId[], waitMs: number, signal: AbortSignal): Promise<PeerId[]> {
-    const { sum, parts, clock, transport } = this.#c
+    const { sum, ranges, clock, transport } = this.#c
     // Votes are awaited for longer than another site can take to cast its own, whoever holds it up.
     const votingEnd = clock.now() + 2 * waitMs + SILENCE_MS
     const closed = await this.#awaitAll(sites, ({ isClosed }) => isClosed, clock.now() + waitMs, signal)
@@ -75,7 +75,7 @@ export class Agreement {
       signal.throwIfAborted(),
     )
     await this.#c.idle()
-    for (const part of parts) await sum.fold(part)
+    for (const range of ranges) await sum.fold(range)
     this.#digests = undefined
     const sha256 = await hashLong(sum.values, clock)
     this.#remember(sha256)

@@ -1,5 +1,5 @@
 import { dotProduct, sumOfSquares } from '../../core/vector.ts'
-import type { Part, Range } from './parts.ts'
+import type { Range, Span } from './ranges.ts'
 import { widened } from './unsent.ts'
 
 export const SKETCH_BYTES = 32
@@ -19,14 +19,14 @@ function scramble(index: number): number {
 
 const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAMPLED + i) - 1 / 2)
 
-export const sketchesLength = ({ matrices }: Part): number => SKETCH_BYTES * matrices.length
+export const sketchesLength = ({ matrices }: Range): number => SKETCH_BYTES * matrices.length
 
 /**
  * Tracks a tensor's change at 1,024 fixed indices, which are the same at all sites. From this sample, `sparse`
  * averaging estimates how alike the sites' changes are, and how much of this site's change has been delivered.
  */
 export class ChangeSample {
-  /** The sampled indices within the part, in ascending order. */
+  /** The sampled indices within the range, in ascending order. */
   readonly #places: Uint32Array
   /** The latest change that `onCompared` got. */
   readonly #latest = new Float32Array(SAMPLED)
@@ -37,7 +37,7 @@ export class ChangeSample {
   /** The change that counts as delivered. */
   readonly #sent = new Float32Array(SAMPLED)
 
-  constructor({ start, end }: Range) {
+  constructor({ start, end }: Span) {
     this.#places = Uint32Array.from(this.#latest, (_, i) => start + ((i + scramble(i)) * (end - start)) / SAMPLED)
   }
 
@@ -72,7 +72,7 @@ export class ChangeSample {
 
   /**
    * Returns the norms of the latest change and of the tensor, at the sampled indices.
-   * @param values the values of the whole part
+   * @param values the values of the whole range
    */
   norms(values: Float32Array): { change: number; tensor: number } {
     const squares = this.#places.reduce((sum, place) => sum + values[place]! ** 2, Number.MIN_VALUE)
@@ -93,7 +93,7 @@ export class ChangeSample {
   }
 
   /**
-   * Samples the part's unsent change.
+   * Samples the range's unsent change.
    * @param credit the share of what has left it since the last call that counts as delivered
    */
   onUnsent(unsent: Float32Array | Uint16Array, credit: number): void {

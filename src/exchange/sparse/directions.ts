@@ -1,6 +1,6 @@
 import { simdFor } from '../../core/arena.ts'
 import { addScaled, blend, dotProduct, sumOfSquares } from '../../core/vector.ts'
-import { type Block, edgesOf, type Part } from './parts.ts'
+import { type Block, edgesOf, type Range } from './ranges.ts'
 
 // Along a matrix's leading singular vectors the loss is steep: a site gets to its own optimum within a few steps, and an outer learning
 // rate above 1 overshoots. All sites must damp the same vectors, or their pulls no longer cancel at the common optimum. So they run one
@@ -11,11 +11,11 @@ const FIRST_ITERATIONS = 2
 
 const LARGEST_CODE = 127
 
-const matrixBlocks = ({ blocks, matrices }: Part): Block[] => blocks.filter(({ tensor }) => matrices.includes(tensor))
+const matrixBlocks = ({ blocks, matrices }: Range): Block[] => blocks.filter(({ tensor }) => matrices.includes(tensor))
 
-/** Returns the number of bytes of a part's `Update.directions`. */
-export const directionsLength = (part: Part): number =>
-  matrixBlocks(part).reduce((sum, block) => sum + edgesOf(block), 0)
+/** Returns the number of bytes of a range's `Update.directions`. */
+export const directionsLength = (range: Range): number =>
+  matrixBlocks(range).reduce((sum, block) => sum + edgesOf(block), 0)
 
 /**
  * Separates the component along the leading singular vectors from a block's change, so that it can get a lower outer
@@ -30,11 +30,11 @@ export class Directions {
   /** The offset of each block's pair in `Update.directions`. */
   readonly #offsets = new Map<Block, number>()
 
-  constructor(parts: readonly Part[], allocate: (length: number) => Float32Array) {
+  constructor(ranges: readonly Range[], allocate: (length: number) => Float32Array) {
     let longest = 1
-    for (const part of parts) {
+    for (const range of ranges) {
       let at = 0
-      for (const block of matrixBlocks(part)) {
+      for (const block of matrixBlocks(range)) {
         this.#offsets.set(block, at)
         at += edgesOf(block)
         longest = Math.max(longest, edgesOf(block))
@@ -47,7 +47,7 @@ export class Directions {
 
   /**
    * Takes the leading directions out of a block's values, on both sides: frameworks differ in which has the inputs.
-   * @param heard each site's latest `Update.directions` of the part, this one's included
+   * @param heard each site's latest `Update.directions` of the range, this one's included
    * @param proposed receives this site's next directions
    * @returns a function that sets the values to a multiple of what was taken out plus `keep` times the rest, valid
    * until the next call; undefined for a vector

@@ -2,7 +2,7 @@ import { type Simd, simdFor } from '../../core/arena.ts'
 import { copyBytes, unsharedCopy } from '../../core/copy-bytes.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { decodePlaces, encodePlaces, invalidPlaces, lowerBits, placesLength } from '../compression/elias-fano.ts'
-import { CHUNK, type Range } from './parts.ts'
+import { CHUNK, type Span } from './ranges.ts'
 import { bitsOf, HALF } from './unsent.ts'
 
 // Encodes the entries of one chunk of a sparse update, and applies them to a vector. An entry is an index, a sign, and
@@ -28,7 +28,7 @@ const AT = { code: 0, table: 4 * CHUNK, places: 5 * CHUNK, changes: 10 * CHUNK, 
 const FEWEST = CHUNK / 128
 
 /** The `count` entries of one chunk of an update. Each changes a value by plus or minus `low` or `high`. */
-export interface CodedChunk extends Range {
+export interface CodedChunk extends Span {
   count: number
   low: number
   high: number
@@ -65,7 +65,7 @@ export function checkPlaces(chunk: CodedChunk, simd?: Simd): void {
     throw invalidPlaces(count, n)
 }
 
-/** Adds a chunk to a part of the shared model. A value moves onto the grid when it first changes. */
+/** Adds a chunk to a range of the shared model. A value moves onto the grid when it first changes. */
 export function addExactly(values: Float32Array, chunk: CodedChunk, simd?: Simd): void {
   if (scatter('addOnGrid', values, chunk, GRID, simd)) return
   const [places, changes] = entriesOf(chunk)

@@ -17,7 +17,7 @@ import { type Log, logOf, type SignedUpdate } from './update-store.ts'
  */
 const DOUBT_MS = 5000
 
-/** The most updates of one part, for each site, that may be pending. Further ones wait until the part is folded. */
+/** The most updates of one range, for each site, that may be pending. Further ones wait until the range is folded. */
 const MOST_PENDING = 8
 
 /** The objects that the classes of `sparse` averaging share at one site. */
@@ -84,7 +84,7 @@ export class Inbox {
   }
 
   async #take(signed: SignedUpdate, sender: PeerId, signal: AbortSignal): Promise<void> {
-    const { sum, bound, influence, schedule, transport, clock, run, parts, sites } = this.#c
+    const { sum, bound, influence, schedule, transport, clock, run, ranges, sites } = this.#c
     const { version } = sum
     const { id, author } = signed.log
     if (signed.number < sum.count(id)) return
@@ -95,7 +95,7 @@ export class Inbox {
         code: 'MESSAGE_INVALID',
         message: `Peer ${sender} sent an update that its author did not sign`,
       })
-    const update = await decodeUpdate(signed.body, parts, clock, sum.simd)
+    const update = await decodeUpdate(signed.body, ranges, clock, sum.simd)
     update.scale = Math.min(update.scale, influence.largestFactor * growthOver(schedule.longestPeriod))
     const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
     for (const end = clock.now() + DOUBT_MS; ; await sum.changed.wait(DOUBT_MS, signal)) {

@@ -40,7 +40,7 @@ export class LinkMeter {
   /** The updates under way, by number. An update's `bytes` include those that were ahead of it. */
   readonly #flying = new Map<number, { at: number; own: number; bytes: number }>()
   /**
-   * The mean size and time of updates. It is weighted by bytes, because a part with little to send, such as an
+   * The mean size and time of updates. It is weighted by bytes, because a range with little to send, such as an
    * embedding, says little about the link.
    */
   #mean = { bytes: 0, ms: 0, weight: 0 }

@@ -4,13 +4,13 @@ import { type ParameterHost, sharedFloats } from '../../core/parameters.ts'
 
 /**
  * The most parameters for which an arena (WebAssembly memory, which the SIMD loops can reach) is used. Six bytes for
- * each, and the buffers of some parts, fit its 4 GiB.
+ * each, and the buffers of some ranges, fit its 4 GiB.
  */
 const MOST_IN_ARENA = 2 ** 29
 
 /** The allocators for the vectors of `sparse` averaging. */
 export interface SparseMemory {
-  /** Allocates a vector of at most a part's length, in reach of the SIMD loops. */
+  /** Allocates a vector of at most a range's length, in reach of the SIMD loops. */
   allocate: ParameterHost['allocate']
   /** Allocates the shared model or the unsent change. Outside the arena, the loops work on copies of single chunks. */
   allocateLong: ParameterHost['allocate']

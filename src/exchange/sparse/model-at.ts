@@ -1,7 +1,7 @@
 import type { LogCounts } from '../../core/log-counts.ts'
 import { type LongVector, readRange, writeRange } from '../../core/long-vector.ts'
 import { addExactly, onGrid } from './entries.ts'
-import { inTurns } from './parts.ts'
+import { inTurns } from './ranges.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import { decodeUpdate, type Update } from './update.ts'
 
@@ -13,7 +13,7 @@ const ARRIVAL_MS = 60_000
  * be taken out again.
  */
 export async function copyModelAt(
-  { sum, parts, clock }: SparseComponents & { sum: SharedSum },
+  { sum, ranges, clock }: SparseComponents & { sum: SharedSum },
   into: LongVector,
   wanted: LogCounts | undefined,
   signal: AbortSignal,
@@ -28,21 +28,21 @@ export async function copyModelAt(
     for (let count = version.counts[log]!; count > (wanted?.counts[log] ?? 0); version.counts[log] = --count) {
       const stored = sum.store.get(log, count - 1)
       if (!stored) break
-      later.push(await decodeUpdate(stored.body, parts, clock, sum.simd))
+      later.push(await decodeUpdate(stored.body, ranges, clock, sum.simd))
     }
-  const buffer = new Float32Array(Math.max(...parts.map(({ length }) => length)))
-  for (const part of parts) {
-    const values = buffer.subarray(0, part.length)
-    await readRange(into, part.offset, values)
-    const undone = later.flatMap(update => (update.part === part ? update.chunks : []))
+  const buffer = new Float32Array(Math.max(...ranges.map(({ length }) => length)))
+  for (const range of ranges) {
+    const values = buffer.subarray(0, range.length)
+    await readRange(into, range.offset, values)
+    const undone = later.flatMap(update => (update.part === range ? update.chunks : []))
     await inTurns(clock, undone, chunk =>
       addExactly(values, { ...chunk, low: -chunk.low, high: -chunk.high }, sum.simd),
     )
     // A value that only a later update touched has moved onto the grid here, but not at other sites.
-    await inTurns(clock, part.chunks, ({ start, end }) => {
+    await inTurns(clock, range.chunks, ({ start, end }) => {
       for (let i = start; i < end; i++) values[i] = onGrid(values[i]!)
     })
-    await writeRange(into, part.offset, values)
+    await writeRange(into, range.offset, values)
   }
   return version
 }

@@ -2,7 +2,7 @@ import { simdFor } from '../../core/arena.ts'
 import type { Clock } from '../../core/clock.ts'
 import { copyVector } from '../../core/vector.ts'
 import { multiplyBothSides } from './directions.ts'
-import { type Block, edgesOf, inTurns, type Part, rowsOf } from './parts.ts'
+import { type Block, edgesOf, inTurns, type Range, rowsOf } from './ranges.ts'
 
 // Adam scales a faint gradient, such as that against a class which a site lacks, up to a full step. So sites share their second moments,
 // as the means of each block's rows and columns (Shazeer and Stern 2018, arXiv:1804.04235), in a byte each.
@@ -20,10 +20,10 @@ const MOST_SCALED = 4
 /** The largest ratio, which is finite in float32. Infinity times zero would give NaN. */
 const LARGEST_RATIO = 1e38
 
-/** Returns the number of bytes of a part's `Update.sums`. */
-export const sumsLength = ({ blocks }: Part): number => blocks.reduce((sum, block) => sum + edgesOf(block), 0)
+/** Returns the number of bytes of a range's `Update.sums`. */
+export const sumsLength = ({ blocks }: Range): number => blocks.reduce((sum, block) => sum + edgesOf(block), 0)
 
-/** This site's second moments in short: for each block of a part, the means of its columns and then of its rows. */
+/** This site's second moments in short: for each block of a range, the means of its columns and then of its rows. */
 export interface OwnSums {
   means: Float32Array
   /** The means as they travel, in a byte each. */
@@ -40,19 +40,19 @@ export class MomentSums {
   readonly #factors: Float32Array
   readonly #means: Float32Array
 
-  constructor(parts: readonly Part[], allocate: (length: number) => Float32Array, clock: Pick<Clock, 'turn'>) {
-    const longest = parts.flatMap(({ blocks }) => blocks).reduce((most, block) => Math.max(most, edgesOf(block)), 1)
+  constructor(ranges: readonly Range[], allocate: (length: number) => Float32Array, clock: Pick<Clock, 'turn'>) {
+    const longest = ranges.flatMap(({ blocks }) => blocks).reduce((most, block) => Math.max(most, edgesOf(block)), 1)
     this.#clock = clock
     this.#factors = allocate(longest)
     this.#means = allocate(longest)
   }
 
-  /** Computes and codes the row and column means of a part's second moments. */
-  async measure(part: Part, second: Float32Array): Promise<OwnSums> {
-    const means = new Float32Array(sumsLength(part))
+  /** Computes and codes the row and column means of a range's second moments. */
+  async measure(range: Range, second: Float32Array): Promise<OwnSums> {
+    const means = new Float32Array(sumsLength(range))
     const codes = new Uint8ClampedArray(means.length)
     let at = 0
-    await inTurns(this.#clock, part.blocks, block => {
+    await inTurns(this.#clock, range.blocks, block => {
       copyVector(means.subarray(at), this.#meansOf(block, second))
       for (const end = at + edgesOf(block); at < end; at++)
         codes[at] = CODES.ofOne + CODES.perOctave * Math.log2(means[at]!)
@@ -61,9 +61,9 @@ export class MomentSums {
   }
 
   /** Turns a site's second moments into the target for `MOMENT_SHARE`: the swarm's row and column means, with half of its own detail. */
-  async aimAtSwarm(part: Part, second: Float32Array, own: OwnSums, others: readonly Uint8Array[]): Promise<void> {
+  async aimAtSwarm(range: Range, second: Float32Array, own: OwnSums, others: readonly Uint8Array[]): Promise<void> {
     let end = 0
-    await inTurns(this.#clock, part.blocks, block => {
+    await inTurns(this.#clock, range.blocks, block => {
       const start = end
       end += edgesOf(block)
       const exact = own.means.subarray(start, end)

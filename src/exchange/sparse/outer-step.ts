@@ -2,7 +2,7 @@ import { blend } from '../../core/vector.ts'
 import { ChangeSample, meanCosine, SKETCH_BYTES } from './change-sample.ts'
 import type { Directions } from './directions.ts'
 import type { Influence, OuterRate } from './influence.ts'
-import type { Block, Part, Range } from './parts.ts'
+import type { Block, Range, Span } from './ranges.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import type { Notes } from './shared-sum.ts'
 
@@ -10,7 +10,7 @@ import type { Notes } from './shared-sum.ts'
 const MEMORY = { cosine: 0.5, peak: 0.9 }
 
 interface TensorState extends OuterRate {
-  span: Range
+  span: Span
   sample: ChangeSample
   /** The moving average of the cosine between the sites' changes. */
   cosine: { sum: number; weight: number }
@@ -22,7 +22,7 @@ interface TensorState extends OuterRate {
 }
 
 /**
- * Turns a site's change of one part into the step that it asks of the shared model, under `sparse` averaging. Each
+ * Turns a site's change of one range into the step that it asks of the shared model, under `sparse` averaging. Each
  * matrix has its own outer learning rate, a factor on its change that falls to 1 as the sites' changes agree. The
  * matrix's leading singular vectors, and vectors such as biases, get the plain mean or little more.
  */
@@ -33,16 +33,16 @@ export class OuterStep {
   #steps = 1
   #heard: Int8Array[] = []
 
-  constructor(components: { directions: Directions; influence: Influence }, part: Part) {
+  constructor(components: { directions: Directions; influence: Influence }, range: Range) {
     this.#c = components
-    this.tensors = part.tensors.map(span => ({
+    this.tensors = range.tensors.map(span => ({
       span,
       sample: new ChangeSample(span),
       cosine: { sum: 0, weight: 0 },
       peak: 0,
       ...components.influence.rates()({ cosine: 1, relative: 1, delivered: 1 }),
     }))
-    this.#matrices = part.matrices.map(index => this.tensors[index]!)
+    this.#matrices = range.matrices.map(index => this.tensors[index]!)
   }
 
   get sketches(): Uint8Array {
@@ -76,8 +76,8 @@ export class OuterStep {
     this.#steps = steps
   }
 
-  /** Returns the `OuterRate.discount` of the tensor in which this range begins. */
-  discountAt({ start }: Range): number {
+  /** Returns the `OuterRate.discount` of the tensor in which this span begins. */
+  discountAt({ start }: Span): number {
     return this.tensors.find(({ span }) => start < span.end)!.discount
   }
 

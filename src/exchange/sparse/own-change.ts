@@ -7,8 +7,8 @@ import { Directions, directionsLength } from './directions.ts'
 import { type CodedChunk, discount, GRID, onGrid, subtract } from './entries.ts'
 import type { SparseState } from './inbox.ts'
 import { meanOver, OuterStep } from './outer-step.ts'
-import { CHUNK, cutRange, inTurns, type Part, type Range } from './parts.ts'
 import { signedBytes } from './protocol.ts'
+import { CHUNK, cutSpan, inTurns, type Range, type Span } from './ranges.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
@@ -23,7 +23,7 @@ const DECAY = 0.95
 /** The share of a block's root mean square change below which a value's change is faint: see `accumulate`. */
 const FAINT = 0.1
 
-/** A final flush leaves about this share of a part's whole change unsent, by its norm. */
+/** A final flush leaves about this share of a range's whole change unsent, by its norm. */
 const REMAINDER = 0.05
 
 /** The multiple of the other sites' median change up to which this site's change counts as usual. */
@@ -37,26 +37,26 @@ const ODD_PASSES = 5
 
 type Vector = Float32Array<SharedArrayBuffer>
 
-/** This site's state for one part of the model. */
+/** This site's state for one range of the model. */
 interface Account {
   /** The change that is not published yet, for error feedback. Only the trained values mean anything. */
   unsent: Uint16Array
   /** The share of the unsent change that the last rebase left in the trainer, by tensor. */
-  retained: (Range & { share: number })[]
+  retained: (Span & { share: number })[]
   outer: OuterStep
   /** The steps that the latest update during training covered. The next two fields are from that update too. */
   steps: number
   change: number
   statistics: Float32Array
-  /** Whether the part is still trained, is sending its unsent change after the last step, or has no more to send. */
+  /** Whether the range is still trained, is sending its unsent change after the last step, or has no more to send. */
   phase: 'training' | 'flushing' | 'flushed'
 }
 
 type Extracted = Omit<Update, 'sums'>
 
 /**
- * Does the arithmetic of `sparse` averaging on one site's own training. `extract` turns the trainer's change of a part
- * (a range of the parameters) into an update of its largest entries, and saves the rest for later as the *unsent
+ * Does the arithmetic of `sparse` averaging on one site's own training. `extract` turns the trainer's change of a range
+ * of the parameters into an update of its largest entries, and saves the rest for later as the *unsent
  * change*. `publish` adds the update to the shared model, and `rebase` moves the trainer onto that model.
  */
 export class OwnChange {
@@ -65,9 +65,9 @@ export class OwnChange {
   readonly #change: Vector
   readonly #baseChunk: Vector
   readonly #directions: Directions
-  /** The state of each part, which is created at its first update. A site that trains alone needs none. */
-  readonly #accounts = new Map<Part, Account>()
-  /** The unsent change of one part at a time, in float32. */
+  /** The state of each range, which is created at its first update. A site that trains alone needs none. */
+  readonly #accounts = new Map<Range, Account>()
+  /** The unsent change of one range at a time, in float32. */
   #widened: Vector | undefined
   readonly #widening = new Semaphore(1)
   readonly #numbering = new Semaphore(1)
@@ -81,11 +81,11 @@ export class OwnChange {
     this.#c = components
     this.#selector = new Selector(
       { ...components, allocate },
-      Math.max(...components.parts.map(({ length }) => length)),
+      Math.max(...components.ranges.map(({ length }) => length)),
     )
-    const blocks = components.parts.flatMap(part => part.blocks)
+    const blocks = components.ranges.flatMap(range => range.blocks)
     this.#change = allocate(blocks.reduce((most, { start, end }) => Math.max(most, end - start), 1))
-    this.#directions = new Directions(components.parts, allocate)
+    this.#directions = new Directions(components.ranges, allocate)
     this.#baseChunk = allocate(CHUNK)
   }
 
@@ -100,39 +100,39 @@ export class OwnChange {
 
   /** Drops the unsent change and the measurements. Call it when the trainer has been given other parameters. */
   forget(): void {
-    for (const [part, account] of this.#accounts) {
+    for (const [range, account] of this.#accounts) {
       account.unsent.fill(0)
-      account.outer = this.#newOuterStep(part)
+      account.outer = this.#newOuterStep(range)
     }
   }
 
   /**
-   * Adds the site's change of a part to what is unsent, and takes the largest entries out of that.
+   * Adds the site's change of a range to what is unsent, and takes the largest entries out of that.
    * @param own the trainer's values
-   * @param init `steps` counts from the part's last update, and `proposes` says whether this update carries directions
+   * @param init `steps` counts from the range's last update, and `proposes` says whether this update carries directions
    */
-  extract(part: Part, own: Vector, init: { density: number; steps: number; proposes: boolean }): Promise<Extracted> {
+  extract(range: Range, own: Vector, init: { density: number; steps: number; proposes: boolean }): Promise<Extracted> {
     const { influence, sum, transport, sites } = this.#c
     const { density, steps, proposes } = init
-    return this.#withUnsent(part, async (unsent, account) => {
-      const statistics = Float32Array.from(part.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
+    return this.#withUnsent(range, async (unsent, account) => {
+      const statistics = Float32Array.from(range.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
       Object.assign(account, { steps, statistics, phase: 'training' })
-      account.outer.prepare(own, sum.notesOf(part, [transport.id, ...sites()]), steps, this.#c.schedule.isStarved)
-      const directions = new Int8Array(proposes ? directionsLength(part) : 0)
-      const norm = await this.#accumulate(part, own, proposes ? directions : undefined)
+      account.outer.prepare(own, sum.notesOf(range, [transport.id, ...sites()]), steps, this.#c.schedule.isStarved)
+      const directions = new Int8Array(proposes ? directionsLength(range) : 0)
+      const norm = await this.#accumulate(range, own, proposes ? directions : undefined)
       this.#c.traffic.latest.outerRate = influence.explicitRate ?? meanOver(this.#tensors, ({ rate }) => rate) ?? 1
       account.change = norm / growthOver(steps)
       account.outer.onUnsent(unsent, 0)
-      const selected = await this.#selector.select(part, unsent, density)
+      const selected = await this.#selector.select(range, unsent, density)
       const { factor } = influence
       const isAlike = this.#c.isAlike?.() ?? false
       const allowed = this.#allowed(selected, isAlike)
       // A slow link makes few entries large, and what the bound cuts off them only has to wait.
-      const isBacklog = allowed > 0 && allowed < 1 && this.#isUsual(part, account.change)
+      const isBacklog = allowed > 0 && allowed < 1 && this.#isUsual(range, account.change)
       const isSuspect = !(isAlike || isBacklog)
       // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.
       const gain = factor * allowed ** (isSuspect ? 2 : 1)
-      const update = this.#update(part, selected, gain, factor)
+      const update = this.#update(range, selected, gain, factor)
       this.#watchSilence(await this.#subtract(update, unsent, isBacklog ? factor : gain))
       account.outer.onUnsent(unsent, 1)
       if (allowed > 0) this.#watchClipping(isSuspect ? allowed : 1)
@@ -142,8 +142,8 @@ export class OwnChange {
   }
 
   /** Whether `extractRest` has something worth sending. */
-  hasRest(part: Part): boolean {
-    const account = this.#accounts.get(part)
+  hasRest(range: Range): boolean {
+    const account = this.#accounts.get(range)
     return (
       account !== undefined &&
       account.phase !== 'flushed' &&
@@ -152,20 +152,20 @@ export class OwnChange {
   }
 
   /** Takes more entries out of the unsent change. Call it after the last step, and only while `hasRest` is true. */
-  extractRest(part: Part, density: number): Promise<Extracted> {
+  extractRest(range: Range, density: number): Promise<Extracted> {
     const { influence, clock } = this.#c
-    return this.#withUnsent(part, async (unsent, account) => {
-      await inTurns(clock, part.chunks, chunk => this.#widen(part, chunk))
+    return this.#withUnsent(range, async (unsent, account) => {
+      await inTurns(clock, range.chunks, chunk => this.#widen(range, chunk))
       if (account.phase === 'training') {
-        await inTurns(clock, part.blocks, block =>
+        await inTurns(clock, range.blocks, block =>
           account.outer.shorten(block, unsent.subarray(block.start, block.end)),
         )
         account.outer.onUnsent(unsent, 0)
       }
-      const selected = await this.#selector.select(part, unsent, density)
+      const selected = await this.#selector.select(range, unsent, density)
       const { factor } = influence
       // The unsent change holds many periods, so it may well be clipped. What that leaves stays unsent.
-      const update = this.#update(part, selected, factor * this.#allowed(selected, true), factor)
+      const update = this.#update(range, selected, factor * this.#allowed(selected, true), factor)
       account.phase = (await this.#subtract(update, unsent, factor)) ? 'flushing' : 'flushed'
       account.outer.onUnsent(unsent, 1)
       return update
@@ -188,13 +188,13 @@ export class OwnChange {
   /**
    * Moves the trainer onto the shared model, with all updates that have arrived. What the trainer has learned since the
    * snapshot is preserved.
-   * @param values the trainer's values at the part's snapshot, which are overwritten
+   * @param values the trainer's values at the range's snapshot, which are overwritten
    * @returns the step at which the trainer was moved
    */
-  async rebase(part: Part, values: Vector): Promise<number> {
+  async rebase(range: Range, values: Vector): Promise<number> {
     const { sum, clock, parameters, transport, schedule } = this.#c
-    const others = (await sum.fold(part)).filter(({ author }) => author !== transport.id)
-    const account = this.#accounts.get(part)
+    const others = (await sum.fold(range)).filter(({ author }) => author !== transport.id)
+    const account = this.#accounts.get(range)
     if (account?.phase === 'training')
       await inTurns(
         clock,
@@ -208,20 +208,20 @@ export class OwnChange {
     const { ease } = schedule
     if (account)
       account.retained = account.outer.tensors.map(({ span, retained }) => ({ ...span, share: ease * retained }))
-    await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), range => {
-      const delta = values.subarray(range.start, range.end)
-      triad(delta, this.#base(part, range), delta, -1)
+    await inTurns(clock, cutSpan({ start: 0, end: range.length }, CHUNK), span => {
+      const delta = values.subarray(span.start, span.end)
+      triad(delta, this.#base(range, span), delta, -1)
     })
-    const { step } = await parameters.apply(part.offset, values, 1)
+    const { step } = await parameters.apply(range.offset, values, 1)
     return step
   }
 
   /** Adds what has arrived to the trainer, which retains all of its own change. */
-  async follow(part: Part, buffer: Vector): Promise<void> {
-    await inTurns(this.#c.clock, cutRange({ start: 0, end: part.length }, CHUNK), range =>
-      copyVector(buffer.subarray(range.start), this.#base(part, range)),
+  async follow(range: Range, buffer: Vector): Promise<void> {
+    await inTurns(this.#c.clock, cutSpan({ start: 0, end: range.length }, CHUNK), span =>
+      copyVector(buffer.subarray(span.start), this.#base(range, span)),
     )
-    await this.rebase(part, buffer)
+    await this.rebase(range, buffer)
   }
 
   /**
@@ -229,75 +229,75 @@ export class OwnChange {
    * a share of the unsent change. Without that share, the trainer would learn the same again while it waits, and all of
    * it would arrive in the end.
    */
-  #base(part: Part, range: Range): Float32Array {
+  #base(range: Range, span: Span): Float32Array {
     const { sum, parameters } = this.#c
-    const account = this.#accounts.get(part)
-    const base = this.#baseChunk.subarray(0, range.end - range.start)
-    const into = (start: number, end: number): Float32Array => base.subarray(start - range.start, end - range.start)
-    const shared = sum.of(part)
-    let filled = range.start
+    const account = this.#accounts.get(range)
+    const base = this.#baseChunk.subarray(0, span.end - span.start)
+    const into = (start: number, end: number): Float32Array => base.subarray(start - span.start, end - span.start)
+    const shared = sum.of(range)
+    let filled = span.start
     for (const retained of account?.retained ?? []) {
-      const [start, end] = [Math.max(retained.start, range.start), Math.min(retained.end, range.end)]
+      const [start, end] = [Math.max(retained.start, span.start), Math.min(retained.end, span.end)]
       if (start >= end || retained.share === 0) continue
       if (filled < start) copyVector(into(filled, start), shared.subarray(filled, start))
       addUnsent(into(start, end), shared.subarray(start, end), account!.unsent.subarray(start, end), retained.share)
       filled = end
     }
-    if (filled < range.end) copyVector(into(filled, range.end), shared.subarray(filled, range.end))
+    if (filled < span.end) copyVector(into(filled, span.end), shared.subarray(filled, span.end))
     // Published as a site's own change, a trainer's rounding to 16 bits would undo every update below that resolution.
-    parameters.round?.(part.offset + range.start, base)
+    parameters.round?.(range.offset + span.start, base)
     return base
   }
 
   /**
-   * Runs a task with the buffer for a part's unsent change in float32. The task widens each chunk into `unsent` when it
+   * Runs a task with the buffer for a range's unsent change in float32. The task widens each chunk into `unsent` when it
    * first needs it, and `#subtract` narrows it again, both while it is in the cache.
    */
-  #withUnsent(part: Part, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
-    const { sum, parts } = this.#c
+  #withUnsent(range: Range, task: (unsent: Vector, account: Account) => Promise<Extracted>): Promise<Extracted> {
+    const { sum, ranges } = this.#c
     return this.#widening.run(async () => {
       const account =
-        this.#accounts.get(part) ??
-        newAccount(newUnsent(part.length, sum.memory.allocateLong), this.#newOuterStep(part))
-      this.#accounts.set(part, account)
-      this.#widened ??= sum.memory.allocate(Math.max(...parts.map(({ length }) => length)))
+        this.#accounts.get(range) ??
+        newAccount(newUnsent(range.length, sum.memory.allocateLong), this.#newOuterStep(range))
+      this.#accounts.set(range, account)
+      this.#widened ??= sum.memory.allocate(Math.max(...ranges.map(({ length }) => length)))
       account.outer.onUnsent(account.unsent, 1) // the other sites have delivered what `discount` took off
-      return await task(this.#widened.subarray(0, part.length), account)
+      return await task(this.#widened.subarray(0, range.length), account)
     })
   }
 
-  #widen(part: Part, { start, end }: Range): Vector {
+  #widen(range: Range, { start, end }: Span): Vector {
     const into = this.#widened!.subarray(start, end)
-    widen(this.#accounts.get(part)!.unsent.subarray(start, end), into)
+    widen(this.#accounts.get(range)!.unsent.subarray(start, end), into)
     return into
   }
 
-  /** Adds the trainer's change of a part to what is unsent. @returns the norm of the change as the trainer made it */
-  async #accumulate(part: Part, own: Vector, proposed: Int8Array | undefined): Promise<number> {
+  /** Adds the trainer's change of a range to what is unsent. @returns the norm of the change as the trainer made it */
+  async #accumulate(range: Range, own: Vector, proposed: Int8Array | undefined): Promise<number> {
     const { clock, traffic } = this.#c
-    const { outer, steps } = this.#accounts.get(part)!
-    const decay = DECAY ** (Math.min(1, steps / USUAL_PERIOD) * this.#relativeDensity(part))
+    const { outer, steps } = this.#accounts.get(range)!
+    const decay = DECAY ** (Math.min(1, steps / USUAL_PERIOD) * this.#relativeDensity(range))
     let squares = 0
-    await inTurns(clock, part.blocks, block => {
+    await inTurns(clock, range.blocks, block => {
       const change = this.#change.subarray(0, block.end - block.start)
-      const chunks = cutRange(block, CHUNK)
+      const chunks = cutSpan(block, CHUNK)
       for (const { start, end } of chunks) {
         const into = change.subarray(start - block.start, end - block.start)
-        triad(into, own.subarray(start, end), this.#base(part, { start, end }), -1)
+        triad(into, own.subarray(start, end), this.#base(range, { start, end }), -1)
       }
       const added = roughSumOfSquares(change)
       // The trainer reports its own divergence, and the others must not get it.
       if (!(added < MOST_SQUARES)) {
-        for (const chunk of chunks) this.#widen(part, chunk)
+        for (const chunk of chunks) this.#widen(range, chunk)
         return
       }
       outer.lengthen(block, change, proposed)
       const faint = FAINT * Math.sqrt(roughSumOfSquares(change) / change.length)
       for (const chunk of chunks)
-        accumulate(this.#widen(part, chunk), change.subarray(chunk.start - block.start), decay, faint)
+        accumulate(this.#widen(range, chunk), change.subarray(chunk.start - block.start), decay, faint)
       squares += added
     })
-    traffic.latest.distance = Math.sqrt(squares / part.length)
+    traffic.latest.distance = Math.sqrt(squares / range.length)
     return Math.sqrt(squares)
   }
 
@@ -305,19 +305,19 @@ export class OwnChange {
    * Returns this site's entries per update over the others', and at most 1. On a slower link than theirs, a change
    * waits for longer, and must not decay more for that.
    */
-  #relativeDensity(part: Part): number {
+  #relativeDensity(range: Range): number {
     const { sum, sites, transport } = this.#c
-    const entries = (of: readonly PeerId[]): number => lowerMedian(sum.notesOf(part, of).map(notes => notes.entries))
+    const entries = (of: readonly PeerId[]): number => lowerMedian(sum.notesOf(range, of).map(notes => notes.entries))
     return Math.min(1, (1 + entries([transport.id])) / (1 + entries(sites())))
   }
 
-  #isUsual(part: Part, change: number): boolean {
+  #isUsual(range: Range, change: number): boolean {
     const { sum, sites } = this.#c
-    return change <= USUAL_CHANGE * lowerMedian(sum.notesOf(part, sites()).map(notes => notes.change))
+    return change <= USUAL_CHANGE * lowerMedian(sum.notesOf(range, sites()).map(notes => notes.change))
   }
 
-  #newOuterStep(part: Part): OuterStep {
-    return new OuterStep({ directions: this.#directions, influence: this.#c.influence }, part)
+  #newOuterStep(range: Range): OuterStep {
+    return new OuterStep({ directions: this.#directions, influence: this.#c.influence }, range)
   }
 
   /**
@@ -325,9 +325,9 @@ export class OwnChange {
    * @param gain the factor on the selected values
    * @param factor the same factor without clipping
    */
-  #update(part: Part, selected: { chunks: CodedChunk[]; norm: number }, gain: number, factor: number): Extracted {
+  #update(range: Range, selected: { chunks: CodedChunk[]; norm: number }, gain: number, factor: number): Extracted {
     const { schedule, contribution } = this.#c
-    const { steps, change, statistics, outer } = this.#accounts.get(part)!
+    const { steps, change, statistics, outer } = this.#accounts.get(range)!
     const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
     const chunks = selected.chunks.map(chunk => {
       const [low, high] = [level(chunk.low), level(chunk.high)]
@@ -336,16 +336,16 @@ export class OwnChange {
     const growth = growthOver(schedule.period)
     const claims = { weight: contribution?.weight() ?? 0, affordable: schedule.affordable, steps }
     const notes = { statistics, change, sketches: outer.sketches, directions: new Int8Array() }
-    return { part, chunks, size: selected.norm / growth, scale: factor * growth, ...claims, ...notes }
+    return { part: range, chunks, size: selected.norm / growth, scale: factor * growth, ...claims, ...notes }
   }
 
   /** Stores what the update leaves unsent. @returns whether it has entries */
-  async #subtract({ part, chunks }: Extracted, unsent: Vector, gain: number): Promise<boolean> {
+  async #subtract({ part: range, chunks }: Extracted, unsent: Vector, gain: number): Promise<boolean> {
     const filled = chunks.filter(({ count }) => count > 0)
     const { clock, random } = this.#c
-    const stored = this.#accounts.get(part)!.unsent
+    const stored = this.#accounts.get(range)!.unsent
     let next = 0
-    await inTurns(clock, cutRange({ start: 0, end: part.length }, CHUNK), ({ start, end }) => {
+    await inTurns(clock, cutSpan({ start: 0, end: range.length }, CHUNK), ({ start, end }) => {
       while (next < filled.length && filled[next]!.start < end) subtract(unsent, filled[next++]!, 1 / gain)
       narrow(unsent.subarray(start, end), stored.subarray(start, end), random.next())
     })
@@ -357,18 +357,18 @@ export class OwnChange {
    * announce their size, so that a site with a wrong learning rate is clipped from the start.
    */
   #allowed({ norm }: { norm: number }, byPeaks: boolean): number {
-    const { bound, sum, transport, parts, sites, schedule } = this.#c
+    const { bound, sum, transport, ranges, sites, schedule } = this.#c
     bound.meet([transport.id, ...sites()])
     const limit =
       bound.limitFor(transport.id, byPeaks) ??
-      (sites().length > 1 && sum.count(sum.own.id) < parts.length ? 0 : Infinity)
+      (sites().length > 1 && sum.count(sum.own.id) < ranges.length ? 0 : Infinity)
     return Math.min(1, (limit * growthOver(schedule.period)) / (norm || 1))
   }
 
   #watchClipping(allowed: number): void {
-    const { telemetry, parts } = this.#c
+    const { telemetry, ranges } = this.#c
     this.#clipped = allowed < 1 / 2 ? this.#clipped + 1 : Math.min(this.#clipped, Math.max(0, this.#clipped - 1))
-    if (this.#clipped < ODD_PASSES * parts.length) return
+    if (this.#clipped < ODD_PASSES * ranges.length) return
     this.#clipped = -Infinity
     const message =
       "This site's updates are several times as large as the others', so they hardly count. Compare the sites' learning rates and inputs"
@@ -376,9 +376,9 @@ export class OwnChange {
   }
 
   #watchSilence(hasSent: boolean): void {
-    const { telemetry, parts, traffic } = this.#c
+    const { telemetry, ranges, traffic } = this.#c
     if (hasSent) this.#silent = -Infinity
-    if (traffic.latest.distance === 0 || ++this.#silent !== ODD_PASSES * parts.length) return
+    if (traffic.latest.distance === 0 || ++this.#silent !== ODD_PASSES * ranges.length) return
     const message = `This site's changes stay below ${GRID.toPrecision(1)}, the least that sparse averaging sends. Raise the learning rate, or use averaging.algorithm=pairwise`
     warn(telemetry, 'updates-too-small', message)
   }

@@ -79,13 +79,13 @@ export const signedBytes = (
 
 /** Opens a stream with a request, and closes it after `talk`. */
 export function ask<T>(
-  { transport, clock, parts }: SparseComponents,
+  { transport, clock, ranges }: SparseComponents,
   peer: PeerId,
   message: Request,
   signal: AbortSignal,
   talk: (channel: Channel) => Promise<T>,
 ): Promise<T> {
-  const expectedBytes = message.type === 'holdings' ? 0 : parts[0]!.length
+  const expectedBytes = message.type === 'holdings' ? 0 : ranges[0]!.length
   return longRequest({ transport, clock }, SPARSE_PROTOCOL, { peer, expectedBytes }, signal, async channel => {
     await whileMoving({ clock }, channel, signal, inner => sendMessage(channel, message, inner))
     return await talk(channel)
@@ -120,13 +120,13 @@ export function sendUpdate(channel: Channel, { body, signature }: SignedUpdate, 
  * @throws MurmurError `MESSAGE_INVALID` if it is larger than any honest update
  */
 export async function receiveUpdate(
-  { parts }: SparseComponents,
+  { ranges }: SparseComponents,
   channel: Channel,
   signal: AbortSignal,
 ): Promise<Pick<SignedUpdate, 'body' | 'signature'>> {
   const prefix = new DataView((await receiveBytes(channel, PREFIX_BYTES, signal)).buffer)
   const [bytes, signed] = [prefix.getUint32(0, true), prefix.getUint8(PREFIX_BYTES - 1)]
-  if (parts.every(part => bytes > mostBytes(part)))
+  if (ranges.every(range => bytes > mostBytes(range)))
     throw new MurmurError({
       code: 'MESSAGE_INVALID',
       message: `Peer ${channel.peer} announced an update of ${bytes} bytes`,

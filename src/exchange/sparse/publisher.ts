@@ -6,26 +6,26 @@ import type { Feeds } from './feeds.ts'
 import type { SparseState } from './inbox.ts'
 import { MOMENT_SHARE, MomentSums, type OwnSums, sumsLength } from './moment-sums.ts'
 import { OwnChange } from './own-change.ts'
-import type { Part } from './parts.ts'
+import type { Range } from './ranges.ts'
 import type { SparseComponents } from './shared-sum.ts'
 
 /**
- * The limit on parts under way, each of which needs a buffer: `least`, or more if they hold at most `values` values
+ * The limit on ranges under way, each of which needs a buffer: `least`, or more if they hold at most `values` values
  * together.
  */
 const BUFFERS = { least: 3, values: 2 ** 23 }
 
-/** The most steps for which a rebase waits for the other sites' updates of the same part. */
+/** The most steps for which a rebase waits for the other sites' updates of the same range. */
 const DELAY = 2
 
 /**
  * When an update also carries *notes*: the means of the second moments, and the leading directions. Notes may take
- * `share` of a part's bytes, or at first the multiple `first`, and come at least `steps` apart. In a part of over
+ * `share` of a range's bytes, or at first the multiple `first`, and come at least `steps` apart. In a range of over
  * `long` values they double the cost, so they come `longSteps` apart.
  */
 const NOTES = { share: 1 / 4, first: 4, steps: 4, long: 2 ** 19, longSteps: 40 }
 
-/** The pending updates of a part, for each site, beyond which they are applied before the part's turn. */
+/** The pending updates of a range, for each site, beyond which they are applied before the range's turn. */
 const BACKLOG = 2
 
 type Vector = Float32Array<SharedArrayBuffer>
@@ -36,9 +36,9 @@ interface Buffers {
 }
 
 /**
- * Publishes a site's training under `sparse` averaging, while that training goes on. It takes the parts (ranges of the
- * parameters) in the order that `Schedule` gives, and sends an update of each. A step or two later it *rebases* the
- * part: it moves the trainer onto the shared model, which by then has the other sites' updates too.
+ * Publishes a site's training under `sparse` averaging, while that training goes on. It takes the ranges of the
+ * parameters in the order that `Schedule` gives, and sends an update of each. A step or two later it *rebases* the
+ * range: it moves the trainer onto the shared model, which by then has the other sites' updates too.
  */
 export class Publisher {
   /** The number of local steps finished. */
@@ -46,22 +46,22 @@ export class Publisher {
   readonly #c: SparseComponents & SparseState & { feeds: Feeds }
   readonly #change: OwnChange
   readonly #moments: MomentSums
-  /** The parts that are due, with the step at which each became so. */
-  readonly #due = new Map<Part, number>()
-  /** The task under way for each part that has one. */
-  readonly #busy = new Map<Part, Promise<void>>()
-  /** The sites that a part's last rebase did not wait for. */
-  readonly #late = new Map<Part, PeerId[]>()
+  /** The ranges that are due, with the step at which each became so. */
+  readonly #due = new Map<Range, number>()
+  /** The task under way for each range that has one. */
+  readonly #busy = new Map<Range, Promise<void>>()
+  /** The sites that a range's last rebase did not wait for. */
+  readonly #late = new Map<Range, PeerId[]>()
   readonly #free: Buffers[] = []
   readonly #longest: number
   /**
-   * For each part: the step of its last update, that of its last update with notes, and the bytes of updates since
+   * For each range: the step of its last update, that of its last update with notes, and the bytes of updates since
    * then.
    */
   readonly #history: { step: number; notesAt: number; saved: number }[]
   /** Fires when no rebase should wait. */
   #hurry = new AbortController()
-  /** The index of the part whose turn it is in the final flush; undefined before that. */
+  /** The index of the range whose turn it is in the final flush; undefined before that. */
   #flushed: number | undefined
   #isExtracting = false
   #hasWarned = false
@@ -69,12 +69,12 @@ export class Publisher {
   constructor(components: SparseComponents & SparseState & { feeds: Feeds }) {
     this.#c = components
     this.#change = new OwnChange(components)
-    this.#moments = new MomentSums(components.parts, components.sum.memory.allocate, components.clock)
-    this.#longest = Math.max(...components.parts.map(({ length }) => length))
-    this.#history = components.parts.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
+    this.#moments = new MomentSums(components.ranges, components.sum.memory.allocate, components.clock)
+    this.#longest = Math.max(...components.ranges.map(({ length }) => length))
+    this.#history = components.ranges.map(() => ({ step: 0, notesAt: 0, saved: 0 }))
   }
 
-  /** The steps for which the next part has waited for the link, or for a buffer. */
+  /** The steps for which the next range has waited for the link, or for a buffer. */
   get lag(): number {
     return this.step - Math.min(this.step, ...this.#due.values())
   }
@@ -87,19 +87,19 @@ export class Publisher {
     return this.#change.delivered
   }
 
-  /** Makes the parts due whose turn has come, and begins those that it can. Call it after every step. */
+  /** Makes the ranges due whose turn has come, and begins those that it can. Call it after every step. */
   onStep(step: number): void {
     const { schedule, sum } = this.#c
     this.step = step
     if (this.#hurry.signal.aborted) this.#hurry = new AbortController()
-    for (const part of schedule.onStep(step)) this.#makeDue(part)
+    for (const range of schedule.onStep(step)) this.#makeDue(range)
     sum.changed.notifyAll()
     this.advance()
   }
 
-  /** Publishes every part that has been trained since its last update. */
+  /** Publishes every range that has been trained since its last update. */
   flush(): void {
-    for (const part of this.#c.parts) if (this.#history[part.index]!.step < this.step) this.#makeDue(part)
+    for (const range of this.#c.ranges) if (this.#history[range.index]!.step < this.step) this.#makeDue(range)
     this.#hurry.abort('flushing')
     this.advance()
   }
@@ -109,18 +109,18 @@ export class Publisher {
    * @returns false once too little is left
    */
   flushRest(): boolean {
-    const { parts, feeds, schedule, isHeld } = this.#c
+    const { ranges, feeds, schedule, isHeld } = this.#c
     this.#flushed ??= 0
-    const inTurn = [...parts.slice(this.#flushed), ...parts.slice(0, this.#flushed)]
-    const part = inTurn.find(each => this.#change.hasRest(each))
-    if (!part || isHeld?.()) return false
+    const inTurn = [...ranges.slice(this.#flushed), ...ranges.slice(0, this.#flushed)]
+    const range = inTurn.find(each => this.#change.hasRest(each))
+    if (!range || isHeld?.()) return false
     // Only a fast link has room for one update while the next is made.
-    if (this.#isExtracting || !this.#hasRoom(part) || feeds.usualBacklog > (schedule.spreadMs > 0 ? 0 : 1)) return true
-    this.#flushed = part.index + 1
+    if (this.#isExtracting || !this.#hasRoom(range) || feeds.usualBacklog > (schedule.spreadMs > 0 ? 0 : 1)) return true
+    this.#flushed = range.index + 1
     this.#isExtracting = true
-    this.#begin(part, async () => {
+    this.#begin(range, async () => {
       try {
-        const update = await this.#change.extractRest(part, schedule.flushDensity(part))
+        const update = await this.#change.extractRest(range, schedule.flushDensity(range))
         await this.#change.publish({ ...update, sums: new Uint8Array() }, signed =>
           feeds.onPublished(signed, schedule.spreadMs),
         )
@@ -132,27 +132,27 @@ export class Publisher {
   }
 
   /**
-   * Begins to publish the parts that are due, as far as buffers and links allow, and applies updates that came late.
+   * Begins to publish the ranges that are due, as far as buffers and links allow, and applies updates that came late.
    */
   advance(): void {
-    const { parts, sum, feeds, sites, schedule } = this.#c
-    for (const part of this.#due.keys()) {
-      if (!this.#hasRoom(part) || this.#c.isHeld?.() || feeds.isCongested(schedule.intervalMs)) break
-      this.#due.delete(part)
-      this.#begin(part, buffers => this.#publishAndRebase(part, buffers))
+    const { ranges, sum, feeds, sites, schedule } = this.#c
+    for (const range of this.#due.keys()) {
+      if (!this.#hasRoom(range) || this.#c.isHeld?.() || feeds.isCongested(schedule.intervalMs)) break
+      this.#due.delete(range)
+      this.#begin(range, buffers => this.#publishAndRebase(range, buffers))
     }
     const backlog = this.#flushed === undefined ? BACKLOG * (1 + sites().length) : 0
-    for (const part of parts) {
-      const isComplete = this.#late.has(part) && this.#unheard(part, this.#late.get(part)!).length === 0
-      if ((isComplete || sum.pending[part.index]!.length > backlog) && this.#hasRoom(part)) this.#follow(part)
+    for (const range of ranges) {
+      const isComplete = this.#late.has(range) && this.#unheard(range, this.#late.get(range)!).length === 0
+      if ((isComplete || sum.pending[range.index]!.length > backlog) && this.#hasRoom(range)) this.#follow(range)
     }
   }
 
   /** Gives the trainer all updates that have arrived. */
   async followAll(): Promise<void> {
-    for (const part of this.#c.parts) {
+    for (const range of this.#c.ranges) {
       await this.idle()
-      if (this.#c.sum.pending[part.index]!.length > 0 && this.#hasRoom(part)) this.#follow(part)
+      if (this.#c.sum.pending[range.index]!.length > 0 && this.#hasRoom(range)) this.#follow(range)
     }
     await this.idle()
   }
@@ -165,7 +165,7 @@ export class Publisher {
     while (this.#busy.size > 0) await Promise.all(this.#busy.values())
   }
 
-  /** Forgets the unsent change and the parts' history. Call it when the trainer has been given other parameters. */
+  /** Forgets the unsent change and the ranges' history. Call it when the trainer has been given other parameters. */
   forget(): void {
     this.#flushed = undefined
     for (const history of this.#history) history.step = 0
@@ -173,26 +173,26 @@ export class Publisher {
     this.#change.forget()
   }
 
-  #makeDue(part: Part): void {
-    if (this.#due.has(part)) this.#c.traffic.counters.skipped++
-    else this.#due.set(part, this.step)
+  #makeDue(range: Range): void {
+    if (this.#due.has(range)) this.#c.traffic.counters.skipped++
+    else this.#due.set(range, this.step)
   }
 
-  #hasRoom(part: Part): boolean {
-    return !this.#busy.has(part) && this.#busy.size < Math.max(BUFFERS.least, BUFFERS.values / this.#longest)
+  #hasRoom(range: Range): boolean {
+    return !this.#busy.has(range) && this.#busy.size < Math.max(BUFFERS.least, BUFFERS.values / this.#longest)
   }
 
-  #follow(part: Part): void {
-    this.#begin(part, async ({ values }) => {
+  #follow(range: Range): void {
+    this.#begin(range, async ({ values }) => {
       // After its last step, the trainer gets the whole model at once.
-      if (this.#flushed === undefined) await this.#change.follow(part, values.subarray(0, part.length))
-      else await this.#c.sum.fold(part)
+      if (this.#flushed === undefined) await this.#change.follow(range, values.subarray(0, range.length))
+      else await this.#c.sum.fold(range)
     })
   }
 
-  #begin(part: Part, task: (buffers: Buffers) => Promise<void>): void {
+  #begin(range: Range, task: (buffers: Buffers) => Promise<void>): void {
     const { telemetry, sum } = this.#c
-    this.#late.delete(part)
+    this.#late.delete(range)
     const buffers = this.#free.pop() ?? { values: sum.memory.allocate(this.#longest) }
     const report = (error: unknown): void => {
       // A trainer that has failed or diverged says so itself.
@@ -201,87 +201,90 @@ export class Publisher {
       warn(telemetry, 'update-failed', error)
     }
     const release = (): void => {
-      this.#busy.delete(part)
+      this.#busy.delete(range)
       this.#free.push(buffers)
       sum.changed.notifyAll()
       this.advance()
     }
-    this.#busy.set(part, task(buffers).catch(report).then(release))
+    this.#busy.set(range, task(buffers).catch(report).then(release))
   }
 
-  async #publishAndRebase(part: Part, buffers: Buffers): Promise<void> {
+  async #publishAndRebase(range: Range, buffers: Buffers): Promise<void> {
     const { parameters, feeds, traffic, schedule, influence } = this.#c
-    const values = buffers.values.subarray(0, part.length)
+    const values = buffers.values.subarray(0, range.length)
     const bytes = schedule.nextBytes() * this.#c.sum.store.sparing(this.#c.joining?.() ?? false)
-    const hasNotes = this.#areNotesDue(part, bytes)
+    const hasNotes = this.#areNotesDue(range, bytes)
     const [{ step }, second] = await Promise.all([
-      parameters.snapshot(part.offset, values),
-      hasNotes ? this.#readMoments(part, buffers) : undefined,
+      parameters.snapshot(range.offset, values),
+      hasNotes ? this.#readMoments(range, buffers) : undefined,
     ])
-    const history = this.#history[part.index]!
+    const history = this.#history[range.index]!
     const steps = history.step > 0 ? Math.max(1, step - history.step) : Math.max(1, Math.min(step, schedule.period))
     history.step = step
-    const own = second && (await this.#moments.measure(part, second))
+    const own = second && (await this.#moments.measure(range, second))
     const sums = own?.codes ?? new Uint8Array()
     const proposes = hasNotes && influence.isAutomatic
-    const left = bytes - sums.length - (proposes ? directionsLength(part) : 0)
-    const density = schedule.density(part, Math.max(bytes / 2, left))
-    const update = await this.#change.extract(part, values, { density, steps, proposes })
+    const left = bytes - sums.length - (proposes ? directionsLength(range) : 0)
+    const density = schedule.density(range, Math.max(bytes / 2, left))
+    const update = await this.#change.extract(range, values, { density, steps, proposes })
     await this.#change.publish({ ...update, sums }, signed => feeds.onPublished(signed, schedule.spreadMs))
-    await this.#awaitOthers(part, step)
-    const [rebased] = await Promise.all([this.#change.rebase(part, values), own && this.#mixMoments(part, second, own)])
+    await this.#awaitOthers(range, step)
+    const [rebased] = await Promise.all([
+      this.#change.rebase(range, values),
+      own && this.#mixMoments(range, second, own),
+    ])
     traffic.latest.staleness = rebased - step
   }
 
   /**
-   * Waits a step or two for the other sites' updates of a part. A site that is ahead goes on without them, and adds
+   * Waits a step or two for the other sites' updates of a range. A site that is ahead goes on without them, and adds
    * them once they are all there.
    */
-  async #awaitOthers(part: Part, step: number): Promise<void> {
+  async #awaitOthers(range: Range, step: number): Promise<void> {
     const { sum, clock, schedule, training, shards } = this.#c
     const { signal } = this.#hurry
     const last = step + Math.max(1, Math.min(DELAY, schedule.period - 1))
     const end = clock.now() + (DELAY + 1) * schedule.intervalMs
-    const late = (): PeerId[] => this.#unheard(part, training(shards[0]!.name))
+    const late = (): PeerId[] => this.#unheard(range, training(shards[0]!.name))
     while (!signal.aborted && this.step < last && clock.now() < end && late().length > 0)
       await sum.changed.wait(Math.ceil(end - clock.now()), signal)
-    if (late().length > 0 && !signal.aborted) this.#late.set(part, late())
+    if (late().length > 0 && !signal.aborted) this.#late.set(range, late())
   }
 
-  /** Returns those of the sites from which no update of this part is pending. */
-  #unheard(part: Part, sites: readonly PeerId[]): PeerId[] {
-    return sites.filter(site => !this.#c.sum.pending[part.index]!.some(({ author }) => author === site))
+  /** Returns those of the sites from which no update of this range is pending. */
+  #unheard(range: Range, sites: readonly PeerId[]): PeerId[] {
+    return sites.filter(site => !this.#c.sum.pending[range.index]!.some(({ author }) => author === site))
   }
 
   /**
-   * Whether a part's next update carries moments and directions. They are sent more often in the first steps, where
+   * Whether a range's next update carries moments and directions. They are sent more often in the first steps, where
    * they change fastest.
    */
-  #areNotesDue(part: Part, bytes: number): boolean {
-    const history = this.#history[part.index]!
+  #areNotesDue(range: Range, bytes: number): boolean {
+    const history = this.#history[range.index]!
     history.saved += bytes
-    const cost = (sumsLength(part) + directionsLength(part)) / (history.notesAt === 0 ? NOTES.first : NOTES.share)
-    const gap = Math.min(history.notesAt, part.length > NOTES.long ? NOTES.longSteps : NOTES.steps)
+    const cost = (sumsLength(range) + directionsLength(range)) / (history.notesAt === 0 ? NOTES.first : NOTES.share)
+    const gap = Math.min(history.notesAt, range.length > NOTES.long ? NOTES.longSteps : NOTES.steps)
     if (history.saved < cost || Math.abs(this.step - history.notesAt) < gap || this.#hurry.signal.aborted) return false
     Object.assign(history, { notesAt: this.step, saved: 0 })
     return true
   }
 
-  async #readMoments(part: Part, buffers: Buffers): Promise<Vector | undefined> {
+  async #readMoments(range: Range, buffers: Buffers): Promise<Vector | undefined> {
     const { parameters, contribution, sum } = this.#c
     if ((contribution?.moments ?? 'none') === 'none' || !parameters.readMoments) return undefined
     buffers.moments ??= sum.memory.allocate(this.#longest)
-    const second = buffers.moments.subarray(0, part.length)
-    return (await parameters.readMoments(part.offset, { first: second.subarray(0, 0), second })) ? second : undefined
+    const second = buffers.moments.subarray(0, range.length)
+    return (await parameters.readMoments(range.offset, { first: second.subarray(0, 0), second })) ? second : undefined
   }
 
-  async #mixMoments(part: Part, second: Vector, own: OwnSums): Promise<void> {
+  async #mixMoments(range: Range, second: Vector, own: OwnSums): Promise<void> {
     const { sum, sites, parameters } = this.#c
-    const others = sum.notesOf(part, sites()).flatMap(({ sums }) => (sums.length > 0 ? [sums] : []))
+    const others = sum.notesOf(range, sites()).flatMap(({ sums }) => (sums.length > 0 ? [sums] : []))
     if (others.length === 0) return
-    await this.#moments.aimAtSwarm(part, second, own, others)
+    await this.#moments.aimAtSwarm(range, second, own, others)
     await parameters.mixMoments?.(
-      part.offset,
+      range.offset,
       { first: second.subarray(0, 0), second },
       { first: 0, second: MOMENT_SHARE },
     )

@@ -2,11 +2,11 @@ import type { Delivery } from '../../core/delivery.ts'
 import { median } from '../../core/median.ts'
 import type { ProcessorTime } from '../../core/processor-time.ts'
 import type { Feeds } from './feeds.ts'
-import type { Part } from './parts.ts'
+import type { Range } from './ranges.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 import { bytesFor, DENSITY, densityFor } from './update.ts'
 
-/** The longest automatic period. A period is the number of local steps in which a site publishes every part once. */
+/** The longest automatic period. A period is the number of local steps in which a site publishes every range once. */
 export const USUAL_PERIOD = 10
 
 /**
@@ -29,7 +29,7 @@ const RISES_BELOW = 0.6
 
 /**
  * The sizes of an update in bytes. Until a link is measured, an update has `first` bytes for each value of the longest
- * part, and at least `firstLeast`. Later it has at least `least`. From `worthwhile` on, it outweighs its packets'
+ * range, and at least `firstLeast`. Later it has at least `least`. From `worthwhile` on, it outweighs its packets'
  * headers.
  */
 const BYTES = { first: 0.02, firstLeast: 4000, least: 256, worthwhile: 2000 }
@@ -68,11 +68,11 @@ interface ScheduleComponents extends SparseComponents {
 
 /**
  * Decides how often a site publishes its changes under `sparse` averaging, and how large each update may be. The model
- * is cut into *parts*, which take turns, and an update carries the largest changes of one part. Two figures are
+ * is cut into *ranges*, which take turns, and an update carries the largest changes of one range. Two figures are
  * controlled:
  *
- * - The *density* is the share of a part's values that an update carries. `nextBytes` fits it to the measured link.
- * - The *period* is the number of steps between two updates of a part. `#review` fits it to processor and link.
+ * - The *density* is the share of a range's values that an update carries. `nextBytes` fits it to the measured link.
+ * - The *period* is the number of steps between two updates of a range. `#review` fits it to processor and link.
  *
  * As long as both have room, updates first become denser, and then more frequent. Every site has to receive all
  * updates, so each announces the period that it can afford, and the longest one is used.
@@ -80,19 +80,19 @@ interface ScheduleComponents extends SparseComponents {
 export class Schedule {
   /** The shortest period that this site can afford. Its updates announce it to the other sites. */
   affordable = USUAL_PERIOD
-  /** The period in use: the number of local steps between two updates of a part. */
+  /** The period in use: the number of local steps between two updates of a range. */
   period: number
   /** The period that the user has set, or else the longest automatic one. */
   readonly longestPeriod: number
   readonly #c: ScheduleComponents
   readonly #isAutomatic: boolean
-  /** The longest part, for which densities and sizes are planned. */
-  readonly #longest: Part
+  /** The longest range, for which densities and sizes are planned. */
+  readonly #longest: Range
   /** The times at which the recent steps ended. */
   readonly #stepsAt: number[] = []
   /** The periods that the latest reviews found affordable. */
   readonly #periods: number[] = []
-  /** The index of the part whose turn it is. */
+  /** The index of the range whose turn it is. */
   #next: number | undefined
   /** Counts the chances to get back in step with the other sites. Every second one is taken. */
   #turns = 0
@@ -111,7 +111,7 @@ export class Schedule {
     this.#c = components
     this.#isAutomatic = every === 'auto'
     this.period = this.longestPeriod = every === 'auto' ? USUAL_PERIOD : every
-    this.#longest = components.parts.reduce((a, b) => (b.length > a.length ? b : a))
+    this.#longest = components.ranges.reduce((a, b) => (b.length > a.length ? b : a))
     this.#bytes = Math.max(BYTES.firstLeast, BYTES.first * this.#longest.length)
   }
 
@@ -127,7 +127,7 @@ export class Schedule {
    * link would then ask for ever larger and rarer updates.
    */
   get intervalMs(): number {
-    return this.#stepMs * Math.max(1, this.period / this.#c.parts.length)
+    return this.#stepMs * Math.max(1, this.period / this.#c.ranges.length)
   }
 
   /**
@@ -149,15 +149,15 @@ export class Schedule {
    * The milliseconds over which the sends of one update to the other sites are staggered; 0 unless the link is slow.
    */
   get spreadMs(): number {
-    return this.#isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.parts.length) : 0
+    return this.#isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.ranges.length) : 0
   }
 
   /**
-   * Advances the schedule by one step, and returns the parts that are due. Sites with equal steps take the same part at
+   * Advances the schedule by one step, and returns the ranges that are due. Sites with equal steps take the same range at
    * the same step.
    */
-  onStep(step: number): Part[] {
-    const { parts, clock, sites, sum, progress } = this.#c
+  onStep(step: number): Range[] {
+    const { ranges, clock, sites, sum, progress } = this.#c
     if (this.#stepsAt.push(clock.now()) > RECENT) this.#stepsAt.shift()
     this.#review(step)
     if (this.#isAutomatic) {
@@ -168,18 +168,18 @@ export class Schedule {
       this.period = Math.min(USUAL_PERIOD, Math.max(this.affordable, ...periods))
     }
     // The number of updates up to a step. It depends only on step and period, so it is the same at all sites.
-    const position = (at: number): number => Math.floor((at * parts.length) / this.period)
+    const position = (at: number): number => Math.floor((at * ranges.length) / this.period)
     const due = position(step) - position(step - 1)
-    this.#next ??= position(step - 1) % parts.length
-    // A change of period makes `position` jump, but the parts must go on in order, so that none is left out. The site
-    // gets back in step by taking one part more or one fewer at every second chance, whichever way is shorter.
-    const behind = (((position(step - 1) - this.#next) % parts.length) + parts.length) % parts.length
-    const correction = behind === 0 || due === 0 || this.#turns++ % 2 ? 0 : 2 * behind <= parts.length ? 1 : -1
-    const taken = [...parts.slice(this.#next), ...parts.slice(0, this.#next)].slice(
+    this.#next ??= position(step - 1) % ranges.length
+    // A change of period makes `position` jump, but the ranges must go on in order, so that none is left out. The site
+    // gets back in step by taking one range more or one fewer at every second chance, whichever way is shorter.
+    const behind = (((position(step - 1) - this.#next) % ranges.length) + ranges.length) % ranges.length
+    const correction = behind === 0 || due === 0 || this.#turns++ % 2 ? 0 : 2 * behind <= ranges.length ? 1 : -1
+    const taken = [...ranges.slice(this.#next), ...ranges.slice(0, this.#next)].slice(
       0,
-      due === parts.length ? due : due + correction,
+      due === ranges.length ? due : due + correction,
     )
-    this.#next = (this.#next + taken.length) % parts.length
+    this.#next = (this.#next + taken.length) % ranges.length
     return taken
   }
 
@@ -195,14 +195,14 @@ export class Schedule {
     return this.#bytes
   }
 
-  /** Returns the density at which an update of a part has about these bytes, or less if the processor is the limit. */
-  density(part: Part, bytes: number): number {
-    return densityFor(part, bytes, Math.min(DENSITY.most, (this.#effort * BASIC.entries) / part.length))
+  /** Returns the density at which an update of a range has about these bytes, or less if the processor is the limit. */
+  density(range: Range, bytes: number): number {
+    return densityFor(range, bytes, Math.min(DENSITY.most, (this.#effort * BASIC.entries) / range.length))
   }
 
   /** Returns the density of an update in the final flush, when the processor has nothing else to do. */
-  flushDensity(part: Part): number {
-    return densityFor(part, Math.max(this.#bytes, this.#c.feeds.budget(FLUSH_INTERVAL_MS, 1) ?? 0), DENSITY.flush)
+  flushDensity(range: Range): number {
+    return densityFor(range, Math.max(this.#bytes, this.#c.feeds.budget(FLUSH_INTERVAL_MS, 1) ?? 0), DENSITY.flush)
   }
 
   /** Whether the link holds the density below what the processor affords. */
@@ -222,7 +222,7 @@ export class Schedule {
 
   /** The number of updates that leave in `intervalMs`. */
   get #updates(): number {
-    return Math.max(1, this.#c.parts.length / this.period)
+    return Math.max(1, this.#c.ranges.length / this.period)
   }
 
   /** The mean duration of the recent steps, without the longest, which may have been a pause. */
@@ -241,7 +241,7 @@ export class Schedule {
     const used = processorTime?.()
     this.#reviewed = { at, step, used }
     const basicPeriod = this.#basicPeriod()
-    // The effort at which the longest part reaches the highest density. Only effort beyond it shortens the period.
+    // The effort at which the longest range reaches the highest density. Only effort beyond it shortens the period.
     const forDensity = Math.max(1, (DENSITY.most * this.#longest.length) / BASIC.entries)
     const load = last ? this.#load(at - last.at, last.used, used) : 1
     if (load > 1) this.#effort /= Math.min(2, load)
@@ -258,9 +258,9 @@ export class Schedule {
 
   /** Returns the period without extra effort: `USUAL_PERIOD`, or less in a short run, as far as `BASIC` allows. */
   #basicPeriod(): number {
-    const { parts, sites, contribution } = this.#c
+    const { ranges, sites, contribution } = this.#c
     const ofPart = Math.max(this.#longest.length / BASIC.values, sites().length / BASIC.messages)
-    return Math.min(USUAL_PERIOD, Math.max(Math.ceil(parts.length * ofPart), contribution?.period() ?? Infinity))
+    return Math.min(USUAL_PERIOD, Math.max(Math.ceil(ranges.length * ofPart), contribution?.period() ?? Infinity))
   }
 
   /**
@@ -268,8 +268,8 @@ export class Schedule {
    * high.
    */
   #load(ms: number, before?: ProcessorTime, after?: ProcessorTime): number {
-    const { parts, sites } = this.#c
-    const messages = (1000 * parts.length * sites().length) / (this.period * this.#stepMs) / EXTRA.messages
+    const { ranges, sites } = this.#c
+    const messages = (1000 * ranges.length * sites().length) / (this.period * this.#stepMs) / EXTRA.messages
     if (!before || !after) return messages
     const allowed = Math.min(EXTRA.thread * ms, EXTRA.process * (after.process - before.process))
     return Math.max(messages, (after.thread - before.thread) / Math.max(1, allowed))
@@ -281,12 +281,12 @@ export class Schedule {
    * unless that update would be tiny. No period is shorter than a round trip.
    */
   #linkPeriod(): number {
-    const { parts, feeds } = this.#c
+    const { ranges, feeds } = this.#c
     const budget = this.#budget
-    if (budget === undefined) return Math.min(parts.length, this.#basicPeriod())
+    if (budget === undefined) return Math.min(ranges.length, this.#basicPeriod())
     const periodFor = (bytes: number): number => (this.period * bytes) / budget
     const dense = periodFor(bytesFor(this.#longest, this.density(this.#longest, Infinity) / 2))
-    const period = Math.min(dense, Math.max(parts.length, periodFor(BYTES.worthwhile)))
+    const period = Math.min(dense, Math.max(ranges.length, periodFor(BYTES.worthwhile)))
     // On a link with much room, the budget is low only because little was sent, so half the period is tried.
     const most = feeds.hasRoom(this.intervalMs) ? this.period / 2 : Infinity
     return Math.ceil(Math.max(1, Math.min(most, period), feeds.roundTripMs / this.#stepMs))

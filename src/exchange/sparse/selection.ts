@@ -4,7 +4,7 @@ import type { Random } from '../../core/random.ts'
 import { topK } from '../../core/top-k.ts'
 import { sumOfSquares } from '../../core/vector.ts'
 import { type CodedChunk, codePlaces, GRID } from './entries.ts'
-import { CHUNK, inTurns, type Part } from './parts.ts'
+import { CHUNK, inTurns, type Range } from './ranges.ts'
 import { countHigh } from './update.ts'
 
 /** A tensor's threshold is estimated from a sample of at most `most` values, of which about `hits` lie above it. */
@@ -38,7 +38,7 @@ export class Selector {
   readonly #values: Float32Array
   readonly #places: Uint32Array
 
-  /** @param longest the number of values in the longest part */
+  /** @param longest the number of values in the longest range */
   constructor(components: SelectorComponents, longest: number) {
     this.#c = components
     const length = Math.min(longest + 4, Math.max(CHUNK, SAMPLE.most))
@@ -48,19 +48,19 @@ export class Selector {
   }
 
   /**
-   * Picks and codes the largest values of a part.
+   * Picks and codes the largest values of a range.
    * @param density the share of the values to pick
    * @returns the coded chunks, and the norm of the picked values
    */
-  async select(part: Part, values: Float32Array, density: number): Promise<{ chunks: CodedChunk[]; norm: number }> {
-    const tensors = new Map(part.tensors.map(({ start, end }) => [start, end - start]))
+  async select(range: Range, values: Float32Array, density: number): Promise<{ chunks: CodedChunk[]; norm: number }> {
+    const tensors = new Map(range.tensors.map(({ start, end }) => [start, end - start]))
     const claims = tensors.values().reduce((sum, length) => sum + length ** QUOTA_POWER, 0)
     const chunks: CodedChunk[] = []
     let [threshold, left, squares] = [0, 0, 0]
-    await inTurns(this.#c.clock, part.chunks, ({ start, end }) => {
+    await inTurns(this.#c.clock, range.chunks, ({ start, end }) => {
       const length = tensors.get(start)
       if (length) {
-        const quota = Math.min(length, (density * part.length * length ** QUOTA_POWER) / claims)
+        const quota = Math.min(length, (density * range.length * length ** QUOTA_POWER) / claims)
         threshold = Math.max(GRID / 2, this.#threshold(values.subarray(start, start + length), quota / length))
         left = Math.ceil(OVERRUN * quota)
       }

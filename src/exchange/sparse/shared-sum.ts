@@ -20,7 +20,7 @@ import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { addExactly } from './entries.ts'
 import { type SparseMemory, sparseMemory } from './memory.ts'
-import { cutRange, inTurns, type Part, TURN } from './parts.ts'
+import { cutSpan, inTurns, type Range, TURN } from './ranges.ts'
 import type { Update } from './update.ts'
 import { type Log, logOf, type SignedUpdate, UpdateStore } from './update-store.ts'
 
@@ -33,12 +33,12 @@ export const storedBytes = (length: number): number => Math.max(2 ** 25, Math.mi
 const MOST_SITES = 256
 
 export interface SparseComponents extends AveragerComponents {
-  parts: readonly Part[]
+  ranges: readonly Range[]
   /** The other sites that are present. */
   sites(): readonly PeerId[]
 }
 
-/** What a site's latest updates of a part said beside their changes. */
+/** What a site's latest updates of a range said beside their changes. */
 export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directions' | 'sums'> & { entries: number }
 
 /** What a site's latest update said about the site. */
@@ -46,7 +46,7 @@ type Claims = Pick<Update, 'weight' | 'affordable'>
 
 /**
  * The shared model of `sparse` averaging as this site knows it: the starting parameters plus all updates that it holds.
- * An update stays *pending*, in its coded form, until its part of the model is *folded*, which adds it to `values`.
+ * An update stays *pending*, in its coded form, until its range of the model is *folded*, which adds it to `values`.
  */
 export class SharedSum {
   readonly memory: SparseMemory
@@ -54,7 +54,7 @@ export class SharedSum {
   readonly values: Float32Array<SharedArrayBuffer>
   /** The SIMD loops that can reach `memory`, if it is an arena. */
   readonly simd: Simd | undefined
-  /** The updates that are not folded yet, by the index of their part. */
+  /** The updates that are not folded yet, by the index of their range. */
   readonly pending: (Update & { author: PeerId })[][]
   /**
    * A condition that is notified at each update, and whenever something else happens that a task of `sparse` may wait
@@ -79,14 +79,14 @@ export class SharedSum {
   readonly #awaitedCopies: ReadonlySet<Update>[] = []
 
   constructor(components: SparseComponents) {
-    const { parts, clock } = components
+    const { ranges, clock } = components
     this.#c = components
-    const total = parts.reduce((sum, { length }) => sum + length, 0)
+    const total = ranges.reduce((sum, { length }) => sum + length, 0)
     this.memory = sparseMemory(components.parameters, total)
     this.values = this.memory.allocateLong(total)
     this.simd = simdFor(0, this.memory.allocate(1))
-    this.pending = parts.map(() => [])
-    this.#notes = parts.map(() => new Map())
+    this.pending = ranges.map(() => [])
+    this.#notes = ranges.map(() => new Map())
     this.changed = new Condition(clock)
   }
 
@@ -95,21 +95,21 @@ export class SharedSum {
     return this.version.counts[log] ?? 0
   }
 
-  of({ offset, length }: Part): Float32Array<SharedArrayBuffer> {
+  of({ offset, length }: Range): Float32Array<SharedArrayBuffer> {
     return this.values.subarray(offset, offset + length)
   }
 
   /** Starts again from given values, or from the trainer's, with a new log: see `SharedModel.reset`. */
   reset(version?: LogCounts, values?: LongSource): Promise<void> {
-    const { parts, parameters, clock, transport, random } = this.#c
+    const { ranges, parameters, clock, transport, random } = this.#c
     return this.#turns.run(async () => {
       this.hashes.delete(this.version)
       this.version = { base: '', counts: {} }
-      if (values) for (const part of parts) await this.#inTurn(readRange(values, part.offset, this.of(part)))
-      else await Promise.all(parts.map(part => parameters.snapshot(part.offset, this.of(part))))
+      if (values) for (const range of ranges) await this.#inTurn(readRange(values, range.offset, this.of(range)))
+      else await Promise.all(ranges.map(range => parameters.snapshot(range.offset, this.of(range))))
       const shards = version ? undefined : await this.#hashShards()
       let squares = 0
-      await inTurns(clock, cutRange({ start: 0, end: this.values.length }, TURN), ({ start, end }) => {
+      await inTurns(clock, cutSpan({ start: 0, end: this.values.length }, TURN), ({ start, end }) => {
         squares += sumOfSquares(this.values.subarray(start, end))
       })
       this.norm = Math.sqrt(squares)
@@ -136,7 +136,7 @@ export class SharedSum {
     return hashes
   }
 
-  /** Adds an update to the model, where it is pending until its part is folded. It must be the next of its log. */
+  /** Adds an update to the model, where it is pending until its range is folded. It must be the next of its log. */
   add(signed: SignedUpdate, update: Update): void {
     const { id, author } = signed.log
     this.hashes.delete(this.version)
@@ -159,18 +159,18 @@ export class SharedSum {
     return this.#claims.get(site)
   }
 
-  /** Returns the notes on a part from each of these sites that has sent some, in the same order at every site. */
-  notesOf(part: Part, sites: readonly PeerId[]): Notes[] {
-    return sites.toSorted().flatMap(site => this.#notes[part.index]!.get(site) ?? [])
+  /** Returns the notes on a range from each of these sites that has sent some, in the same order at every site. */
+  notesOf(range: Range, sites: readonly PeerId[]): Notes[] {
+    return sites.toSorted().flatMap(site => this.#notes[range.index]!.get(site) ?? [])
   }
 
-  /** Moves a part's pending updates into `values`, and returns them. */
-  fold(part: Part): Promise<SharedSum['pending'][number]> {
+  /** Moves a range's pending updates into `values`, and returns them. */
+  fold(range: Range): Promise<SharedSum['pending'][number]> {
     return this.#turns.run(async () => {
       this.hashes.delete(this.version)
-      const [pending, [copied]] = [this.pending[part.index]!, this.#awaitedCopies]
+      const [pending, [copied]] = [this.pending[range.index]!, this.#awaitedCopies]
       const updates = pending.splice(0, copied ? pending.filter(each => copied.has(each)).length : pending.length)
-      await this.#addUp(part, this.of(part), updates)
+      await this.#addUp(range, this.of(range), updates)
       this.changed.notifyAll()
       return updates
     })
@@ -186,33 +186,33 @@ export class SharedSum {
       const version = wasReset ? structuredClone(this.version) : asked.version
       const pending = this.pending.map(updates => updates.filter(each => wasReset || asked.updates.has(each)))
       this.hashes.set(version, this.hashes.get(this.version))
-      const buffer = new Float32Array(Math.max(...this.#c.parts.map(({ length }) => length)))
-      for (const part of this.#c.parts) {
-        const updates = pending[part.index]!
-        const values = updates.length > 0 ? buffer.subarray(0, part.length) : this.of(part)
+      const buffer = new Float32Array(Math.max(...this.#c.ranges.map(({ length }) => length)))
+      for (const range of this.#c.ranges) {
+        const updates = pending[range.index]!
+        const values = updates.length > 0 ? buffer.subarray(0, range.length) : this.of(range)
         if (updates.length > 0) {
-          copyVector(values, this.of(part))
-          await this.#addUp(part, values, updates)
+          copyVector(values, this.of(range))
+          await this.#addUp(range, values, updates)
         }
-        await this.#inTurn(writeRange(into, part.offset, values))
+        await this.#inTurn(writeRange(into, range.offset, values))
       }
       freeBytes(rawBytes(buffer))
       return version
     })
   }
 
-  async #addUp(part: Part, values: Float32Array, updates: readonly Update[]): Promise<void> {
+  async #addUp(range: Range, values: Float32Array, updates: readonly Update[]): Promise<void> {
     const { clock, transport, sites } = this.#c
     await inTurns(
       clock,
-      // Sorted, so that each range is read from memory once.
+      // Sorted, so that each span is read from memory once.
       updates.flatMap(({ chunks }) => chunks).sort((a, b) => a.start - b.start),
       chunk => addExactly(values, chunk, this.simd),
     )
     // Statistics get the plain mean: a sum of late changes could make a variance negative.
-    const notes = this.notesOf(part, [transport.id, ...sites()])
+    const notes = this.notesOf(range, [transport.id, ...sites()])
     let at = 0
-    for (const { start, end } of notes.length > 0 ? part.statistics : [])
+    for (const { start, end } of notes.length > 0 ? range.statistics : [])
       for (let i = start; i < end; i++, at++)
         values[i] = notes.reduce((sum, { statistics }) => sum + statistics[at]!, 0) / notes.length
   }

@@ -14,9 +14,9 @@ import { branchesOf, Gaps } from './gaps.ts'
 import { Inbox, type SparseState } from './inbox.ts'
 import { Influence } from './influence.ts'
 import { copyModelAt } from './model-at.ts'
-import { cutParts, partLength } from './parts.ts'
 import { type Holdings, requestSchema, SILENCE_MS, SPARSE_PROTOCOL, whileMoving } from './protocol.ts'
 import { Publisher } from './publisher.ts'
+import { cutRanges, rangeLength } from './ranges.ts'
 import { Schedule } from './schedule.ts'
 import { SharedSum, type SparseComponents, storedBytes } from './shared-sum.ts'
 import { Traffic } from './traffic.ts'
@@ -46,10 +46,10 @@ const MOST_LAG = 2
 
 /**
  * The bytes that `sparse` needs for a model of this length: the shared model, the unsent change, stored updates and
- * seven buffers of a part.
+ * seven buffers of a range.
  */
 export const sparseBytes = (length: number): number =>
-  6 * length + storedBytes(length) + 7 * 4 * Math.ceil(partLength(length))
+  6 * length + storedBytes(length) + 7 * 4 * Math.ceil(rangeLength(length))
 
 /**
  * The shared model's relation to the trainer, which publishes nothing until another site comes.
@@ -99,11 +99,11 @@ export class SparseAverager implements Averager, SharedModel {
   /** @throws MurmurError `USAGE` unless the peer hosts the whole model */
   constructor(given: AveragerComponents, settings: Record<'every' | 'outerLearningRate', number | 'auto'>) {
     const { shards, tensors = shards.map(shard => ({ ...shard, shape: [shard.length] })) } = given
-    const components = { ...given, parts: cutParts(tensors), sites: () => given.partners(shards[0]!.name) }
+    const components = { ...given, ranges: cutRanges(tensors), sites: () => given.partners(shards[0]!.name) }
     const sum = new SharedSum(components)
     if (shards.reduce((total, { length }) => total + length, 0) !== sum.values.length)
       throw new MurmurError({ code: 'USAGE', message: 'sparse averaging needs every peer to host the whole model' })
-    const [traffic, bound] = [new Traffic(components), new UpdateBound(components.parts.length)]
+    const [traffic, bound] = [new Traffic(components), new UpdateBound(components.ranges.length)]
     this.#feeds = new Feeds(components, sum, traffic)
     const influence = new Influence({ ...components, sum }, settings.outerLearningRate)
     const schedule = new Schedule({ ...components, sum, feeds: this.#feeds }, settings.every)
@@ -175,7 +175,7 @@ export class SparseAverager implements Averager, SharedModel {
     }
   }
 
-  /** Publishes all parts, whichever shard is asked for. */
+  /** Publishes all ranges, whichever shard is asked for. */
   async exchange(): Promise<ExchangeOutcome> {
     if (!this.#running) return 'cancelled'
     await this.#publishAll(this.#running.signal)

@@ -49,7 +49,7 @@ export class Traffic {
       end,
       count: ({ log, number }, ms = 0) => {
         last = { id: `${log.id.slice(0, 6)}-${number}-${receiver.slice(-6)}`, ms: Math.round(ms) + (last?.ms ?? 0) }
-        if (number % Math.max(LEAST_UPDATES, this.#c.parts.length) === 0) end('ok')
+        if (number % Math.max(LEAST_UPDATES, this.#c.ranges.length) === 0) end('ok')
       },
     }
   }

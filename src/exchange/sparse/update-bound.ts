@@ -36,7 +36,7 @@ const STRAIGHT = 10
 export const growthOver = (steps: number): number => Math.sqrt(steps) * Math.min(1, steps / STRAIGHT) ** (1 / 4)
 
 interface Account {
-  /** The size that the site claimed in its latest update of each part. */
+  /** The size that the site claimed in its latest update of each range. */
   sizes: Map<number, number>
   /** The largest size that the site has claimed. */
   peak: number
@@ -57,11 +57,11 @@ export class UpdateBound {
   readonly #accounts = new Map<PeerId, Account>()
   /** Identities are free, so authors that this site has never met share one account, and have no say. */
   readonly #strangers = newAccount()
-  readonly #parts: number
+  readonly #ranges: number
   #present = 0
 
-  constructor(parts: number) {
-    this.#parts = parts
+  constructor(ranges: number) {
+    this.#ranges = ranges
   }
 
   /** Records the sites that are present, this one included. Call it before `limitFor` and `admits`. */
@@ -88,14 +88,14 @@ export class UpdateBound {
     // The peak rises even if the update is refused: a site that has just begun must learn that the others' updates are
     // all this large.
     account.peak = Math.max(account.peak, update.size)
-    if (others.length < 2 && (others[0]?.updates ?? 0) < WARM_UP_PASSES * this.#parts)
+    if (others.length < 2 && (others[0]?.updates ?? 0) < WARM_UP_PASSES * this.#ranges)
       return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
     const peaks = others.map(({ peak }) => peak)
     const usual = Math.min(Math.max(...peaks), ALLOWED.ofTwo * median(peaks))
     const limit =
       this.#allowed * TOLERATED[init.isRelayed && account !== this.#strangers ? 'relayed' : 'direct'] * usual
     // Many updates must not do what one may not. Of two sites, one may train on alone.
-    const turns = others.length < 2 ? Infinity : others.reduce((sum, { updates }) => sum + updates, this.#parts)
+    const turns = others.length < 2 ? Infinity : others.reduce((sum, { updates }) => sum + updates, this.#ranges)
     return sizeOf(update) <= limit && account.spent <= turns * limit
   }
 

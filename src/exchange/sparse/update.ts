@@ -8,13 +8,13 @@ import { sketchesLength } from './change-sample.ts'
 import { directionsLength } from './directions.ts'
 import { type CodedChunk, checkPlaces, onGrid } from './entries.ts'
 import { sumsLength } from './moment-sums.ts'
-import { inTurns, lengthOf, type Part } from './parts.ts'
+import { inTurns, lengthOf, type Range } from './ranges.ts'
 
-// An update of `sparse` averaging is a change to one part (a range of parameters) of the shared model. This file
+// An update of `sparse` averaging is a change to one range of the shared model. This file
 // encodes and decodes it: docs/internals/protocol.md#sparse-updates.
 
 /**
- * The limits on the share of a part's values that an update changes; `flush` applies after the last step. Denser
+ * The limits on the share of a range's values that an update changes; `flush` applies after the last step. Denser
  * updates learn no more during training, and overshoot sooner.
  */
 export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
@@ -26,7 +26,7 @@ const HEADER_BYTES = 21
 const CHUNK_HEADER_BYTES = 10
 
 export interface Update {
-  part: Part
+  part: Range
   /** The author's `Contribution.weight`; 0 if unknown. */
   weight: number
   /** The author's `Schedule.affordable`, up to 255. */
@@ -53,33 +53,45 @@ export interface Update {
 }
 
 /** Returns the approximate bytes of an update of this density, without its optional fields. */
-export const bytesFor = (part: Part, density: number): number =>
+export const bytesFor = (range: Range, density: number): number =>
   HEADER_BYTES +
-  sketchesLength(part) +
-  CHUNK_HEADER_BYTES * part.chunks.length +
-  (part.length * density * (4 - Math.log2(density))) / 8
+  sketchesLength(range) +
+  CHUNK_HEADER_BYTES * range.chunks.length +
+  (range.length * density * (4 - Math.log2(density))) / 8
 
 /** Returns the density at which an update takes about so many bytes. */
-export function densityFor(part: Part, bytes: number, most: number = DENSITY.most): number {
+export function densityFor(range: Range, bytes: number, most: number = DENSITY.most): number {
   let density = most
-  while (density > DENSITY.least && bytesFor(part, density) > bytes) density *= 0.95
+  while (density > DENSITY.least && bytesFor(range, density) > bytes) density *= 0.95
   return density
 }
 
-/** Returns the most bytes that an honest update of a part can have. */
-export const mostBytes = (part: Part): number =>
+/** Returns the most bytes that an honest update of a range can have. */
+export const mostBytes = (range: Range): number =>
   HEADER_BYTES +
-  sketchesLength(part) +
-  2 * CHUNK_HEADER_BYTES * part.chunks.length +
-  part.length / 2 +
-  directionsLength(part) +
-  4 * lengthOf(part.statistics) +
-  sumsLength(part)
+  sketchesLength(range) +
+  2 * CHUNK_HEADER_BYTES * range.chunks.length +
+  range.length / 2 +
+  directionsLength(range) +
+  4 * lengthOf(range.statistics) +
+  sumsLength(range)
 
 export function encodeUpdate(update: Update): Uint8Array {
-  const { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums } =
-    update
-  const counts = Uint16Array.of(part.index, ...chunks.map(({ count }) => count))
+  const {
+    part: range,
+    weight,
+    affordable,
+    steps,
+    size,
+    scale,
+    change,
+    chunks,
+    statistics,
+    sketches,
+    directions,
+    sums,
+  } = update
+  const counts = Uint16Array.of(range.index, ...chunks.map(({ count }) => count))
   const filled = chunks.filter(({ count }) => count > 0)
   const numbers = Float32Array.of(weight, size, scale, change, ...filled.flatMap(({ low, high }) => [low, high]))
   const small = Uint8Array.of(affordable, Math.min(255, steps), Number(directions.length > 0))
@@ -100,7 +112,7 @@ export function encodeUpdate(update: Update): Uint8Array {
  */
 export async function decodeUpdate(
   body: Uint8Array,
-  parts: readonly Part[],
+  ranges: readonly Range[],
   clock: Pick<Clock, 'turn'>,
   simd?: Simd,
 ): Promise<Update> {
@@ -111,12 +123,12 @@ export async function decodeUpdate(
     return body.subarray(at - length, at)
   }
   const aligned = (length: number): ArrayBuffer => new Uint8Array(take(length)).buffer
-  const part = parts[new Uint16Array(aligned(2))[0]!]
-  if (!part) throw invalid('names no part of the model')
-  const counts = new Uint16Array(aligned(2 * part.chunks.length))
-  const filled = part.chunks.flatMap((range, i) => (counts[i] ? { ...range, count: counts[i] } : []))
+  const range = ranges[new Uint16Array(aligned(2))[0]!]
+  if (!range) throw invalid('names no part of the model')
+  const counts = new Uint16Array(aligned(2 * range.chunks.length))
+  const filled = range.chunks.flatMap((span, i) => (counts[i] ? { ...span, count: counts[i] } : []))
   const numbers = new Float32Array(aligned(16 + 8 * filled.length))
-  const statistics = new Float32Array(aligned(4 * lengthOf(part.statistics)))
+  const statistics = new Float32Array(aligned(4 * lengthOf(range.statistics)))
   if (!numbers.every(value => value >= 0 && value <= LARGEST) || !allFinite(statistics))
     throw invalid('has a number out of range')
   const chunks = filled.map((chunk, i) => ({
@@ -127,13 +139,13 @@ export async function decodeUpdate(
     codes: take(Math.ceil(chunk.count / 4)),
   }))
   const [affordable = 0, steps = 0, hasDirections] = take(3)
-  const sketches = new Uint8Array(aligned(sketchesLength(part)))
-  const directions = new Int8Array(aligned(hasDirections ? directionsLength(part) : 0))
+  const sketches = new Uint8Array(aligned(sketchesLength(range)))
+  const directions = new Int8Array(aligned(hasDirections ? directionsLength(range) : 0))
   const sums = body.subarray(at)
-  if (sums.length > 0 && sums.length !== sumsLength(part)) throw invalid('has the wrong length')
+  if (sums.length > 0 && sums.length !== sumsLength(range)) throw invalid('has the wrong length')
   await inTurns(clock, chunks, chunk => checkPlaces(chunk, simd))
   const [weight = 0, size = 0, scale = 0, change = 0] = numbers
-  return { part, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
+  return { part: range, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
 
 /** Returns the Euclidean norm of an update's entries. */

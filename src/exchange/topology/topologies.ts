@@ -42,9 +42,9 @@ export const topologyKinds = Object.keys(topologies).filter(kind => kind !== 'ed
 export const fixedGraphOr = <const Names extends readonly TopologyName[]>(names: Names) =>
   z.union([z.enum(names), oneOf('kind', fixedGraphs, 'edges').settings])
 
-const partsOf = oneOf('kind', topologies, 'random-pairs')
+const definitionOf = oneOf('kind', topologies, 'random-pairs')
 
-export type TopologyInit = z.input<typeof partsOf.settings>
+export type TopologyInit = z.input<typeof definitionOf.settings>
 
 /**
  * Creates a topology.
@@ -57,5 +57,5 @@ export function createTopology(
 ): Topology {
   if (init instanceof Topology) return init
   const { seed = 0, regionOf = () => undefined } = context
-  return new Topology(partsOf(typeof init === 'string' ? { kind: init } : init)({ seed, regionOf }))
+  return new Topology(definitionOf(typeof init === 'string' ? { kind: init } : init)({ seed, regionOf }))
 }

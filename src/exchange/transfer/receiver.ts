@@ -8,7 +8,7 @@ import { receiveValues, sendValues } from '../compression/streaming.ts'
 import {
   IncomingExchanges,
   type IncomingExchangesInit,
-  type PartnersPart,
+  type PartnersTurn,
   refuse,
 } from '../exactly-once/incoming-exchanges.ts'
 import type { Refusal } from '../exactly-once/offer.ts'
@@ -107,7 +107,7 @@ export class Receiver {
     channel: Channel,
     offer: TransferOffer,
     subject: Subject,
-    { report, part }: { report: ExchangeReport; part: PartnersPart },
+    { report, part }: { report: ExchangeReport; part: PartnersTurn },
     signal: AbortSignal,
   ): Promise<void> {
     const { peer } = channel

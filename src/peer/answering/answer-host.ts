@@ -13,8 +13,8 @@ import { type Offer, serveOffer } from './offer.ts'
 import {
   ANSWER_PROTOCOL,
   answerMessages,
-  MOST_IN_PART,
-  type Part,
+  type Chunk,
+  MOST_IN_CHUNK,
   type Question,
   questionMessages,
   type Refusal,
@@ -119,7 +119,7 @@ export class AnswerHost {
         answered,
         ms: clock.now() - begun,
       })
-    const send = (message: Part | { type: 'end' }) =>
+    const send = (message: Chunk | { type: 'end' }) =>
       withDeadline(clock, SENDING_MS, `an answer to ${channel.peer}`, signal, inner =>
         answerMessages.send(channel, message, inner),
       )
@@ -137,7 +137,7 @@ export class AnswerHost {
     }
   }
 
-  async *#parts(question: Question, prompt: readonly number[], signal: AbortSignal): AsyncGenerator<Part> {
+  async *#parts(question: Question, prompt: readonly number[], signal: AbortSignal): AsyncGenerator<Chunk> {
     const { generator } = this.#c
     if (question.type === 'continue') {
       const { type: _, length: __, ...init } = question
@@ -147,8 +147,8 @@ export class AnswerHost {
       return
     }
     const tokens = await generator.review(prompt, question.first, signal)
-    for (let i = 0; i < tokens.length; i += MOST_IN_PART) {
-      yield { type: 'reviewed', tokens: tokens.slice(i, i + MOST_IN_PART) }
+    for (let i = 0; i < tokens.length; i += MOST_IN_CHUNK) {
+      yield { type: 'reviewed', tokens: tokens.slice(i, i + MOST_IN_CHUNK) }
     }
   }
 }

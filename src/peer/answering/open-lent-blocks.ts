@@ -5,7 +5,7 @@ import { MurmurError } from '../../core/errors.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
 import { requireFreeMemory } from '../../core/require-free-memory.ts'
 import type { LendingOffer } from '../../exchange/lending/block-lender.ts'
-import { blockParts } from '../../pretrained/blocks/block-parts.ts'
+import { blockPieces } from '../../pretrained/blocks/block-pieces.ts'
 import { requireDivisible } from '../../pretrained/blocks/divisible-model.ts'
 import { neededMemory } from '../../pretrained/blocks/needed-memory.ts'
 import { REMEDY } from '../../pretrained/load-model.ts'
@@ -40,7 +40,10 @@ export async function openLentBlocks(
   const own = network.blocks.slice(range.first, range.first + range.count)
   requireFreeMemory(path, neededMemory(network, weights, { blocks: own, hasEnds: false }), REMEDY)
   const model = await modelHash(divisible.path, signal)
-  const blocks = await WorkerBlocks.open(blockParts(divisible, range, { weights, threads, sequences, context }), signal)
+  const blocks = await WorkerBlocks.open(
+    blockPieces(divisible, range, { weights, threads, sequences, context }),
+    signal,
+  )
   return { offer: { model, ...range, width: network.width, sequences, context }, blocks }
 }
 

@@ -9,7 +9,7 @@ import { MOST_TOKENS } from './offer.ts'
 export const SIGN_OF_LIFE_MS = 1000
 
 /** The most tokens in one chunk of an answer. */
-export const MOST_IN_PART = 256
+export const MOST_IN_CHUNK = 256
 
 const MOST_ALTERNATIVES = 32
 
@@ -45,11 +45,11 @@ const generated = z.object({
   type: z.literal('generated'),
   tokens: z
     .array(probable.extend({ margin: z.number().min(0), alternatives: z.array(probable).max(MOST_ALTERNATIVES) }))
-    .max(MOST_IN_PART),
+    .max(MOST_IN_CHUNK),
 })
 const reviewed = z.object({
   type: z.literal('reviewed'),
-  tokens: z.array(z.object({ best: token, logProbability, margin: z.number().min(0) })).max(MOST_IN_PART),
+  tokens: z.array(z.object({ best: token, logProbability, margin: z.number().min(0) })).max(MOST_IN_CHUNK),
 })
 const end = z.object({ type: z.literal('end') })
 
@@ -72,7 +72,7 @@ export const ANSWER_PROTOCOL = declareProtocol({
 
 export type Question = z.infer<typeof question>
 export type Refusal = z.infer<typeof refused>
-export type Part = z.infer<typeof generated> | z.infer<typeof reviewed>
+export type Chunk = z.infer<typeof generated> | z.infer<typeof reviewed>
 
 export const questionMessages = messages(question)
 export const answerMessages = messages(ANSWER_PROTOCOL.schemas.answer)

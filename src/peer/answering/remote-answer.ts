@@ -6,7 +6,7 @@ import type { NearbyModel } from './nearby-models.ts'
 import {
   ANSWER_PROTOCOL,
   answerMessages,
-  type Part,
+  type Chunk,
   type Question,
   questionMessages,
   type Refusal,
@@ -43,7 +43,7 @@ export async function* remoteAnswer(
   clock: Clock,
   { host, question, tokens, msPerToken = ALLOWED.unknownMs }: RemoteAnswerInit,
   signal: AbortSignal,
-): AsyncGenerator<Part, void, undefined> {
+): AsyncGenerator<Chunk, void, undefined> {
   const { peer, roundTripMs, asker } = host
   const within = <T>(ms: number, what: string, task: (signal: AbortSignal) => Promise<T>) =>
     withDeadline(clock, ms, `${what} ${peer}`, signal, task)
@@ -109,14 +109,14 @@ function refusal({ peer }: NearbyModel, { reason, retryAfter }: Refusal): Murmur
 }
 
 /** Checks that all tokens are in the host's vocabulary, which the schema does not know. */
-function requireTokens({ peer, offer }: NearbyModel, part: Part): void {
+function requireTokens({ peer, offer }: NearbyModel, part: Chunk): void {
   const tokens = part.type === 'reviewed' ? part.tokens.map(({ best }) => best) : part.tokens.flatMap(tokensOf)
   const { size } = offer.tokens
   const wrong = tokens.find(token => token >= size)
   if (wrong !== undefined) throw nonsense(peer, `tokens below ${size}, got ${wrong}`)
 }
 
-const tokensOf = ({ token, alternatives }: Extract<Part, { type: 'generated' }>['tokens'][number]): number[] => [
+const tokensOf = ({ token, alternatives }: Extract<Chunk, { type: 'generated' }>['tokens'][number]): number[] => [
   token,
   ...alternatives.map(({ token }) => token),
 ]

@@ -9,7 +9,7 @@ import { failureOf } from '../../exchange/failure.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { NearbyModel, NearbyModels } from './nearby-models.ts'
 import { hasTokens } from './offer.ts'
-import type { Part, Question } from './question.ts'
+import type { Chunk, Question } from './question.ts'
 import { remoteAnswer } from './remote-answer.ts'
 import { TokenLatency } from './token-latency.ts'
 
@@ -138,7 +138,7 @@ export class RemoteModels implements LargerModels {
     question: Question,
     tokens: readonly number[],
     signal: AbortSignal,
-  ): AsyncGenerator<Part> {
+  ): AsyncGenerator<Chunk> {
     const { clock } = this.#c
     const { peer, offer, asker } = host
     const begun = clock.now()

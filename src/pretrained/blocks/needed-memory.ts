@@ -9,7 +9,7 @@ const RUNTIME = 80_000_000
  * The number of parameters of the blocks that are read together. Smaller groups need less memory, but each group takes
  * a little time for every token.
  */
-export const PART = 24_000_000
+export const GROUP_PARAMETERS = 24_000_000
 
 /**
  * The bytes of a parameter on its way into the runtime: four copies of one byte, its float, and the float of the group
@@ -18,19 +18,19 @@ export const PART = 24_000_000
 const IN_TRANSIT = 12
 
 /** The share of a model that one peer computes. */
-export interface OwnPart {
+export interface OwnShare {
   blocks: Network['blocks']
   /** Whether the peer has the embedding and the head. */
   hasEnds: boolean
 }
 
 /** Returns the bytes that a peer needs to load its share of a model and generate with it. The KV cache comes on top. */
-export function neededMemory(network: Network, weights: WeightFormat, { blocks, hasEnds }: OwnPart): number {
+export function neededMemory(network: Network, weights: WeightFormat, { blocks, hasEnds }: OwnShare): number {
   const { width, vocabulary } = network
   const ends = { ...network, blocks: [] }
   const held = weightBytes({ ...network, blocks }, weights) - (hasEnds ? 0 : weightBytes(ends, weights))
   const embedding = hasEnds ? Float16Array.BYTES_PER_ELEMENT * width * vocabulary : 0
-  const largest = Math.max(Math.min(PART, parametersOf(blocks)), parametersOf(blocks.slice(0, 1)))
+  const largest = Math.max(Math.min(GROUP_PARAMETERS, parametersOf(blocks)), parametersOf(blocks.slice(0, 1)))
   return RUNTIME + held + embedding + IN_TRANSIT * Math.max(largest, hasEnds ? width * vocabulary : 0)
 }
 

@@ -15,8 +15,8 @@ import { requireFreeMemory } from '../../core/require-free-memory.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { merged } from '../streamed-model.ts'
 import { loadStage } from '../transformers/load-stage.ts'
-import { blockParts, type PartsInit, type ReadModel } from './block-parts.ts'
-import { decoderParts } from './model-parts.ts'
+import { blockPieces, type PiecesInit, type ReadModel } from './block-pieces.ts'
+import { decoderPieces } from './model-pieces.ts'
 import { neededMemory } from './needed-memory.ts'
 import type { StagedModel } from './staged-model.ts'
 
@@ -43,7 +43,7 @@ export async function openStageBlocks(
   const loaded = await loadStage(model, init)
   if (loaded) return { blocks: new PytorchBlocks(loaded.worker), context }
   const { read, sizes } = builtInStage(model, init)
-  const blocks = await WorkerBlocks.open(blockParts(read, model.own.range, sizes), init.signal)
+  const blocks = await WorkerBlocks.open(blockPieces(read, model.own.range, sizes), init.signal)
   return { blocks, context: sizes.context }
 }
 
@@ -68,11 +68,11 @@ export async function openFirstStage(
   const sizes = { ...own, context: Math.min(own.context, later.context) }
   const { count: first } = model.own.range
   const lent = { run: later.run.bind(later), range: { first, count: read.network.blocks.length - first } }
-  const generator = await WorkerGenerator.openParts(decoderParts(read, sizes, lent), sizes.context, signal)
+  const generator = await WorkerGenerator.openPieces(decoderPieces(read, sizes, lent), sizes.context, signal)
   return { generator, weights: sizes.weights }
 }
 
-function builtInStage(model: StagedModel, init: StageInit): { read: ReadModel; sizes: PartsInit } {
+function builtInStage(model: StagedModel, init: StageInit): { read: ReadModel; sizes: PiecesInit } {
   requireEngine('This backend')
   const { builtInWeights = 'int8', weights = builtInWeights, threads = 1, sequences = 1 } = init
   const network = networkOf(model.settings, model.model.vocabulary)

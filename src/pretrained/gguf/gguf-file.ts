@@ -29,7 +29,7 @@ const CHUNK = 1 << 20
  */
 export async function withGgufFile<T>(path: string, task: (file: GgufFile) => Promise<T>): Promise<T> {
   await using files = new AsyncDisposableStack()
-  const openPart = (part: string): Promise<ReadableFile> =>
+  const openPiece = (part: string): Promise<ReadableFile> =>
     open(part, 'r').then(
       file => files.use(file),
       (error: unknown) => {
@@ -37,8 +37,8 @@ export async function withGgufFile<T>(path: string, task: (file: GgufFile) => Pr
       },
     )
   try {
-    if (!path.endsWith(INDEX_EXTENSION)) return await task(await mergedGguf(path, openPart))
-    return await task(shardedGguf(await readIndex(path), shard => openPart(shardPath(path, shard))))
+    if (!path.endsWith(INDEX_EXTENSION)) return await task(await mergedGguf(path, openPiece))
+    return await task(shardedGguf(await readIndex(path), shard => openPiece(shardPath(path, shard))))
   } catch (error) {
     throw storageError('read the model', path, error)
   }

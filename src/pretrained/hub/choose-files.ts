@@ -39,10 +39,10 @@ const MOST_SHOWN = 12
  */
 export function chooseGguf(name: HubName, paths: readonly string[]): string | undefined {
   const { file } = name
-  const all = [...new Set(paths.filter(isGgufModel).map(firstPart))]
+  const all = [...new Set(paths.filter(isGgufModel).map(firstFile))]
   if (file === undefined && (all.length === 0 || hasSafetensors(paths))) return undefined
   const matching =
-    file === undefined ? all : all.filter(path => path === firstPart(file) || hasQuantization(unsplitPath(path), file))
+    file === undefined ? all : all.filter(path => path === firstFile(file) || hasQuantization(unsplitPath(path), file))
   const model = formatHubName({ ...name, file: undefined })
   const [first] = matching
   if (first === undefined) {
@@ -92,7 +92,7 @@ const isGgufModel = (path: string): boolean =>
 
 export const isPeft = (paths: readonly string[]): boolean => holdsPeft(file => paths.includes(file))
 
-const firstPart = (path: string): string => splitPaths(path)[0]!
+const firstFile = (path: string): string => splitPaths(path)[0]!
 
 const hasSafetensors = (paths: readonly string[]): boolean => paths.includes(WEIGHTS) || paths.includes(INDEX)
 

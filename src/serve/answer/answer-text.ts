@@ -9,12 +9,12 @@ export interface PlacedToken extends GeneratedToken {
 }
 
 /** Text that is certain to belong to an answer, and the tokens that end in it. */
-export interface TextPart {
+export interface TextChunk {
   text: string
   tokens: readonly PlacedToken[]
 }
 
-const NOTHING: TextPart = { text: '', tokens: [] }
+const NOTHING: TextChunk = { text: '', tokens: [] }
 
 /**
  * Turns tokens into the text of an answer, which ends before the first of some stop strings, also where one spans
@@ -41,14 +41,14 @@ export class AnswerText {
   }
 
   /** Adds a token, and returns the text that it makes certain, which is often empty. */
-  push(token: GeneratedToken): TextPart {
+  push(token: GeneratedToken): TextChunk {
     this.#tokens.push({ ...token, offset: this.#released + this.#held.length })
     this.#held += this.#decoder.push(token.token)
     return this.#release(this.#certain())
   }
 
   /** Returns the remaining text. Call it when no more tokens come. */
-  end(): TextPart {
+  end(): TextChunk {
     if (this.#stopped) return NOTHING
     this.#held += this.#decoder.end()
     const certain = this.#certain()
@@ -62,7 +62,7 @@ export class AnswerText {
     return this.#stopped ? Math.min(...found) : this.#held.length - longestBeginning(this.#held, this.#stops)
   }
 
-  #release(length: number): TextPart {
+  #release(length: number): TextChunk {
     if (length === 0) return NOTHING
     const text = this.#held.slice(0, length)
     this.#held = this.#held.slice(length)

@@ -6,7 +6,7 @@ import { type AnswerTokenizer, withoutPersonalData } from '../escalation/escalat
 import type { Origin } from '../escalation/origin.ts'
 import { type AnsweringModel, WrittenAnswer, type WrittenToken } from '../escalation/written-answer.ts'
 import type { Prompt, Question } from '../protocol/question.ts'
-import { AnswerText, type TextPart } from './answer-text.ts'
+import { AnswerText, type TextChunk } from './answer-text.ts'
 
 export interface AnswersComponents {
   clock: Clock
@@ -30,7 +30,7 @@ export interface AnswersInit {
 }
 
 /** Some text of an answer, or its end. `choice` is the answer's index among all of one request. */
-export type AnswerEvent = ({ type: 'text'; choice: number } & TextPart) | ({ type: 'end'; choice: number } & AnswerEnd)
+export type AnswerEvent = ({ type: 'text'; choice: number } & TextChunk) | ({ type: 'end'; choice: number } & AnswerEnd)
 
 interface AnswerEnd {
   reason: 'stop' | 'length'

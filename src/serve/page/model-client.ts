@@ -4,7 +4,7 @@ import type { Origin } from '../../browser/chat/origin.ts'
 import { eventData } from './event-data.ts'
 
 /** One event of the stream: a chunk of an answer, or why there is no more. */
-interface Part {
+interface Chunk {
   choices?: {
     delta?: { content?: string }
     text?: string
@@ -56,7 +56,7 @@ async function* ask(path: string, question: object, signal: AbortSignal): AsyncG
   }
 }
 
-function pieceOf({ choices = [], usage, error }: Part): Piece {
+function pieceOf({ choices = [], usage, error }: Chunk): Piece {
   if (error) throw new Refused(500, error)
   const [choice] = choices
   return {

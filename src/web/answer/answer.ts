@@ -4,7 +4,7 @@ import { chatQuestion } from '../../serve/protocol/chat-request.ts'
 import { completionQuestion } from '../../serve/protocol/completion-request.ts'
 import { refusalFor } from '../../serve/protocol/refusal.ts'
 import type { ServedModels } from '../../serve/served-model.ts'
-import type { AnswerPart, AskModel } from '../api/answer-protocol.ts'
+import type { AnswerChunk, AskModel } from '../api/answer-protocol.ts'
 
 const questions = { '/v1/chat/completions': chatQuestion, '/v1/completions': completionQuestion }
 
@@ -13,7 +13,7 @@ const meter: AnswerMeter = { token() {}, end() {} }
 
 /** Answers a question as `murmur serve` does. */
 export async function answer({ path, question, port }: AskModel, models: ServedModels): Promise<void> {
-  const reply = (part: AnswerPart) => port.postMessage(part)
+  const reply = (part: AnswerChunk) => port.postMessage(part)
   const stop = new AbortController()
   port.onmessage = () => stop.abort()
   const [seed] = crypto.getRandomValues(new Uint32Array(1)) as unknown as [number]

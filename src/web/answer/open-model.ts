@@ -5,7 +5,7 @@ import { keyValueBytes } from '../../compute/decoder/network.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
 import { BlockRow } from '../../compute/lending/block-row.ts'
 import { layoutParameters } from '../../core/layout.ts'
-import { blockParts, decoderPart } from '../../pretrained/blocks/block-parts.ts'
+import { blockPieces, decoderPiece } from '../../pretrained/blocks/block-pieces.ts'
 import { describeGgufSource } from '../../pretrained/gguf/describe-gguf.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
@@ -41,10 +41,11 @@ export async function openModel(file: Blob, name: string): Promise<ServedModel> 
     context: Math.min(network.context, Math.floor(ROOM / keyValueBytes(network))),
   } as const
   const row = new BlockRow()
-  const { open } = await decoderPart({ described, network }, room)
+  const { open } = await decoderPiece({ described, network }, room)
   const decoder = await Decoder.open({ ...open.decoder, before: row })
   const all = { first: 0, count: network.blocks.length }
-  for await (const { blocks } of blockParts({ described, network }, all, room)) row.add(await BlockSession.open(blocks))
+  for await (const { blocks } of blockPieces({ described, network }, all, room))
+    row.add(await BlockSession.open(blocks))
   const generator = new CachedGenerator(decoder, open.symbols)
   return servedModel({ ...described, settings, model, memory: { layout } }, generator)
 }

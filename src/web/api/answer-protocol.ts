@@ -10,7 +10,7 @@ export interface AskModel {
 
 /** A `MessagePort`. Any message that comes through it stops the answer. */
 export interface AnswerPort {
-  postMessage(part: AnswerPart): void
+  postMessage(part: AnswerChunk): void
   onmessage: ((event: never) => void) | null
   close(): void
 }
@@ -37,7 +37,7 @@ export interface ModelOnDevice {
 }
 
 /** What comes through the port of a question. Null is the end. */
-export type AnswerPart =
+export type AnswerChunk =
   | { piece: { text: string; ending?: 'stop' | 'length'; tokens?: number } }
   | { refusal: { status: number; code: string; message: string } }
   | null

@@ -5,7 +5,7 @@ import {
   Refused,
   type ServedModel,
 } from '../../browser/chat/answering-model.ts'
-import type { AnswerPart, AskModel, OpeningModel, OpenModel } from '../api/answer-protocol.ts'
+import type { AnswerChunk, AskModel, OpeningModel, OpenModel } from '../api/answer-protocol.ts'
 
 interface ModelEvents {
   /** Is called with the bytes that have arrived, and their total. */
@@ -66,9 +66,9 @@ function openModel(events: ModelEvents): Promise<OpenedModel> {
 
 async function* answer(worker: Worker, path: ApiPath, question: object, signal: AbortSignal): AsyncGenerator<Piece> {
   const { port1: own, port2: port } = new MessageChannel()
-  const parts: AnswerPart[] = []
+  const parts: AnswerChunk[] = []
   let wake = () => {}
-  own.onmessage = ({ data }: MessageEvent<AnswerPart>) => {
+  own.onmessage = ({ data }: MessageEvent<AnswerChunk>) => {
     parts.push(data)
     wake()
   }

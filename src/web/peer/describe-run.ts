@@ -33,7 +33,7 @@ export async function describeRun(
   const textBytes = text?.documents.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0
   const activations = await activationBytes(specification, tokenizer)
   const memoryFor = (microBatches: number) => TAB_BYTES + memoryBytes + activations / microBatches
-  const microBatches = fewestParts(specification.batch, parts => memoryFor(parts) <= allowedMemory())
+  const microBatches = fewestPieces(specification.batch, parts => memoryFor(parts) <= allowedMemory())
   const memory = memoryFor(microBatches)
   return {
     id: runId(specification),
@@ -49,7 +49,7 @@ export async function describeRun(
 }
 
 /** The smallest number of equal parts of a batch that fit; one for each example if none do. */
-function fewestParts(batch: number, fits: (parts: number) => boolean): number {
+function fewestPieces(batch: number, fits: (parts: number) => boolean): number {
   for (let parts = 1; parts < batch; parts++) if (batch % parts === 0 && fits(parts)) return parts
   return batch
 }

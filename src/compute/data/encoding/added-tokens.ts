@@ -3,7 +3,7 @@ import { afterSpaces, beforeSpaces, escaped, WORD_CHARACTERS } from './character
 import { asUnicode16 } from './unicode-versions.ts'
 
 /** Appends the tokens of a part of a text. @param isFirst whether the text begins with this part */
-export type EncodePart = (part: string, tokens: number[], isFirst: boolean) => void
+export type EncodePiece = (part: string, tokens: number[], isFirst: boolean) => void
 
 const WORD_BEFORE = new RegExp(`[${WORD_CHARACTERS}]$`, 'u')
 const WORD_AFTER = new RegExp(`^[${WORD_CHARACTERS}]`, 'u')
@@ -13,7 +13,7 @@ const isInWord = (text: string, start: number, end: number): boolean =>
   WORD_AFTER.test(asUnicode16(text.slice(end, end + 2)))
 
 /** Finds added tokens such as `<|im_end|>`, and leaves the text between them, never empty, to `encode`. */
-export function withAddedTokens(added: NonNullable<TokenizerJson['added_tokens']>, encode: EncodePart): EncodePart {
+export function withAddedTokens(added: NonNullable<TokenizerJson['added_tokens']>, encode: EncodePiece): EncodePiece {
   const byText = new Map(added.filter(({ content }) => content).map(token => [token.content, token]))
   // Longest first, because one may be a prefix of another.
   const texts = [...byText.keys()].sort((a, b) => b.length - a.length)
@@ -36,7 +36,7 @@ export function withAddedTokens(added: NonNullable<TokenizerJson['added_tokens']
 }
 
 /** The tokens of a whole text. */
-export function encodeText(encode: EncodePart, text: string): Int32Array {
+export function encodeText(encode: EncodePiece, text: string): Int32Array {
   const tokens: number[] = []
   encode(text, tokens, true)
   return new Int32Array(tokens)

@@ -1,6 +1,6 @@
 import type { TokenizerJson } from '../tokenizer-json.ts'
 import { cachingWords } from '../word-cache.ts'
-import { type EncodePart, withAddedTokens } from './added-tokens.ts'
+import { type EncodePiece, withAddedTokens } from './added-tokens.ts'
 import { type NormalizerJson, normalizer } from './normalizers.ts'
 import { type PreTokenizerJson, preTokenizer } from './pre-tokenizers.ts'
 
@@ -16,7 +16,7 @@ interface Model {
  * `\s`, `\d` and `\w`, and ignore several settings of a tokenizer.json.
  * @param unknown the error for a word that has no tokens
  */
-export function textEncoder(json: TokenizerJson, model: Model, unknown: (word: string) => Error): EncodePart {
+export function textEncoder(json: TokenizerJson, model: Model, unknown: (word: string) => Error): EncodePiece {
   const normalize = normalizer(json.normalizer as NormalizerJson | null)
   const { words, spell } = preTokenizer(json.pre_tokenizer as PreTokenizerJson | null)
   const encodeWord = wordEncoder(json, model, unknown)

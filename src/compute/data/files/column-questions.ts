@@ -155,17 +155,21 @@ function requireWholePrompt(row: Row): void {
   const { values, schema } = row
   const names = Object.keys(values)
   const isEmpty = (name: string): boolean =>
-    textsOf(values[name]).length === 0 && !partsOf(schema.columns).includes(name)
+    textsOf(values[name]).length === 0 && !promptColumnsOf(schema.columns).includes(name)
   const added = names.filter(name => missing.includes(name) || (mayHoldPrompt(name, names) && isEmpty(name)))
   throw partOfPrompt(row, added, `the prompt may be incomplete without ${listSome(missing)}`)
 }
 
-const partsOf = ({ prompt, input, context = [] }: Columns): string[] => [prompt!, ...(input ? [input] : []), ...context]
+const promptColumnsOf = ({ prompt, input, context = [] }: Columns): string[] => [
+  prompt!,
+  ...(input ? [input] : []),
+  ...context,
+]
 
 const exampleFlag = (columns: Columns, added: readonly string[]): string =>
   fieldsFlag({
     system: columns.system ? [columns.system] : [],
-    prompt: [...partsOf(columns), ...added],
+    prompt: [...promptColumnsOf(columns), ...added],
     completion: [columns.completion!],
   })
 

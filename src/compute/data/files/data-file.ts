@@ -15,7 +15,7 @@ import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
 import { columnsRead, expectedFields, type Fields, normalised, type RecordSchema, schemaOf } from './record-schema.ts'
 import { type RowMarks, requireKnownMarks, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
-import { areSplits, type Part } from './split-names.ts'
+import { areSplits, type SplitName } from './split-names.ts'
 import { isCompared, isHarmless } from './unread-columns.ts'
 import { isVertexRecord } from './vertex-records.ts'
 
@@ -46,7 +46,7 @@ export interface DataFile extends CorpusDocument, RowMarks {
   /** Whether the file is taken for UTF-8 whatever it holds, with its line ends as they are. */
   isRaw?: boolean
   /** The split whose rows are read. @default all rows */
-  split?: Part
+  split?: SplitName
 }
 
 export interface DataRecord extends Pick<RawRecord, 'doubt'> {

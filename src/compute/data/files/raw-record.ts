@@ -1,5 +1,5 @@
 import type { Place } from './invalid-data.ts'
-import type { Part } from './split-names.ts'
+import type { SplitName } from './split-names.ts'
 
 /** A JSON value, or a row of a table by its column names. */
 export interface RawRecord {
@@ -8,7 +8,7 @@ export interface RawRecord {
   /** The columns that the file has for this record, but that are not in `value`. */
   unread?: readonly string[]
   /** The split that the name of its sheet or JSON list gives. */
-  split?: Part | undefined
+  split?: SplitName | undefined
   /**
    * Why the user may not mean the record as it is read: its sheet hides it, or a stray quote has joined several rows.
    */

@@ -2,12 +2,12 @@ import { withNumbers } from '../written-numbers.ts'
 import { invalidData } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
 import { columnsRead, findColumn, type RecordSchema } from './record-schema.ts'
-import { isHeldOut, isSplitColumn, mayBeSplitColumn, type Part, splitOfName } from './split-names.ts'
+import { isHeldOut, isSplitColumn, mayBeSplitColumn, type SplitName, splitOfName } from './split-names.ts'
 
 /** How a file sets rows aside. One row cannot tell: a `label` of 0 is a bad rating only where no other row has a 2. */
 export interface RowMarks {
   /** Rows in each split, if a column or the sheets name any. */
-  splits?: Partial<Record<Part, number>>
+  splits?: Partial<Record<SplitName, number>>
   /** The column that names the splits. */
   splitBy?: string | undefined
   /** Whether the file's rating column has values for good and bad, rather than classes. */
@@ -51,7 +51,7 @@ export const splitColumns = (names: readonly string[], schema: RecordSchema): st
 export const cellOf = ({ value }: RawRecord, column: string): unknown => (value as Values | null)?.[column]
 
 /** Returns the split that a cell names: `other` if it is empty, and undefined if its column holds something else. */
-function splitOfCell(record: RawRecord, column: string, isWhole = !isSplitColumn(column)): Part | undefined {
+function splitOfCell(record: RawRecord, column: string, isWhole = !isSplitColumn(column)): SplitName | undefined {
   const cell = cellOf(record, column)
   const split = typeof cell === 'string' ? splitOfName(cell.normalize('NFKC').trim(), { isWhole }) : undefined
   return split ?? (isWhole && wordOf(cell) !== '' ? undefined : 'other')
@@ -70,7 +70,7 @@ export const splitColumn = (
     ? findColumn(columnsOf(record, schema), splitBy)
     : columnsOf(record, schema).find(name => isSplitColumn(name) || name === splitBy || name === schema.split)
 
-export function splitOfRecord(record: RawRecord, schema: RecordSchema, marks: RowMarks): Part {
+export function splitOfRecord(record: RawRecord, schema: RecordSchema, marks: RowMarks): SplitName {
   const { split } = record
   const column = splitColumn(record, schema, marks)
   if (column === undefined || (split ?? 'train') !== 'train') return split ?? 'other'

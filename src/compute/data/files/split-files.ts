@@ -10,8 +10,8 @@ import {
   isHeldOut,
   isTrainingName,
   isTrainingSplit,
-  type Part,
   type Split,
+  type SplitName,
   type SplitSettings,
   splitOfName,
   withoutSplit,
@@ -67,7 +67,7 @@ export function splitFiles<File extends Candidate>(
   }
 }
 
-function settledSplits(all: readonly Candidate[], settings: SplitSettings): Map<Candidate, Part> {
+function settledSplits(all: readonly Candidate[], settings: SplitSettings): Map<Candidate, SplitName> {
   const [isEarlier, isCurrent] = [readsBefore(4, settings), !readsBefore(6, settings)]
   const splits = splitsOf(all, isEarlier)
   if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
@@ -83,9 +83,9 @@ function settledSplits(all: readonly Candidate[], settings: SplitSettings): Map<
 }
 
 /** The files that are held out if the names in their folder are those of splits. Books have any word in their titles. */
-function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, Part][] {
+function suspects(group: readonly Candidate[], hasCode: boolean): [Candidate, SplitName][] {
   const hasTraining = group.some(({ name }) => isTrainingName(name))
-  return group.flatMap((file): [Candidate, Part][] => {
+  return group.flatMap((file): [Candidate, SplitName][] => {
     const isText = file.format === 'text'
     if (isText && hasCode) return []
     const split = splitOfName(file.name, { isWhole: isText })
@@ -173,7 +173,7 @@ function besideTraining(files: readonly Candidate[]): Candidate[] {
  * Finds each file's split by its name. blood_test.csv is a split only beside a training split or blood.csv, and the
  * tests in a corpus of source code never are.
  */
-function splitsOf(files: readonly Candidate[], isEarlier: boolean): Map<Candidate, Part> {
+function splitsOf(files: readonly Candidate[], isEarlier: boolean): Map<Candidate, SplitName> {
   const hasTrain = files.some(file => isData(file) && splitOfName(file.name, { isEarlier }) === 'train')
   const plain = files.filter(({ name, format }) => !isEarlier && format !== 'text' && !splitOfName(name))
   const stems = new Set(plain.map(({ name }) => withoutSplit(name)))

@@ -4,7 +4,7 @@ import { readsBefore } from './reader-version.ts'
 export type Split = 'train' | 'validation' | 'test'
 
 /** A split of a data set. `other` is one without a known name, such as `unsupervised`. */
-export type Part = Split | 'other'
+export type SplitName = Split | 'other'
 
 /** The words by which `datasets` recognises splits. */
 const WORDS: readonly (readonly [Split, string])[] = [
@@ -15,7 +15,7 @@ const WORDS: readonly (readonly [Split, string])[] = [
 const patterns = (around: (words: string) => string): (readonly [Split, RegExp])[] =>
   WORDS.map(([split, words]) => [split, new RegExp(around(`(${words})([-_ ]?(set|data))?`), 'i')])
 const WHOLE_NAME = patterns(words => `^${words}([-_ \\d]|of)*(\\.|$)`)
-const PART_OF_NAME = patterns(words => `(^|[-._ \\d])${words}([-._ \\d]|$)`)
+const SPLIT_OF_NAME = patterns(words => `(^|[-._ \\d])${words}([-._ \\d]|$)`)
 
 /** Matches the edges of a split's word in camel case. It ignores `dev` and `eval`: DevOps and HumanEval are topics. */
 const IN_CAMEL_CASE =
@@ -41,17 +41,17 @@ interface Matching {
  */
 export function splitOfName(name: string, { isWhole, isEarlier }: Matching = {}): Split | undefined {
   const parts = (isEarlier ? name : respelled(name)).split('/').toReversed()
-  const forms = isWhole ? [WHOLE_NAME] : [WHOLE_NAME, PART_OF_NAME]
+  const forms = isWhole ? [WHOLE_NAME] : [WHOLE_NAME, SPLIT_OF_NAME]
   return forms.flatMap(form => parts.flatMap(part => form.filter(([, pattern]) => pattern.test(part))))[0]?.[0]
 }
 
-export const isHeldOut = (part: Part | undefined): boolean => part === 'validation' || part === 'test'
+export const isHeldOut = (part: SplitName | undefined): boolean => part === 'validation' || part === 'test'
 
 export const isTrainingSplit = (name: string): boolean => splitOfName(name, { isWhole: true }) === 'train'
 
 /** Removes the split's word from a name, so that `tickets.csv` and `tickets_test.csv` become equal. */
 export const withoutSplit = (name: string): string =>
-  PART_OF_NAME.reduce((rest, [, pattern]) => rest.replace(pattern, ''), respelled(name).replaceAll('/', '/ '))
+  SPLIT_OF_NAME.reduce((rest, [, pattern]) => rest.replace(pattern, ''), respelled(name).replaceAll('/', '/ '))
     .replaceAll(/[-._ ]/g, '')
     .toLowerCase()
 

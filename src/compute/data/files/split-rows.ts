@@ -1,10 +1,10 @@
 import type { DataFile } from './data-file.ts'
 import { listSome, plural } from './invalid-data.ts'
 import type { SplitFiles } from './split-files.ts'
-import type { Part, Split } from './split-names.ts'
+import type { Split, SplitName } from './split-names.ts'
 
 /** The splits that serve each purpose, best first. */
-const SERVING: Readonly<Record<Split, readonly Part[]>> = {
+const SERVING: Readonly<Record<Split, readonly SplitName[]>> = {
   train: ['train', 'other'],
   validation: ['validation', 'test'],
   test: ['test', 'validation'],
@@ -16,7 +16,7 @@ export function splitRows<File extends DataFile>(
   purpose: Split,
   needsValidation: boolean,
 ): SplitFiles<File> {
-  const wantedOf = ({ splits }: File): Part | undefined => SERVING[purpose].find(split => splits?.[split])
+  const wantedOf = ({ splits }: File): SplitName | undefined => SERVING[purpose].find(split => splits?.[split])
   const hasTraining = purpose === 'train' && chosen.files.some(file => !file.splits || wantedOf(file))
   const isDivided = (file: File): boolean => {
     const { length } = Object.keys(file.splits ?? {})
@@ -24,7 +24,7 @@ export function splitRows<File extends DataFile>(
   }
   const divided = chosen.files.filter(isDivided)
   const misused = chosen.files.filter(file => purpose === 'train' && file.splits && !wantedOf(file) && !isDivided(file))
-  const rowsOf = (file: File, split?: Part): File[] => (split && file.splits![split] ? [{ ...file, split }] : [])
+  const rowsOf = (file: File, split?: SplitName): File[] => (split && file.splits![split] ? [{ ...file, split }] : [])
   const notesOf = (file: File): string[] =>
     Object.entries(file.splits!)
       .filter(([split]) => split !== wantedOf(file))

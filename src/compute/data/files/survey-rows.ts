@@ -2,24 +2,24 @@ import { ambiguousData, fieldFlag, invalidData, listSome, type Place } from './i
 import type { RawRecord } from './raw-record.ts'
 import { normalised, type RecordSchema } from './record-schema.ts'
 import { cellOf, columnsOf, type RowMarks, splitOfRecord, verdictOf, wordOf } from './row-marks.ts'
-import { isHeldOut, isSplitColumn, type Part, splitOfName } from './split-names.ts'
+import { isHeldOut, isSplitColumn, type SplitName, splitOfName } from './split-names.ts'
 
 /** Share of other values, such as totals and errors, with which a column may still be one of ratings. */
 const STRAY = 0.25
 
-type Counts = Partial<Record<Part, number>>
+type Counts = Partial<Record<SplitName, number>>
 
 /** The counts for one column that may name splits. */
 interface Tally {
   name: string
   /** How the column would change the number of rows in each split. */
   moves: Counts
-  named: Set<Part>
+  named: Set<SplitName>
   /** The column's first value that is not just the name of a split. */
   stray?: { word: string; place: Place }
 }
 
-function add(counts: Counts, part: Part, rows: number): void {
+function add(counts: Counts, part: SplitName, rows: number): void {
   counts[part] = (counts[part] ?? 0) + rows
   if (counts[part] === 0) delete counts[part]
 }
@@ -48,7 +48,7 @@ export async function surveyRows(
     if (verdictOf(rating) === undefined) unrated++
   }
   const chosen = tallies.values().find(tally => schema.split || mayDivide(tally))
-  for (const [part, count] of Object.entries(chosen?.moves ?? {})) add(splits, part as Part, count)
+  for (const [part, count] of Object.entries(chosen?.moves ?? {})) add(splits, part as SplitName, count)
   if (chosen?.named.size === 0)
     throw invalidData({ path }, `expected train, validation or test in the column ${listSome([chosen.name])}`)
   if (chosen && !schema.split) requireOnlySplits(chosen, splits, path)

@@ -45,11 +45,11 @@ export function textsOf(cell: unknown): string[] {
 }
 
 /** The most parts of a cell that are compared, because each is searched for in the whole. */
-const MOST_PARTS = 100
+const MOST_PIECES = 100
 
 /** Whether all that a cell says is in the other cells too. */
 export function isWithin(cell: unknown, others: unknown): boolean {
-  const parts = textsOf(cell).slice(0, MOST_PARTS)
+  const parts = textsOf(cell).slice(0, MOST_PIECES)
   const whole = parts.length > 0 ? textsOf(others).join(' ') : ''
   return parts.every(part => whole.includes(part))
 }

@@ -1,7 +1,7 @@
 import type { Random } from '../../../core/random.ts'
 import type { Batch } from '../../engine/engine.ts'
 import type { BatchSource } from '../batches.ts'
-import { emptyBatch, type TextBatchShape, type TextPart, Windows } from '../text-batches.ts'
+import { type CorpusPortion, emptyBatch, type TextBatchShape, Windows } from '../text-batches.ts'
 import { toBatch } from './routed-batch.ts'
 import type { Router } from './router.ts'
 
@@ -13,7 +13,7 @@ const MOST_LOOKS = 32
  * has hardly any text for an expert, the batch is filled with what comes closest to it.
  */
 export function expertBatches(
-  part: TextPart,
+  part: CorpusPortion,
   shape: TextBatchShape,
   random: Random,
   { router, hosted }: { router: Router; hosted: readonly number[] },

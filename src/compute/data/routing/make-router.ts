@@ -41,9 +41,9 @@ async function withSample(
   const { found, input } = await openText(config, init)
   requireCombinable({ experts: true, examples: found.content === 'examples' })
   const { tokenizer } = input
-  const { tokens, split, partOf } = await splitDocuments(found, input, config, init)
+  const { tokens, split, portionOf } = await splitDocuments(found, input, config, init)
   try {
-    const part = partOf(split.partitions.flat())
+    const part = portionOf(split.partitions.flat())
     const batches = evenTextBatches(part, { batchSize: 1, context: init.context }, SAMPLE)
     return make(
       batches.map(({ inputs }) => inputs as Int32Array),

@@ -1,10 +1,14 @@
 import compile from 'watr/compile'
 import { instantiate, MOST_PAGES, type SharedMemory } from '../../../core/simd/loops.ts'
 import type { MemoryPlan } from './memory-plan.ts'
-import type { Part } from './parts.ts'
+import type { Segment } from './segments.ts'
 
 /** A function for each part that is a loop. Addresses are arguments, so equal layers of a model share their code. */
-export function compileLoops(parts: readonly Part[], plan: MemoryPlan, memory: SharedMemory): Map<Part, () => void> {
+export function compileLoops(
+  parts: readonly Segment[],
+  plan: MemoryPlan,
+  memory: SharedMemory,
+): Map<Segment, () => void> {
   const names = new Map<string, string>()
   const calls = parts.flatMap(part => {
     if (!part.loop) return []

@@ -4,13 +4,13 @@ import { allOrNone, type BindableSession, type Bindings, releaseAll } from '../s
 import { compileLoops } from './compile-loops.ts'
 import { GraphMemory } from './graph-memory.ts'
 import { planMemory } from './memory-plan.ts'
-import { openPartModel, type PartModel } from './part-model.ts'
-import { LEAST_SAVED, partsOf } from './parts.ts'
+import { openSegmentModel, type SegmentModel } from './segment-model.ts'
+import { LEAST_SAVED, segmentsOf } from './segments.ts'
 import { workspaceOf } from './workspace.ts'
 
 /**
  * Opens a graph for one thread of the CPU, with chains of elementwise operations and of copies as loops in WebAssembly.
- * onnxruntime would pass over memory once for each operation. It computes the parts between the loops, above all the
+ * onnxruntime would pass over memory once for each operation. It computes the segments between the loops, above all the
  * matrix products.
  * @param leastSaved how many reads and writes of elements a loop must save
  * @returns undefined if no loop pays, or WebAssembly cannot be used
@@ -21,20 +21,20 @@ export async function openFusedSession(
   leastSaved = LEAST_SAVED,
 ): Promise<BindableSession | undefined> {
   if (graph.nodes.some(({ outputs }) => outputs[0]!.dtype === 'float16')) return undefined
-  const parts = partsOf(graph, leastSaved)
-  if (!parts.some(({ loop }) => loop)) return undefined
-  const plan = planMemory(graph, parts)
+  const segments = segmentsOf(graph, leastSaved)
+  if (!segments.some(({ loop }) => loop)) return undefined
+  const plan = planMemory(graph, segments)
   const workspace = workspaceOf(plan.bytes)
   if (!workspace) return undefined
-  const loops = compileLoops(parts, plan, workspace)
-  const others = parts.filter(({ loop }) => !loop)
-  const models = await allOrNone(others.map(openPartModel))
+  const loops = compileLoops(segments, plan, workspace)
+  const others = segments.filter(({ loop }) => !loop)
+  const models = await allOrNone(others.map(openSegmentModel))
   const programFor = (bindings: Bindings): Program => {
     const memory = new GraphMemory(graph, bindings, plan, workspace.buffer)
-    const steps = parts.flatMap((part, at) => [
-      ...memory.loads(part.reads.filter(value => plan.firstUses.get(value) === at)),
-      loops.get(part) ?? models[others.indexOf(part)]!.bind(value => memory.of(value)),
-      ...memory.stores(part.writes),
+    const steps = segments.flatMap((segment, at) => [
+      ...memory.loads(segment.reads.filter(value => plan.firstUses.get(value) === at)),
+      loops.get(segment) ?? models[others.indexOf(segment)]!.bind(value => memory.of(value)),
+      ...memory.stores(segment.writes),
     ])
     return { memory, steps, models, rebound: programFor }
   }
@@ -49,13 +49,13 @@ export async function openFusedSession(
 interface Program {
   memory: GraphMemory
   steps: readonly (() => void)[]
-  models: readonly PartModel[]
+  models: readonly SegmentModel[]
   rebound(bound: Bindings): Program
 }
 
 class FusedSession implements BindableSession {
   /**
-   * The compiled parts. They are dropped on release, so that the garbage collector can free the workspace that they
+   * The compiled segments. They are dropped on release, so that the garbage collector can free the workspace that they
    * use.
    */
   #program: Program | undefined

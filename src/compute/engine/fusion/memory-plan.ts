@@ -1,5 +1,5 @@
 import { bytesOf, type Graph, isGiven, owner, type Value } from '../graph.ts'
-import type { Part } from './parts.ts'
+import type { Segment } from './segments.ts'
 
 /** Where the values lie that pass from one part of a graph to another. Those whose lives do not overlap may share memory. */
 export interface MemoryPlan {
@@ -36,7 +36,7 @@ interface Slot {
  * Places the values in one memory, each at the lowest address that is free during its life. The graph's inputs and outputs have
  * memory of their own, and get a place only if a loop uses them.
  */
-export function planMemory(graph: Graph, parts: readonly Part[]): MemoryPlan {
+export function planMemory(graph: Graph, parts: readonly Segment[]): MemoryPlan {
   const slots = slotsOf(graph, parts)
   const isLongLived = ({ first, last }: Slot) => Number(last - first > SHORT_LIFE)
   // Short-lived values first, so that they take turns in memory that is in the cache. Then large ones: small ones fill the holes.
@@ -59,7 +59,7 @@ export function planMemory(graph: Graph, parts: readonly Part[]): MemoryPlan {
   }
 }
 
-function slotsOf(graph: Graph, parts: readonly Part[]): Map<Value, Slot> {
+function slotsOf(graph: Graph, parts: readonly Segment[]): Map<Value, Slot> {
   const outputs = new Set([...graph.outputs.values()].map(owner))
   const inLoops = new Set(parts.flatMap(({ loop, reads, writes }) => (loop ? [...reads, ...writes] : [])))
   const slots = new Map<Value, Slot>()

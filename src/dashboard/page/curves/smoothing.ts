@@ -1,7 +1,7 @@
 import type { Values } from './series.ts'
 
-/** The horizontal axis has this many parts, after each of which an earlier value has `smoothing` times its weight. */
-const PARTS = 100
+/** The horizontal axis has this many intervals, after each of which an earlier value has `smoothing` times its weight. */
+const INTERVALS = 100
 
 /**
  * Exponential moving average over distance on the axis, not over points: a curve looks the same at any resolution, and a value before a
@@ -15,7 +15,7 @@ export function smoothed(xs: readonly number[], values: Values, smoothing: numbe
   let before = xs[0] ?? 0
   return values.map((value, i) => {
     if (value === null || value === undefined) return value
-    const kept = smoothing ** ((PARTS * (xs[i]! - before)) / range)
+    const kept = smoothing ** ((INTERVALS * (xs[i]! - before)) / range)
     before = xs[i]!
     sum = sum * kept + value
     weight = weight * kept + 1

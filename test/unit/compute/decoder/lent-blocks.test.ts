@@ -45,7 +45,7 @@ for (const [kind, settings] of Object.entries(models)) {
     const whole = await openGenerator(writing, options)
     const decoder = { ...options, memory, network: { ...network, blocks: [] } }
     const parts = [{ open: { decoder, symbols: VOCABULARY } }, part(0), { elsewhere: portTo(blocks) }]
-    const split = await WorkerGenerator.openParts(parts, CONTEXT)
+    const split = await WorkerGenerator.openPieces(parts, CONTEXT)
     const write = async (generator: TokenGenerator, seed: number) => {
       const request = { prompt: [...TOKENS.subarray(0, 5 + seed)], count: 10, seed }
       const tokens: number[] = []

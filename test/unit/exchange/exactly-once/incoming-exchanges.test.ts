@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava'
 import { Reputation } from '../../../../src/core/reputation.ts'
 import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
-import { IncomingExchanges, type PartnersPart } from '../../../../src/exchange/exactly-once/incoming-exchanges.ts'
+import { IncomingExchanges, type PartnersTurn } from '../../../../src/exchange/exactly-once/incoming-exchanges.ts'
 import type { Channel } from '../../../../src/network/transport.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
@@ -30,7 +30,7 @@ function offered({ isFrozen = false, isProven = true } = {}) {
     ...{ send: async () => {}, abort: cut.resolve, close: async () => {} },
   }) as unknown as Channel
   if (isProven) reputation.delivered('a')
-  const answer = (exchange: (part: PartnersPart, signal: AbortSignal) => Promise<void>) =>
+  const answer = (exchange: (part: PartnersTurn, signal: AbortSignal) => Promise<void>) =>
     incoming.onStream(channel, new AbortController().signal, (inner, signal) =>
       incoming.answerOffer(inner, offer, {}, signal, (_, __, part) => exchange(part, signal)),
     )

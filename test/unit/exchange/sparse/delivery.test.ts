@@ -6,7 +6,6 @@ import { sha256Of } from '../../../../src/core/sha256.ts'
 import type { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { sparse } from '../../../../src/exchange/averaging/sparse.ts'
 import { branchesOf } from '../../../../src/exchange/sparse/gaps.ts'
-import { cutParts } from '../../../../src/exchange/sparse/parts.ts'
 import {
   receiveBytes,
   SPARSE_PROTOCOL,
@@ -14,6 +13,7 @@ import {
   signedBytes,
   TAKEN,
 } from '../../../../src/exchange/sparse/protocol.ts'
+import { cutRanges } from '../../../../src/exchange/sparse/ranges.ts'
 import { encodeUpdate } from '../../../../src/exchange/sparse/update.ts'
 import { logOf } from '../../../../src/exchange/sparse/update-store.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
@@ -68,9 +68,9 @@ async function openSwarm(time: VirtualTime, init: Partial<SwarmInit>, isCut = (_
     /** The last peer sends updates of its own making. @returns how many were taken */
     async inject(to: number, { size = 1e-3, scale = 1, count = 1, signer = peers.at(-1)!.id }) {
       const [{ id, transport }, { base }] = [peers.at(-1)!, await version(to)]
-      const part = cutParts(layout.tensors)[0]!
+      const range = cutRanges(layout.tensors)[0]!
       const session = `${size} ${scale} ${count}`
-      const body = encodeUpdate({ ...(await updateOf(part, noise(part.length, `${to}`, size), 0.1)), scale })
+      const body = encodeUpdate({ ...(await updateOf(range, noise(range.length, `${to}`, size), 0.1)), scale })
       const channel = await transport.open(peers[to]!.id, SPARSE_PROTOCOL.id, signal)
       await sendMessage(channel, { type: 'feed', run: 'run', base, session }, signal)
       await channel.receive(signal)

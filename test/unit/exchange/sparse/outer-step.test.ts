@@ -4,17 +4,17 @@ import { layoutParameters } from '../../../../src/core/layout.ts'
 import { dotProduct, sumOfSquares } from '../../../../src/core/vector.ts'
 import { ChangeSample, meanCosine } from '../../../../src/exchange/sparse/change-sample.ts'
 import { Directions, directionsLength } from '../../../../src/exchange/sparse/directions.ts'
-import { cutParts } from '../../../../src/exchange/sparse/parts.ts'
+import { cutRanges } from '../../../../src/exchange/sparse/ranges.ts'
 import { accumulate, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import { noise } from '../../../support/sparse-updates.ts'
 
 const [ROWS, COLUMNS] = [61, 83]
-const part = cutParts(layoutParameters([{ name: 'w', part: 'all', shape: [ROWS, COLUMNS] }]).tensors)[0]!
+const range = cutRanges(layoutParameters([{ name: 'w', part: 'all', shape: [ROWS, COLUMNS] }]).tensors)[0]!
 const plainly = (length: number): Float32Array => new Float32Array(length)
 
 function outerProduct(seed: string) {
   const [left, right] = [noise(ROWS, `left ${seed}`, 1), noise(COLUMNS, `right ${seed}`, 1)]
-  return plainly(part.length).map((_, i) => left[Math.floor(i / COLUMNS)]! * right[i % COLUMNS]!)
+  return plainly(range.length).map((_, i) => left[Math.floor(i / COLUMNS)]! * right[i % COLUMNS]!)
 }
 
 const plus = (a: Float32Array, b: Float32Array, scale = 1) => a.map((value, i) => value + scale * b[i]!)
@@ -22,16 +22,16 @@ const shareOf = (direction: Float32Array, values: Float32Array) =>
   dotProduct(direction, values) / sumOfSquares(direction)
 
 function separate(change: Float32Array, heard: Int8Array[] = [], allocate = plainly, keep = 1) {
-  const [values, proposed] = [allocate(part.length), new Int8Array(directionsLength(part))]
+  const [values, proposed] = [allocate(range.length), new Int8Array(directionsLength(range))]
   values.set(change)
-  const putBack = new Directions([part], allocate).takeOut(part.blocks[0]!, values, heard, proposed)!
+  const putBack = new Directions([range], allocate).takeOut(range.blocks[0]!, values, heard, proposed)!
   const rest = Float32Array.from(values)
   putBack(1, keep)
   return { rest, whole: Float32Array.from(values), proposed }
 }
 
 test('the leading direction is taken out, and can be put back', t => {
-  const [leading, detail] = [outerProduct('a'), noise(part.length, 'detail', 0.3)]
+  const [leading, detail] = [outerProduct('a'), noise(range.length, 'detail', 0.3)]
   const { rest, whole } = separate(plus(leading, detail))
   t.true(Math.abs(shareOf(leading, rest)) < 0.01)
   t.true(shareOf(detail, rest) > 0.95)
@@ -47,17 +47,17 @@ test('a site damps the direction that the sites share, whatever its sign, and no
 })
 
 test('a change of zeros stays finite', t => {
-  t.is(sumOfSquares(separate(plainly(part.length)).whole), 0)
+  t.is(sumOfSquares(separate(plainly(range.length)).whole), 0)
 })
 
 test('SIMD and plain loops separate, accumulate and round to the same bits', t => {
   const arena = createArena()
   const [simd, plain] = [(length: number) => arena.floats(length), plainly].map(allocate => {
-    const [unsent, change] = [allocate(part.length), allocate(part.length)]
-    unsent.set(noise(part.length, 'unsent'))
-    change.set(noise(part.length, 'change'))
+    const [unsent, change] = [allocate(range.length), allocate(range.length)]
+    unsent.set(noise(range.length, 'unsent'))
+    change.set(noise(range.length, 'change'))
     accumulate(unsent, change, 0.95, 0.003)
-    const halves = new Uint16Array(part.length)
+    const halves = new Uint16Array(range.length)
     narrow(unsent, halves, 0.3)
     widen(halves, unsent)
     return separate(unsent, [], allocate, 1.7)
@@ -74,10 +74,10 @@ test('what is unsent fades, except under a faint pull such as weight decay', t =
 test('sketches tell the cosine between changes', t => {
   for (const cosine of [0, 0.5, 1]) {
     const sketches = [...'abcdef'].map(site => {
-      const sample = new ChangeSample({ start: 0, end: part.length })
+      const sample = new ChangeSample({ start: 0, end: range.length })
       sample.onCompared(
         0,
-        plus(noise(part.length, 'common', cosine ** 0.5), noise(part.length, site, (1 - cosine) ** 0.5)),
+        plus(noise(range.length, 'common', cosine ** 0.5), noise(range.length, site, (1 - cosine) ** 0.5)),
       )
       return sample.sketch
     })

@@ -3,29 +3,29 @@ import { systemClock } from '../../../../src/core/clock.ts'
 import { updatesIn } from '../../../../src/core/log-counts.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { random } from '../../../../src/core/random.ts'
-import { cutParts } from '../../../../src/exchange/sparse/parts.ts'
+import { cutRanges } from '../../../../src/exchange/sparse/ranges.ts'
 import { Selector } from '../../../../src/exchange/sparse/selection.ts'
 import { SharedSum, type SparseComponents } from '../../../../src/exchange/sparse/shared-sum.ts'
 import type { Update } from '../../../../src/exchange/sparse/update.ts'
 
 test('a copy that has to wait holds no update that came after it was asked for', async t => {
   const length = 256
-  const parts = cutParts([{ offset: 0, length, shape: [length] }])
+  const ranges = cutRanges([{ offset: 0, length, shape: [length] }])
   const ports = { clock: systemClock, random: random(0), allocate: sharedFloats }
-  const given = { ...ports, parts, parameters: ports, transport: { id: 'a' }, sites: () => [] }
-  const [sum, part] = [new SharedSum(given as unknown as SparseComponents), parts[0]!]
+  const given = { ...ports, ranges, parameters: ports, transport: { id: 'a' }, sites: () => [] }
+  const [sum, range] = [new SharedSum(given as unknown as SparseComponents), ranges[0]!]
   await sum.reset({ base: 'start', counts: {} }, new Float32Array(length))
-  const change = sharedFloats(part.length).fill(1, 0, 4)
-  const { chunks } = await new Selector(ports, length).select(part, change, 0.1)
+  const change = sharedFloats(range.length).fill(1, 0, 4)
+  const { chunks } = await new Selector(ports, length).select(range, change, 0.1)
   const none = new Uint8Array()
-  const update = { part, chunks, sums: none, directions: none } as unknown as Update
+  const update = { part: range, chunks, sums: none, directions: none } as unknown as Update
   const add = (number: number): void => sum.add({ log: sum.own, number, body: none, signature: none }, update)
   const [asked, later] = [new Float32Array(length), new Float32Array(length)]
 
   add(0)
   const disk = Promise.withResolvers<void>()
   void sum.copy({ length, read: async () => {}, write: () => disk.promise })
-  void sum.fold(part)
+  void sum.fold(range)
   const copying = sum.copy(asked)
   add(1)
   disk.resolve()

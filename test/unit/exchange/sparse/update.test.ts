@@ -5,7 +5,7 @@ import { random } from '../../../../src/core/random.ts'
 import { rawBytes } from '../../../../src/core/raw-bytes.ts'
 import { addExactly, checkPlaces, discount, subtract } from '../../../../src/exchange/sparse/entries.ts'
 import { MomentSums } from '../../../../src/exchange/sparse/moment-sums.ts'
-import { cutParts, lengthOf } from '../../../../src/exchange/sparse/parts.ts'
+import { cutRanges, lengthOf } from '../../../../src/exchange/sparse/ranges.ts'
 import { addUnsent, narrow, newUnsent, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import { decodeUpdate, densityFor, encodeUpdate, mostBytes } from '../../../../src/exchange/sparse/update.ts'
 import { UpdateBound } from '../../../../src/exchange/sparse/update-bound.ts'
@@ -14,15 +14,15 @@ import { clock, noise, updateOf } from '../../../support/sparse-updates.ts'
 
 const tensorsOf = (...shapes: number[][]) =>
   layoutParameters(shapes.map((shape, i) => ({ name: `${i}`, part: 'all', shape }))).tensors
-const parts = cutParts(tensorsOf([7], [101, 499]))
-const part = parts[0]!
+const ranges = cutRanges(tensorsOf([7], [101, 499]))
+const range = ranges[0]!
 const plainly = (length: number): Float32Array => new Float32Array(length)
-const moments = new MomentSums(parts, plainly, clock)
+const moments = new MomentSums(ranges, plainly, clock)
 
 test('parts cover every value once, and no chunk spans two tensors', t => {
   for (const shapes of [[[]], [[3], [50_257, 768], [768], [5, 3, 3, 3], [2, 100_000], [70_001]], [[250_000, 4000]]]) {
     const tensors = tensorsOf(...shapes)
-    const cut = cutParts(tensors)
+    const cut = cutRanges(tensors)
     const chunks = cut.flatMap(({ offset, chunks }) => chunks.map(({ start, end }) => [offset + start, offset + end]))
     t.true(chunks.every(([start], i) => start === (chunks[i - 1]?.[1] ?? 0)))
     t.true(tensors.every(({ offset, length }) => chunks.some(([, end]) => end === offset + length)))
@@ -31,13 +31,13 @@ test('parts cover every value once, and no chunk spans two tensors', t => {
 })
 
 test('an update has each tensor’s largest values with their signs, in the bytes that were allowed', async t => {
-  const values = noise(part.length, 'a')
+  const values = noise(range.length, 'a')
   for (const bytes of [300, 3000]) {
-    const body = encodeUpdate(await updateOf(part, values, densityFor(part, bytes)))
+    const body = encodeUpdate(await updateOf(range, values, densityFor(range, bytes)))
     t.true(body.length > 0.8 * bytes && body.length < 1.15 * bytes, `${body.length}`)
-    const sent = new Float32Array(part.length)
-    for (const chunk of (await decodeUpdate(body, parts, clock)).chunks) addExactly(sent, chunk)
-    for (const { start, end } of part.tensors) {
+    const sent = new Float32Array(range.length)
+    for (const chunk of (await decodeUpdate(body, ranges, clock)).chunks) addExactly(sent, chunk)
+    for (const { start, end } of range.tensors) {
       const [own, taken] = [values.subarray(start, end), sent.subarray(start, end)]
       const least = Math.min(...own.filter((_, i) => taken[i] !== 0).map(Math.abs))
       t.true(least < Infinity)
@@ -49,23 +49,23 @@ test('an update has each tensor’s largest values with their signs, in the byte
 })
 
 test('values of equal size do not overrun the limit', async t => {
-  const body = encodeUpdate(await updateOf(part, new Float32Array(part.length).fill(0.01), 1 / 8))
-  t.true(body.length > part.length / 20 && body.length <= mostBytes(part))
+  const body = encodeUpdate(await updateOf(range, new Float32Array(range.length).fill(0.01), 1 / 8))
+  t.true(body.length > range.length / 20 && body.length <= mostBytes(range))
 })
 
 test('SIMD and plain loops give the same bytes', async t => {
   const arena = createArena()
-  const values = arena.floats(part.length)
-  values.set(noise(part.length, 'b'))
+  const values = arena.floats(range.length)
+  values.set(noise(range.length, 'b'))
   t.deepEqual(
-    encodeUpdate(await updateOf(part, values, 0.1, length => arena.floats(length))),
-    encodeUpdate(await updateOf(part, values.slice(), 0.1)),
+    encodeUpdate(await updateOf(range, values, 0.1, length => arena.floats(length))),
+    encodeUpdate(await updateOf(range, values.slice(), 0.1)),
   )
 })
 
 test('SIMD and plain loops apply entries and share moments to the same bits', async t => {
   const arena = createArena()
-  const odd = cutParts(tensorsOf([1301], [37, 499], [11, 64]))[0]!
+  const odd = cutRanges(tensorsOf([1301], [37, 499], [11, 64]))[0]!
   for (const density of [0.001, 0.03, 0.25, 1]) {
     const inArena = (length: number): Float32Array => arena.floats(length)
     const memories = [
@@ -99,7 +99,7 @@ test('SIMD and plain loops apply entries and share moments to the same bits', as
 
 test('SIMD and plain loops refuse the same damaged places', async t => {
   const simd = simdFor(0, createArena().floats(1))
-  const chunk = (await updateOf(cutParts(tensorsOf([1501]))[0]!, noise(1501, 'd'), 0.1)).chunks[0]!
+  const chunk = (await updateOf(cutRanges(tensorsOf([1501]))[0]!, noise(1501, 'd'), 0.1)).chunks[0]!
   const isValid = (...checked: Parameters<typeof checkPlaces>): boolean => {
     try {
       checkPlaces(...checked)
@@ -123,11 +123,11 @@ test('SIMD and plain loops refuse the same damaged places', async t => {
 test('updates add up to the same bits in any order', async t => {
   const updates = await Promise.all(
     [1e-5, 1e-3, 1e-2, 0.1, 0.3].map(async size =>
-      decodeUpdate(encodeUpdate(await updateOf(part, noise(part.length, `${size}`, size), 1 / 8)), parts, clock),
+      decodeUpdate(encodeUpdate(await updateOf(range, noise(range.length, `${size}`, size), 1 / 8)), ranges, clock),
     ),
   )
   const sums = [1, 2, 3].map(seed => {
-    const values = noise(part.length, 'start')
+    const values = noise(range.length, 'start')
     for (const chunk of random(seed).shuffle(updates.flatMap(({ chunks }) => chunks))) addExactly(values, chunk)
     return Buffer.from(values.buffer)
   })
@@ -147,7 +147,7 @@ test('the store drops the oldest updates beyond its limit', t => {
 })
 
 test('a row that only another site trains gets half of the mean moment at once, but no more than honest sites have', async t => {
-  const [small] = cutParts(tensorsOf([2, 2]))
+  const [small] = cutRanges(tensorsOf([2, 2]))
   for (const theirs of [4, 4 * 2 ** 12]) {
     const own = Float32Array.of(4, 4, 0, 0)
     const { codes } = await moments.measure(small!, Float32Array.of(0, 0, theirs, theirs))
@@ -157,7 +157,7 @@ test('a row that only another site trains gets half of the mean moment at once, 
 })
 
 test('sharing moments that are equal everywhere changes nothing, also between two codes', async t => {
-  const [small] = cutParts(tensorsOf([2, 2]))
+  const [small] = cutRanges(tensorsOf([2, 2]))
   const own = Float32Array.of(1.1, 1.1, 1.1, 1.1)
   const sums = await moments.measure(small!, own)
   await moments.aimAtSwarm(small!, own, sums, [sums.codes])
@@ -165,7 +165,7 @@ test('sharing moments that are equal everywhere changes nothing, also between tw
 })
 
 test('what another site has done is taken off the unsent change, but never beyond zero', async t => {
-  const { chunks } = await updateOf(cutParts(tensorsOf([5]))[0]!, Float32Array.of(2, 2, 2, -2, -2), 1)
+  const { chunks } = await updateOf(cutRanges(tensorsOf([5]))[0]!, Float32Array.of(2, 2, 2, -2, -2), 1)
   const unsent = Float32Array.of(5, 1, -3, -3, 0)
   const halves = new Uint16Array(5)
   narrow(unsent, halves)
@@ -176,8 +176,8 @@ test('what another site has done is taken off the unsent change, but never beyon
 
 test('a site that is warming up does not refuse the others', async t => {
   const [tiny, usual] = [
-    await updateOf(part, noise(part.length, 'a', 1e-5), 0.01),
-    await updateOf(part, noise(part.length, 'b'), 0.01),
+    await updateOf(range, noise(range.length, 'a', 1e-5), 0.01),
+    await updateOf(range, noise(range.length, 'b'), 0.01),
   ]
   const bound = new UpdateBound(1)
   const admits = (author: string) => bound.admits(author, usual, { isRelayed: false, isFirst: false, modelNorm: 1 })

@@ -1,12 +1,12 @@
 import test from 'ava'
 import { byteTokenizer } from '../../../../src/compute/data/byte-tokenizer.ts'
 import { random } from '../../../../src/core/random.ts'
-import { AnswerText, type TextPart } from '../../../../src/serve/answer/answer-text.ts'
+import { AnswerText, type TextChunk } from '../../../../src/serve/answer/answer-text.ts'
 
 /** The parts of an answer whose tokens are the bytes of a text. */
-function write(text: string, stops: readonly string[]): { parts: TextPart[]; stopped: boolean } {
+function write(text: string, stops: readonly string[]): { parts: TextChunk[]; stopped: boolean } {
   const answer = new AnswerText(byteTokenizer.decoder(), stops)
-  const parts: TextPart[] = []
+  const parts: TextChunk[] = []
   for (const token of new TextEncoder().encode(text)) {
     parts.push(answer.push({ token, logProbability: 0, margin: 1, alternatives: [] }))
     if (answer.stopped) break
@@ -15,7 +15,7 @@ function write(text: string, stops: readonly string[]): { parts: TextPart[]; sto
   return { parts: parts.filter(part => part.text !== ''), stopped: answer.stopped }
 }
 
-const textOf = (parts: readonly TextPart[]) => parts.map(({ text }) => text).join('')
+const textOf = (parts: readonly TextChunk[]) => parts.map(({ text }) => text).join('')
 
 test('an answer ends before its first stop string, and no part of one is ever sent', t => {
   const stream = random('stops')

@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava'
 import { GraphBuilder } from '../../../../../src/compute/engine/builder.ts'
 import { openFusedSession } from '../../../../../src/compute/engine/fusion/fused-session.ts'
-import { partsOf } from '../../../../../src/compute/engine/fusion/parts.ts'
+import { segmentsOf } from '../../../../../src/compute/engine/fusion/segments.ts'
 import { type Graph, graphInputs, sizeOf, type Value } from '../../../../../src/compute/engine/graph.ts'
 import { openOnnxSession } from '../../../../../src/compute/engine/onnx-session.ts'
 import { optimize } from '../../../../../src/compute/engine/optimize.ts'
@@ -38,7 +38,7 @@ test('random graphs give the results of onnxruntime, with every loop that fits a
     const { graph, feeds } = randomGraph(random(seed))
     const leastSaved = seed % 4 === 0 ? 100 : -Infinity
     await compare(t, graph, feeds, leastSaved).catch(cause => Promise.reject(new Error(`Seed ${seed}`, { cause })))
-    for (const { loop } of partsOf(graph, leastSaved)) if (loop) kinds.add(loop.constructor.name)
+    for (const { loop } of segmentsOf(graph, leastSaved)) if (loop) kinds.add(loop.constructor.name)
   }
   t.deepEqual([...kinds].sort(), ['CopyLoop', 'Padding', 'RowLoop', 'Transposition'])
 })

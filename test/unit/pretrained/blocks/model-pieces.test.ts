@@ -6,7 +6,7 @@ import { openGenerator } from '../../../../src/compute/decoder/open-generator.ts
 import { WorkerGenerator } from '../../../../src/compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
 import { describeDivisible } from '../../../../src/pretrained/blocks/divisible-model.ts'
-import { decoderParts } from '../../../../src/pretrained/blocks/model-parts.ts'
+import { decoderPieces } from '../../../../src/pretrained/blocks/model-pieces.ts'
 import { openGguf } from '../../../../src/pretrained/gguf/open-gguf.ts'
 import { type GgufContent, ggufFile } from '../../../support/gguf-file.ts'
 import { tinyGpt2, tinyLlama } from '../../../support/tiny-gguf.ts'
@@ -32,7 +32,7 @@ for (const [name, content] of Object.entries(models)) {
     await writeFile(path, ggufFile(content()))
     const model = (await describeDivisible(path))!
     const room = { weights: 'float32', threads: 1, sequences: 1, context: model.network.context } as const
-    const parts = await written(await WorkerGenerator.openParts(decoderParts(model, room), room.context))
+    const parts = await written(await WorkerGenerator.openPieces(decoderPieces(model, room), room.context))
     const whole = await written(await openGenerator(await openGguf(path), room))
     t.deepEqual(
       parts.map(([token]) => token),

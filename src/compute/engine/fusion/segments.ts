@@ -6,7 +6,7 @@ import { RowLoop } from './loops/row-loop.ts'
 import { Transposition } from './loops/transposition.ts'
 
 /** Consecutive nodes of a graph. `reads` and `writes` are the values that they share with others, each the owner of its memory. */
-export interface Part {
+export interface Segment {
   nodes: readonly Node[]
   reads: readonly Value[]
   writes: readonly Value[]
@@ -29,14 +29,14 @@ const MOST_OVERTAKEN = 12
 /** The most nodes of a loop, and the most values that it reads and writes. WebAssembly limits a function's variables and parameters. */
 const LARGEST_LOOP = 256
 
-/** Cuts a graph into the loops that pay, and the nodes between them. Without such loops it is one part. */
-export function partsOf(graph: Graph, leastSaved: number): Part[] {
+/** Cuts a graph into the loops that pay, and the nodes between them. Without such loops it is one segment. */
+export function segmentsOf(graph: Graph, leastSaved: number): Segment[] {
   const nodes = graph.nodes.filter(({ op }) => op !== 'Input' && op !== 'Constant' && op !== 'Reshape')
   const outputs = new Set([...graph.outputs.values()].map(owner))
   const isCopied = (value: Value) => isGiven(value) || outputs.has(value)
   const lastReaders = new Map<Value, Node>()
   for (const node of nodes) for (const input of node.inputs) lastReaders.set(owner(input), node)
-  const partOf = (own: readonly Node[], loop?: Loop): Part => {
+  const segmentOf = (own: readonly Node[], loop?: Loop): Segment => {
     const inside = new Set(own)
     // A loop has uniform constants in its code, and a model all constants.
     const isInCode = (value: Value) => (loop ? uniformValue(value) !== undefined : value.node.op === 'Constant')
@@ -49,30 +49,30 @@ export function partsOf(graph: Graph, leastSaved: number): Part[] {
       loop,
     }
   }
-  const parts: Part[] = []
+  const segments: Segment[] = []
   const between: Node[] = []
   let savedByAll = 0
   for (let at = 0; at < nodes.length; ) {
     const loop = longestLoop(nodes, at)
-    const part = partOf(loop?.nodes ?? [nodes[at]!], loop)
-    at += part.nodes.length
-    const fits = loop && part.reads.length + part.writes.length <= LARGEST_LOOP
-    const saved = fits ? savedBy(part, loop, isCopied) : undefined
-    const follows = parts.length > 0 && mayOvertake(part, between, outputs)
+    const segment = segmentOf(loop?.nodes ?? [nodes[at]!], loop)
+    at += segment.nodes.length
+    const fits = loop && segment.reads.length + segment.writes.length <= LARGEST_LOOP
+    const saved = fits ? savedBy(segment, loop, isCopied) : undefined
+    const follows = segments.length > 0 && mayOvertake(segment, between, outputs)
     if (saved === undefined || saved < leastSaved * (follows ? FOLLOWER_SHARE : 1)) {
-      between.push(...part.nodes)
+      between.push(...segment.nodes)
       continue
     }
-    if (!follows) parts.push(partOf(between.splice(0)))
-    parts.push(part)
+    if (!follows) segments.push(segmentOf(between.splice(0)))
+    segments.push(segment)
     savedByAll += saved
   }
-  if (savedByAll < leastSaved * GRAPH_MULTIPLE) return [partOf(nodes)]
-  return [...parts, partOf(between)].filter(({ writes }) => writes.length > 0)
+  if (savedByAll < leastSaved * GRAPH_MULTIPLE) return [segmentOf(nodes)]
+  return [...segments, segmentOf(between)].filter(({ writes }) => writes.length > 0)
 }
 
 /** Whether a loop can run before these nodes. An output of the graph may replace an input that they read. */
-const mayOvertake = ({ reads, writes }: Part, nodes: readonly Node[], outputs: ReadonlySet<Value>): boolean =>
+const mayOvertake = ({ reads, writes }: Segment, nodes: readonly Node[], outputs: ReadonlySet<Value>): boolean =>
   nodes.length <= MOST_OVERTAKEN &&
   !reads.some(({ node }) => nodes.includes(node)) &&
   !writes.some(value => outputs.has(value))
@@ -89,7 +89,11 @@ function longestLoop(nodes: readonly Node[], first: number): Loop | undefined {
  * its results there.
  * @param isCopied whether a value has to be copied to or from the memory of the loops
  */
-function savedBy({ nodes, reads, writes }: Part, { relativeCost }: Loop, isCopied: (value: Value) => boolean): number {
+function savedBy(
+  { nodes, reads, writes }: Segment,
+  { relativeCost }: Loop,
+  isCopied: (value: Value) => boolean,
+): number {
   const elements = (values: readonly Value[]) => values.reduce((sum, { shape }) => sum + sizeOf(shape), 0)
   const apart = elements(nodes.flatMap(({ inputs, outputs }) => [...new Set(inputs), ...outputs]))
   const shared = [...reads, ...writes]

@@ -9,63 +9,63 @@ const BLOCK = 2 ** 19
 /** The number of values between two turns of the event loop, which take a few milliseconds. */
 export const TURN = 2 ** 21
 
-/** A model has `usual` parts, unless they would have fewer values than `shortest` or more than `longest`. */
-const PARTS = { usual: 10, shortest: 2 ** 17, longest: 2 ** 24 }
+/** A model has `usual` ranges, unless they would have fewer values than `shortest` or more than `longest`. */
+const RANGES = { usual: 10, shortest: 2 ** 17, longest: 2 ** 24 }
 
-export interface Range {
+export interface Span {
   start: number
   end: number
 }
 
 /** Consecutive rows of one tensor. The last row may be incomplete. */
-export interface Block extends Range {
+export interface Block extends Span {
   columns: number
-  /** The index of the block's tensor in `Part.tensors`. */
+  /** The index of the block's tensor in `Range.tensors`. */
   tensor: number
 }
 
 /**
- * The section of the model that one update of `sparse` averaging changes, as a stretch of the parameter vector. Its
- * ranges count from `offset`, and never span two tensors.
+ * The consecutive values of the parameter vector that one update of `sparse` averaging changes. Its
+ * spans count from `offset`, and never cross two tensors.
  */
-export interface Part {
+export interface Range {
   index: number
   offset: number
   length: number
   /** The trained values, in blocks. */
   blocks: Block[]
   /** The trained values, cut more finely into chunks. */
-  chunks: Range[]
+  chunks: Span[]
   /** The trained values, by tensor. */
-  tensors: Range[]
+  tensors: Span[]
   /** The indices in `tensors` of the matrices, which are all but short vectors such as biases. */
   matrices: number[]
   /** The values that are measured and not trained, such as the running statistics of batch normalization. */
-  statistics: Range[]
+  statistics: Span[]
 }
 
 type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'>
 
-/** Returns the length at which a model of `total` values is cut into parts. It need not be whole. */
-export const partLength = (total: number): number =>
-  total / Math.max(Math.min(PARTS.usual, Math.floor(total / PARTS.shortest)), Math.ceil(total / PARTS.longest))
+/** Returns the length at which a model of `total` values is cut into ranges. It need not be whole. */
+export const rangeLength = (total: number): number =>
+  total / Math.max(Math.min(RANGES.usual, Math.floor(total / RANGES.shortest)), Math.ceil(total / RANGES.longest))
 
 /**
- * Cuts a model into parts of about equal length, without gaps. All sites must cut alike, so this belongs to the
+ * Cuts a model into ranges of about equal length, without gaps. All sites must cut alike, so this belongs to the
  * protocol.
  */
-export function cutParts(tensors: readonly Tensor[]): Part[] {
+export function cutRanges(tensors: readonly Tensor[]): Range[] {
   const total = tensors.reduce((sum, { length, padding = 0 }) => sum + length + padding, 0)
-  const size = partLength(total)
-  const parts: Part[] = []
+  const size = rangeLength(total)
+  const ranges: Range[] = []
   for (const tensor of tensors) {
     const columns = columnsOf(tensor)
     const isMatrix = tensor.shape.filter(axis => axis > 1).length > 1 || tensor.length > CHUNK
     const end = tensor.offset + tensor.length
     for (let at = tensor.offset; at < end; ) {
-      if (at >= parts.length * size)
-        parts.push({
-          index: parts.length,
+      if (at >= ranges.length * size)
+        ranges.push({
+          index: ranges.length,
           offset: at,
           length: 0,
           blocks: [],
@@ -74,23 +74,23 @@ export function cutParts(tensors: readonly Tensor[]): Part[] {
           matrices: [],
           statistics: [],
         })
-      const part = parts.at(-1)!
-      const rows = Math.max(1, Math.ceil(Math.min(BLOCK, parts.length * size - at) / columns))
-      const range = { start: at - part.offset, end: Math.min(end, at + rows * columns) - part.offset }
-      if (tensor.statistic) part.statistics.push(range)
-      else addBlock(part, { ...range, columns }, at === tensor.offset || at === part.offset, isMatrix)
-      at = part.offset + range.end
+      const range = ranges.at(-1)!
+      const rows = Math.max(1, Math.ceil(Math.min(BLOCK, ranges.length * size - at) / columns))
+      const span = { start: at - range.offset, end: Math.min(end, at + rows * columns) - range.offset }
+      if (tensor.statistic) range.statistics.push(span)
+      else addBlock(range, { ...span, columns }, at === tensor.offset || at === range.offset, isMatrix)
+      at = range.offset + span.end
     }
   }
-  return parts.map(part => ({
-    ...part,
-    length: (parts[part.index + 1]?.offset ?? total) - part.offset,
-    chunks: part.blocks.flatMap(block => cutRange(block, CHUNK)),
+  return ranges.map(range => ({
+    ...range,
+    length: (ranges[range.index + 1]?.offset ?? total) - range.offset,
+    chunks: range.blocks.flatMap(block => cutSpan(block, CHUNK)),
   }))
 }
 
 function addBlock(
-  { blocks, tensors, matrices }: Part,
+  { blocks, tensors, matrices }: Range,
   block: Omit<Block, 'tensor'>,
   isFirst: boolean,
   isMatrix: boolean,
@@ -101,31 +101,30 @@ function addBlock(
   blocks.push({ ...block, tensor: tensors.length - 1 })
 }
 
-export function cutRange({ start, end }: Range, size: number): Range[] {
+export function cutSpan({ start, end }: Span, size: number): Span[] {
   return Array.from({ length: Math.ceil((end - start) / size) }, (_, i) => ({
     start: start + i * size,
     end: Math.min(end, start + (i + 1) * size),
   }))
 }
 
-export const lengthOf = (ranges: readonly Range[]): number =>
-  ranges.reduce((sum, { start, end }) => sum + end - start, 0)
+export const lengthOf = (spans: readonly Span[]): number => spans.reduce((sum, { start, end }) => sum + end - start, 0)
 
 export const rowsOf = ({ start, end, columns }: Block): number => Math.ceil((end - start) / columns)
 
 /** Returns the number of a block's columns and rows together. */
 export const edgesOf = (block: Block): number => block.columns + rowsOf(block)
 
-/** Visits ranges in order, and lets the thread serve the network in between. */
-export async function inTurns<R extends Range>(
+/** Visits spans in order, and lets the thread serve the network in between. */
+export async function inTurns<R extends Span>(
   clock: { turn(): Promise<void> },
-  ranges: readonly R[],
-  visit: (range: R, index: number) => void,
+  spans: readonly R[],
+  visit: (span: R, index: number) => void,
 ): Promise<void> {
   let values = 0
-  for (const [index, range] of ranges.entries()) {
-    visit(range, index)
-    values += range.end - range.start
+  for (const [index, span] of spans.entries()) {
+    visit(span, index)
+    values += span.end - span.start
     if (values < TURN) continue
     values = 0
     await clock.turn()

@@ -1,12 +1,12 @@
 import type { BlockSessionInit } from '../../compute/decoder/block-session.ts'
-import type { BlocksPart, OpenDecoder } from '../../compute/decoder/worker-protocol.ts'
+import type { BlocksPiece, OpenDecoder } from '../../compute/decoder/worker-protocol.ts'
 import type { AdapterChanges } from '../../compute/models/adapter-changes.ts'
 import type { ModelMemory } from '../../compute/models/model-memory.ts'
 import type { TensorSpec } from '../../core/layout.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
 import { loadModel } from '../load-model.ts'
 import type { DivisibleModel } from './divisible-model.ts'
-import { PART, parametersOf } from './needed-memory.ts'
+import { GROUP_PARAMETERS, parametersOf } from './needed-memory.ts'
 
 /** What is needed of a model to read it a few blocks at a time. */
 export interface ReadModel extends Pick<DivisibleModel, 'described' | 'network'> {
@@ -14,23 +14,23 @@ export interface ReadModel extends Pick<DivisibleModel, 'described' | 'network'>
   lora?: AdapterChanges | undefined
 }
 
-interface OpenPart {
+interface OpenPiece {
   open: OpenDecoder
 }
 
-export type PartsInit = Pick<BlockSessionInit, 'weights' | 'threads' | 'sequences' | 'context'>
+export type PiecesInit = Pick<BlockSessionInit, 'weights' | 'threads' | 'sequences' | 'context'>
 
 /**
  * Reads a range of a model's blocks for the decoder, in groups. Each group is read once the one before has been
  * quantized, so that the range is never in memory as float32 all at once.
  * @param spare memory to reuse for the floats
  */
-export async function* blockParts(
+export async function* blockPieces(
   model: ReadModel,
   range: BlockRange,
-  init: PartsInit,
+  init: PiecesInit,
   spare?: SharedArrayBuffer,
-): AsyncGenerator<BlocksPart> {
+): AsyncGenerator<BlocksPiece> {
   const { described, network } = model
   let buffer = spare
   for (const { first, count } of cut(model, range)) {
@@ -49,19 +49,19 @@ export async function* blockParts(
  * Returns a group's float memory if the next group can reuse it, which it can once quantizing has copied the weights.
  * New memory would cost page faults and a garbage collection.
  */
-export const spareOf = ({ parameters }: ModelMemory, { weights }: PartsInit): SharedArrayBuffer | undefined =>
+export const spareOf = ({ parameters }: ModelMemory, { weights }: PiecesInit): SharedArrayBuffer | undefined =>
   weights === 'float32' ? undefined : parameters.buffer
 
 /** Reads what the decoder needs beside the blocks: the embedding, the last norm and the head. */
-export async function decoderPart({ described, network }: ReadModel, init: PartsInit): Promise<OpenPart> {
+export async function decoderPiece({ described, network }: ReadModel, init: PiecesInit): Promise<OpenPiece> {
   const { memory } = await loadModel(described, ({ part }) => !part.startsWith('blocks-'))
   const symbols = described.tokenizer.vocabulary
   return { open: { decoder: { ...init, network: { ...network, blocks: [] }, memory }, symbols } }
 }
 
-/** Cuts a range of blocks into the groups that are read together, of about `PART` parameters each. */
+/** Cuts a range of blocks into the groups that are read together, of about `GROUP_PARAMETERS` parameters each. */
 function cut({ network }: ReadModel, { first, count }: BlockRange): BlockRange[] {
-  const each = Math.max(1, Math.floor((PART * network.blocks.length) / parametersOf(network.blocks)))
+  const each = Math.max(1, Math.floor((GROUP_PARAMETERS * network.blocks.length) / parametersOf(network.blocks)))
   return Array.from({ length: Math.ceil(count / each) }, (_, i) => ({
     first: first + i * each,
     count: Math.min(each, count - i * each),

@@ -7,11 +7,11 @@ import { Leases } from '../leases.ts'
 import { serialize } from '../onnx/serialize.ts'
 import { COPY_BARRIER, isAtBarrier } from '../run-in-place.ts'
 import { loadRuntime, sessionOptions } from '../runtime.ts'
-import type { Part } from './parts.ts'
+import type { Segment } from './segments.ts'
 
-/** A part of a graph in onnxruntime. */
-export interface PartModel {
-  /** Binds the part to memory. The returned function runs it, and returns when the results are in their memory. */
+/** A segment of a graph in onnxruntime. */
+export interface SegmentModel {
+  /** Binds the segment to memory. The returned function runs it, and returns when the results are in their memory. */
   bind(memoryOf: (value: Value) => ConstantData): () => void
   release(): Promise<void>
 }
@@ -19,23 +19,27 @@ export interface PartModel {
 const models = new Leases<Binding.InferenceSession>(native => native.dispose())
 
 /**
- * Compiles a part for one thread. It calls onnxruntime's native module itself, because a step has dozens of runs: the package around it
+ * Compiles a segment for one thread. It calls onnxruntime's native module itself, because a step has dozens of runs: the package around it
  * would check the arguments of each again, and wait for a turn of the event loop.
  * @throws MurmurError `BACKEND_UNAVAILABLE` if the native library does not load
  */
-export async function openPartModel(part: Part): Promise<PartModel> {
-  const model = serialize(graphOf(part), { ordered: true, sequence: COPY_BARRIER })
+export async function openSegmentModel(segment: Segment): Promise<SegmentModel> {
+  const model = serialize(graphOf(segment), { ordered: true, sequence: COPY_BARRIER })
   const { native, release } = await models.lease(sha256Of(model), () => compile(model))
-  return { bind: memoryOf => runner(native, part, memoryOf), release }
+  return { bind: memoryOf => runner(native, segment, memoryOf), release }
 }
 
-function runner(native: Binding.InferenceSession, part: Part, memoryOf: (value: Value) => ConstantData): () => void {
+function runner(
+  native: Binding.InferenceSession,
+  segment: Segment,
+  memoryOf: (value: Value) => ConstantData,
+): () => void {
   // What the native module reads of a tensor. In the package's class these are getters, which take longer.
   const tensor = (value: Value) => ({ location: 'cpu', type: value.dtype, dims: value.shape, data: memoryOf(value) })
   const named = (values: readonly Value[], nameOf: (index: number) => string) =>
     Object.fromEntries(values.map((value, i) => [nameOf(i), tensor(value) as Tensor]))
-  const feeds = named(part.reads, readName)
-  const fetches = { [COPY_BARRIER]: null, ...named(part.writes, writtenName) }
+  const feeds = named(segment.reads, readName)
+  const fetches = { [COPY_BARRIER]: null, ...named(segment.writes, writtenName) }
   return () => {
     // The stack trace of the barrier's error would take a quarter of the time of a call.
     const { stackTraceLimit } = Error
@@ -62,8 +66,8 @@ async function compile({ buffer, byteOffset, byteLength }: Uint8Array): Promise<
 const readName = (index: number) => `read/${index}`
 const writtenName = (index: number) => `written/${index}`
 
-/** A part as a graph. Its names do not depend on the part's place, so equal layers of a model share a compiled graph. */
-function graphOf({ nodes, reads, writes }: Part): Graph {
+/** A segment as a graph. Its names do not depend on the segment's place, so equal layers of a model share a compiled graph. */
+function graphOf({ nodes, reads, writes }: Segment): Graph {
   const build = new GraphBuilder()
   const copies = new Map(
     reads.map((read, i) => [read, build.input(readName(i), { shape: read.shape, dtype: read.dtype })]),
