@@ -35,7 +35,7 @@ export function layoutOf({ kind }: Split, part: number): ParameterLayout {
 export const agesIn = ({ shards }: ParameterLayout, values: Float32Array): Record<string, number> =>
   Object.fromEntries(shards.map(({ name, offset }) => [name, ageOf(name, values.subarray(offset))]))
 
-interface PartInit {
+interface ShardInit {
   clock: Clock
   split: Split
   part: number
@@ -44,7 +44,7 @@ interface PartInit {
   onTrained(shard: string, age: number): void
 }
 
-export function shardTrainer({ clock, split, part, seconds, onTrained }: PartInit): PeerTrainer {
+export function shardTrainer({ clock, split, part, seconds, onTrained }: ShardInit): PeerTrainer {
   const layout = layoutOf(split, part)
   const values = Float32Array.from({ length: layout.length }, (_, i) => START[i % LENGTH]!)
   const stage = split.kind === 'stage' ? new Stage(clock, split, part) : undefined

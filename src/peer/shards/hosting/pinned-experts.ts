@@ -66,7 +66,7 @@ export class PinnedExperts extends SplitModel {
   override async train(...[steps, signal]: Parameters<Hosting['train']>): Promise<void> {
     const { clock, progress } = this.c
     const reason = async (): Promise<string | undefined> =>
-      this.partWatch.isHeld && progress.plan.done < 1 ? 'held' : undefined
+      this.shardWatch.isHeld && progress.plan.done < 1 ? 'held' : undefined
     while (!signal.aborted && (await untilPause(clock, reason, steps, signal)))
       await nextReason(clock, reason, 'held', signal).catch(discard('waiting for an expert'))
   }

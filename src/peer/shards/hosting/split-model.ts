@@ -39,7 +39,7 @@ export abstract class SplitModel extends WholeModel {
     RecoveryComponents &
     Pick<SwarmMember, 'membership' | 'reputation' | 'layout' | 'nameOf'>
   protected readonly init: HostingInit
-  protected readonly partWatch: ShardWatch
+  protected readonly shardWatch: ShardWatch
   readonly #recovery: ShardRecovery
   readonly #collection: ShardCollection
   /**
@@ -65,8 +65,8 @@ export abstract class SplitModel extends WholeModel {
     this.c = { ...shared, parts: this.versions }
     this.init = init
     this.kept = new KeptShards(this.c)
-    this.partWatch = new ShardWatch(this.c)
-    this.#recovery = new ShardRecovery(this.c, this.partWatch, init)
+    this.shardWatch = new ShardWatch(this.c)
+    this.#recovery = new ShardRecovery(this.c, this.shardWatch, init)
     this.#collection = new ShardCollection(this.c, member, { ...init, layouts: this.versions.layouts })
     membership.watch(({ change }) => {
       const isBack = change === 'joined' && membership.peers().length === 1 && member.progress.step > 0
@@ -97,7 +97,7 @@ export abstract class SplitModel extends WholeModel {
     const { parts } = this.c
     // A founder that does not average has skipped `catchUp`, so its shards have no recorded state yet.
     for (const name of this.#hosted) if (!parts.own(name)) parts.hold(name, { version: 0, steps: 0 })
-    return [this.partWatch.run(signal), new CopySender(this.c).run(signal)]
+    return [this.shardWatch.run(signal), new CopySender(this.c).run(signal)]
   }
 
   override onStatus(peer: PeerId, status: Status): void {

@@ -68,8 +68,8 @@ export async function fittedState(
   const { parameters, optimizer } = initial
   const known = new Set(state.tensors.map(({ name }) => name))
   // All slices have tensors of the same names, so only the hosted shards tell them apart.
-  const isOtherPart = splitIndexIn(state.hosts) !== splitIndexIn(trainer.layout.shards.map(({ name }) => name))
-  if (isOtherPart || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
+  const isOtherShard = splitIndexIn(state.hosts) !== splitIndexIn(trainer.layout.shards.map(({ name }) => name))
+  if (isOtherShard || !tensors.some(({ name }) => known.has(name))) return { ...initial, step: state.step }
   copyTensors({ tensors: state.tensors, values: state.parameters }, { tensors, values: parameters })
   for (const [name, vector] of Object.entries(optimizer)) {
     const before = state.optimizer[name]
