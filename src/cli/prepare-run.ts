@@ -66,6 +66,8 @@ async function ownFiles(
   const home = runPaths(dirname(path))
   const stored = path && isInRunDirectory(path) ? await readRunSpecification(home) : undefined
   const { parent, round, ancestors, origin } = given
+  // Whether `given` is the run that is stored beside its run.yaml, apart from its place in a series of rounds. The id
+  // of such a run must not change.
   const isStored = stored !== undefined && runId({ ...stored, parent, round, ancestors, origin }) === runId(given)
   const local = options.data ?? (await fetchData(context, dataFiles(located)))
   const redaction = await redactionOf(options)
@@ -75,12 +77,15 @@ async function ownFiles(
     reading: redaction && { redaction },
   }
   const asked = stored && bringsOwnData(given) ? await siteData(home.root, stored, named) : named
+  // `founderData` fills in what was not named from the earlier runs in the directory.
   const { data, validation, reading } = (await founderData(given, { ...asked, directory, isStored })).own
   const isRemembered = data && !named.data && !isDeepStrictEqual(data, dataFiles(given))
   if (isRemembered) context.output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
+  // The records' fields are checked only for a new run, and not under the rules of a `data.reader` below 3.
   const fields = stored || readsBefore(3, reading ?? {}) ? undefined : fieldsOf(given)
   // A node that hosts a later stage or slice need not have the files of run.yaml.
   if (named.data || (fields && !divisionOf(given))) await checkOwnData(given, { data, validation, reading }, fields)
+  // A run directory has its own copy of the tokenizer, whose path is then relative to that directory.
   const hasTokenizer = stored && tokenizerFile(given) === 'tokenizer.json' && existsSync(home.tokenizer)
   const tokenizerFolder = hasTokenizer || tokenizerFile(located) !== tokenizerFile(given) ? home.root : undefined
   return { data, validation, reading, tokenizerFolder, isStored }
@@ -133,6 +138,7 @@ export async function prepareStart(
         isPrivate: options.privacy !== undefined,
       },
     })
+  // With a run key, one command starts many nodes, which may share a file system: each gets a directory of its own.
   const placed = (usual: string): string => options.directory ?? (runKey ? directoryOfHost(usual) : usual)
   const nextRound = isNextRound(options)
   const name = overrides.findLast(({ key }) => key === 'name')
@@ -177,6 +183,7 @@ async function withNamedBase(run: RunSpecification, inherited: string): Promise<
   return {
     ...run,
     base: { ...named, bytes: 0 },
+    // A number here is the scale of the former base's weights. `true` has it measured anew.
     model: model.frozenA ? { ...model, frozenA: true } : model,
     data: tokenizerFile(run) === before.file ? { ...data, tokenizer: { kind: 'file', ...named } } : data,
   }

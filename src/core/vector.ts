@@ -13,6 +13,7 @@ import { rawBytes } from './raw-bytes.ts'
  * byte at a time unless both are aligned alike.
  */
 export function copyVector(target: Float32Array, values: Float32Array): void {
+  // `simdFor` throws if a vector is shorter than its first argument. Loops over one vector need no check, and pass 0.
   const simd = simdFor(values.length, target, values)
   if (simd) simd.loops.copy(target.byteOffset, values.byteOffset, values.length)
   else copyBytes(rawBytes(target), 0, rawBytes(values))

@@ -29,6 +29,7 @@ export async function readLoopComparison(path: string, model: string): Promise<A
   const found = schema.safeParse(parseStored('comparison', path, await readFile(path, 'utf8').catch(() => ''))).data
   if (found?.model !== model) return undefined
   const { examples, lowerIsBetter, scores, margins, advice } = found
+  // The arms are the models compared: `base`, `alone`, `together` and `personal`.
   const rows = ARMS.map(arm => {
     const gain = rounded(scores[arm] - scores.alone)
     const against = arm === 'alone' ? '-' : `${gain > 0 ? '+' : ''}${gain} ± ${rounded(margins[arm], 2)}`

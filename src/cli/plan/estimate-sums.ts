@@ -27,6 +27,8 @@ export function estimateSums(
   { count, bandwidth, latency }: Sites,
 ): { sent: number; ms: number } {
   const [vectors, rate] = [(2 * (count - 1)) / count, 125 * bandwidth]
+  // The sums may take `LINK_TIME` times as long as a step's computing. `lightest` is the smallest site's share of the
+  // total weight, and the sites are assumed to weigh the same.
   const budget = { rank: rankSetting(averaging), bytes: (LINK_TIME * stepMs * rate) / vectors, lightest: 1 / count }
   const { bytes, ranks } = planSums(tensors.filter(({ frozen }) => !frozen).map(matrixOf), budget)
   // A step takes one trip to open, and two for each sum.

@@ -48,6 +48,7 @@ export class ChunkedHead {
       start: i * VOCABULARY_CHUNK * width,
       length: Math.min(VOCABULARY_CHUNK, vocabulary - i * VOCABULARY_CHUNK) * width,
     }))
+    // The head's part is reduced to its final norm, since this class multiplies by the head's matrix itself.
     this.#norm = new BlockRow(components, [{ ...part, run: norm.run, base: { ...part.base, ...norm } }])
     this.#programs = new Programs(components.engine)
   }
@@ -87,6 +88,7 @@ export class ChunkedHead {
     const width = this.#width
     const selected = this.#scratch.selected.floats([targets!.length * width])[0]!
     for (const [i, row] of rows?.entries() ?? []) selected.set(this.#row(inputs as Float32Array, row), i * width)
+    // All selected positions pass through the norm as a batch of one sequence.
     const features = await this.#norm.forward({ inputs: rows ? selected : inputs! }, 1, this.#tape)
     const softmax = await this.#sweep(features, tracks)
     const expected = selected // reuses the buffer, of which the tape has a copy

@@ -44,7 +44,7 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   precision: Precision
   /** Names of the shards that are trained at first. @default all */
   trains?: readonly string[] | undefined
-  /** See `TrainingMemory.feedback`. */
+  /** Whether the experts that other peers train get gradients too. @default false */
   feedback?: boolean | undefined
   /** CPU threads. Must be >= 1. @default the machine's cores, shared with its other peers */
   threads?: number
@@ -55,8 +55,8 @@ export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
   /** Makes the gradients private. @default they are exact */
   protection?: Protection | undefined
   /**
-   * The site's pinned expert. If there is one, `model` and `packing` include its rank, but `layout` and `parameters` do
-   * not.
+   * The site's pinned expert: a second LoRA beside the shared adapter, which other peers never get. If there is one,
+   * `model` and `packing` include its rank, but `layout` and `parameters` do not.
    */
   expert?: SiteExpert | undefined
 }
@@ -77,6 +77,7 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
   }
   requireCombinable({ ...used, [backend]: true }, { backend, precision: init.precision, trains: init.trains })
   const { expert } = init
+  // With a `plan`, a LoRA model is computed block by block.
   if (backend === 'webgpu' && !init.protection && !init.plan && !expert)
     return await deviceReplica(backend, init.parameters, init)
   const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection, quantization } =

@@ -2,6 +2,7 @@ import { type GroupRule, liarsAmong } from './group-rule.ts'
 
 /**
  * Takes, for every coordinate, the mean without the highest and the lowest values (Yin et al. 2018, arXiv:1803.01498).
+ * It drops a fifth of the members, rounded up, at each end, and none among fewer than three.
  */
 export const trimmedMean: GroupRule = (members, into) => {
   const trimmed = liarsAmong(members.length)

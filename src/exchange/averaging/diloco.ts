@@ -57,10 +57,14 @@ export const diloco = algorithm(options, init => {
           const states = rule ? undefined : compareOuter(group, outer)
           const common = async (): Promise<Float32Array | undefined> =>
             (await states?.align()) ? outer.state.phi : undefined
+          // Whether the mean rests on a model that all members share, or needs none. If not, the outer optimizer starts
+          // anew.
           const hasReference = await average.mean(states?.group ?? group, values, common)
+          // `align` hands the prevailing outer state to members that lack it. It acts once, even if `common` called it.
           await states?.align()
           if (hasReference) outer.step(values)
           else outer.restart(values)
+          // The next changes count from the result of the outer step, not from the mean.
           average.take(values)
         },
         outer: {

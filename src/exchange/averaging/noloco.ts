@@ -56,6 +56,7 @@ export const noloco = algorithm(options, ({ every, codec, aggregation, timeout, 
           clipped.begin(values)
         },
         async mix(group, values) {
+          // `clipped.counts` returns the factor, from 0 to 1, by which clipping reduces the partner's weight.
           await mixWithNeighbours(group, topology, values, scratch, format, clipped.counts)
           outer.step(values)
           clipped.begin(values, scratch.own)

@@ -36,6 +36,7 @@ export const createAverager = oneOf(
     moshpit,
     'd-psgd': dPsgd,
     choco,
+    // Stands for an algorithm in a user's own file.
     module: moduleRule,
   } satisfies Record<AlgorithmName, unknown>,
   'pairwise',

@@ -44,6 +44,7 @@ export const sparta = algorithm(options, init => {
     asynchronousAverager(components, init, context => {
       const { parameters, shards, run, random } = components
       const draws = random.fork('draws')
+      // `context.longest` is the number of values in the longest shard.
       const views = () => coordinateViews(parameters, run, fraction, context.longest)
       const [ours, asked] = [views(), views()]
       return inPairs(components, context, {

@@ -77,6 +77,7 @@ export class Swap {
     if (arrived.status === 'rejected') throw arrived.reason
     const difference = await channel.meter(() => this.#values.difference(channel.peer, view.length))
     const offered = { ...difference, step: sent.value }
+    // `imbalance` is the larger of the two sites' weights over the smaller.
     const weight = (await this.#trust?.weigh(channel.peer, view, offered, this.#site?.imbalance)) ?? 1
     this.#latest = { ...offered, weight }
     return this.#latest
@@ -87,7 +88,11 @@ export class Swap {
     return correction === this.#latest
   }
 
-  /** Moves this peer by its half of a correction, and notes what that did to it. */
+  /**
+   * Moves this peer by its half of a correction, and tells the trust policy how much that harmed its loss.
+   * @param agreed the share of the correction on which both sides have settled: the initiator asks for one, and the
+   * responder may grant less
+   */
   async apply(partner: PeerId, view: View, correction: Correction, agreed: number): Promise<Stamp> {
     const weighted = 2 * agreed * (this.#site?.share ?? 1 / 2)
     // A claimed weight does not lift the bound of the defence.
@@ -96,7 +101,9 @@ export class Swap {
       view.apply(correction.half, -weight, this.#trust !== undefined),
       this.#site?.mixMoments(partner, view, weight / 2),
     ])
-    // A gradient from before the snapshot says nothing about the way: this peer has followed it already.
+    // `slope` is the move's product with the latest gradient, so `harm` estimates what the whole correction would add
+    // to the loss; `tolerance` is what an honest partner with other data may add. A gradient from before the snapshot
+    // cannot judge the move, because this peer has followed it already.
     const harm = applied.step > correction.step && applied.slope !== undefined ? applied.slope / weight : undefined
     this.#trust?.followed(partner, view, correction, weight, harm, (applied.tolerance ?? 0) / weight)
     return applied

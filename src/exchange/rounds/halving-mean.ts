@@ -3,10 +3,11 @@ import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from './peer-group.ts'
 
 /**
- * The exact mean in 2 log2(n) trips, with the bytes of a ring, for any n (Träff 2024, arXiv:2410.14234). The vector has one chunk for
- * each member. A member passes on half of the sums that it still holds, until it has only that of its own chunk. The means then go
- * back the same way.
+ * Replaces `values` by the group's exact mean in 2 log2(n) trips, with the bytes of a ring, for any n (Träff 2024,
+ * arXiv:2410.14234). The vector has one chunk for each member. A member passes on half of the sums that it still holds,
+ * until it has only that of its own chunk. The means then go back the same way.
  * @param scratch a vector as long as `values`
+ * @param note an integer that the members compare, such as a fingerprint of the model from which their changes count
  * @returns whether all members gave the same note
  */
 export async function halvingMean(

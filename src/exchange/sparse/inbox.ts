@@ -17,7 +17,10 @@ import { type Log, logOf, type SignedUpdate } from './update-store.ts'
  */
 const DOUBT_MS = 5000
 
-/** The most updates of one range, for each site, that may be pending. Further ones wait until the range is folded. */
+/**
+ * The most updates of one range of the model, for each site, that may be pending: accepted, but still in coded form.
+ * Further ones wait until the range is folded, which adds the pending ones to its values.
+ */
 const MOST_PENDING = 8
 
 /** The objects that the classes of `sparse` averaging share at one site. */
@@ -45,6 +48,7 @@ export class Inbox {
   /** Takes updates from their author, until the stream ends. */
   async answerFeed(channel: Channel, { base, session }: Request<'feed'>, signal: AbortSignal): Promise<void> {
     const { sum } = this.#c
+    // `base` is a hash of the parameters to which the updates are added.
     if (base !== sum.version.base) throw new ExchangeRefused('mismatch')
     const log = logOf({ author: channel.peer, session })
     const from = sum.count(log.id)
@@ -96,6 +100,7 @@ export class Inbox {
         message: `Peer ${sender} sent an update that its author did not sign`,
       })
     const update = await decodeUpdate(signed.body, ranges, clock, sum.simd)
+    // The size bound divides by `scale`, so an author may claim no more than an honest site can have.
     update.scale = Math.min(update.scale, influence.largestFactor * growthOver(schedule.longestPeriod))
     const init = { isRelayed: sender !== author, isFirst: signed.number === 0, modelNorm: sum.norm }
     for (const end = clock.now() + DOUBT_MS; ; await sum.changed.wait(DOUBT_MS, signal)) {

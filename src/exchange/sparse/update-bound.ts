@@ -24,7 +24,10 @@ const WARM_UP_PASSES = 10
 /** During that warm-up, an update may be this many times as large as the model. */
 const UNCHECKED = 10
 
-/** The most starts of one site in quick succession. Without a limit, it could get the others' live logs retired. */
+/**
+ * The most starts of one site in quick succession. Each start begins a new log of updates, and only so many logs are
+ * listed, so without a limit one site could push out those that the others still write.
+ */
 const MOST_SESSIONS = 128
 
 const MOST_SITES = 256
@@ -91,6 +94,7 @@ export class UpdateBound {
     if (others.length < 2 && (others[0]?.updates ?? 0) < WARM_UP_PASSES * this.#ranges)
       return normOf(update) <= UNCHECKED * Math.max(1, init.modelNorm)
     const peaks = others.map(({ peak }) => peak)
+    // The largest peak counts, but only up to a multiple of the median, so that one site cannot lift the limit at will.
     const usual = Math.min(Math.max(...peaks), ALLOWED.ofTwo * median(peaks))
     const limit =
       this.#allowed * TOLERATED[init.isRelayed && account !== this.#strangers ? 'relayed' : 'direct'] * usual

@@ -47,7 +47,8 @@ export function groupTables(group: GroupResult, specification: ReportSpecificati
     title: model === 'own' ? own('worst peer') : 'worst peer after it',
     cell: arm => mean(worstEstimate(arm, score, model), formatLoss),
   })
-  // Only a script's sites have validation data of their own, on which one model scores differently.
+  // Only sites that run a user's own script (`command`) have validation data of their own, on which one model scores
+  // differently.
   const afterMean = (score: Score): Column[] => (tookMean && specification.command ? [worst(score, 'final')] : [])
   const { name: measured } = measuredScore(specification)
   const judged = margin === undefined ? [] : [verdictColumn(baseline)]
@@ -195,6 +196,7 @@ function differenceCell(
     name === LOSS.name ? groups : groups.flatMap(({ metrics }) => metrics.filter(each => each.name === name))
   const comparisons = results.flatMap(result => result.comparisons)
   return arm => {
+    // Runs whose sites ended with different models are left out of comparisons, and this arm has no others.
     if (countApart(arm) > 0 && arm.comparable.size === 0) return 'not ranked'
     const found = comparisons.find(other => other.arm === arm)
     return found ? describeDifference(found.differences[currency]) : arm.name === baseline ? 'baseline' : NOTHING

@@ -14,6 +14,7 @@ export async function openPool(
   specification: RunSpecification,
   { peers, privacy, data }: { data?: string[] | undefined; peers: number; privacy?: PrivacyOptions | undefined },
 ): Promise<TrainerPool> {
+  // Partition 0, and expert 0 below, only serve to open the pool. Each of its trainers names its own.
   const config = trainerConfig({ specification, partition: 0 }, { compute: { threads: 1 }, privacy, data })
   const experts = expertsOf(specification.model)
   if (experts === undefined) return await TrainerPool.open(config)

@@ -25,7 +25,10 @@ export interface Architecture<Settings extends TransformerConfig = TransformerCo
   readonly embedding: string
   /** Settings that no shape shows, without which the same weights are another function. */
   readonly hidden: readonly string[]
-  /** What a `config.json` must say, where it says it: murmur computes nothing else. `undefined` allows anything. */
+  /**
+   * The values that a `config.json` must have for these keys, if it has them: murmur computes nothing else. `undefined`
+   * allows any value, which lets a family lift a requirement that it inherits from Llama.
+   */
   readonly fixed: Config
   /** The settings that `config.json` has. @throws MurmurError `CHECKPOINT_INVALID` naming one that is not computed */
   read(config: Fields): Partial<Settings>

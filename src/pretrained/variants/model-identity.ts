@@ -2,7 +2,10 @@ import { rawBytes } from '../../core/raw-bytes.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import type { LanguageModel } from '../language-model.ts'
 
-/** The SHA-256 of all that determines what a model writes: settings, tokenizer and parameters. */
+/**
+ * Returns the SHA-256 of a model's settings, tokenizer and parameters. `murmur shrink` records it with the smaller
+ * variants that it makes of the model, so that variants of different models are not mixed up.
+ */
 export function modelIdentity({ settings, tokenizer, memory }: LanguageModel): string {
   const { parameters } = memory
   return startSha256()

@@ -23,6 +23,10 @@ type Fingerprinted = Pick<DataRecord, 'data' | 'fingerprint'>
 /** A stream costs more than it saves for files below this size. */
 const SMALL_BYTES = 1024 * 1024
 
+/**
+ * Returns how the data has changed; undefined if it has not, or if a fingerprint is missing. A start uses this to
+ * notice new data for a finished run, and `murmur compare` to refuse data that the run did not train on.
+ */
 export function dataChange(before: Fingerprinted, now: Fingerprinted): DataChange {
   if (!before.fingerprint || !now.fingerprint || before.fingerprint.content === now.fingerprint.content)
     return undefined

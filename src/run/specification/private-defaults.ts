@@ -1,6 +1,7 @@
 import type { ModelConfig } from '../../compute/models/registry.ts'
 
-// Defaults of LoRA under differential privacy. A frozen A marks the runs that have them. docs/reference/results.md has the measurements.
+// Defaults of LoRA under differential privacy. `--privacy` freezes LoRA's matrix A (`model.frozenA`), and every run
+// with a frozen A gets these defaults, private or not. docs/reference/results.md has the measurements.
 
 /**
  * The batch and what follows from it. A step has 16 times the usual examples, so what is counted in steps or batches

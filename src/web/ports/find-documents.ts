@@ -1,3 +1,5 @@
+// In browsers, this file replaces compute/data/find-documents.ts: see `browser` in package.json.
+
 import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
 import { MurmurError } from '../../core/errors.ts'
 

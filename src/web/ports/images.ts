@@ -1,3 +1,6 @@
+// In browsers, this file replaces compute/data/idx.ts and compute/data/images/read-image-folders.ts: see `browser` in
+// package.json.
+
 import { MurmurError } from '../../core/errors.ts'
 
 export function readIdx(path: string): never {

@@ -1,3 +1,5 @@
+// In browsers, this file replaces compute/data/files/node-readers.ts: see `browser` in package.json.
+
 import { invalidData } from '../../compute/data/files/invalid-data.ts'
 
 const refuse =

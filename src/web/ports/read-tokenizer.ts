@@ -1,3 +1,5 @@
+// In browsers, this file replaces compute/data/read-tokenizer.ts: see `browser` in package.json.
+
 import { invalidTokenizer } from '../../compute/data/parse-tokenizer.ts'
 
 export const tokenizerPath = (file: string): string => file

@@ -1,3 +1,5 @@
+// In browsers, this file replaces compute/engine/runtime.ts: see `browser` in package.json.
+
 import type { InferenceSession, Tensor } from 'onnxruntime-web'
 import type { TracedBackend } from '../../compute/engine/engine.ts'
 import { COPY_BARRIER } from '../../compute/engine/run-in-place.ts'
@@ -7,6 +9,7 @@ import { nextTurn } from '../../core/next-turn.ts'
 
 export type { NativeSession, NativeSessionInit, Runtime }
 
+/** Whether a run reads and writes the memory that it is given. In browsers it copies that memory. */
 export const readsInPlace: boolean = false
 
 type WebRuntime = typeof import('onnxruntime-web')
@@ -54,8 +57,9 @@ export async function openNativeSession(
 }
 
 /**
- * The runtime has a memory of its own: what the caller wants elsewhere is copied there after each run. It computes in the thread that calls
- * it, which could read no message from one run to the next: it does so before each.
+ * A session that copies its outputs into the caller's tensors after each run, because the runtime has a memory of its
+ * own. The runtime computes in the calling thread, so each run first yields to the event loop: otherwise the thread
+ * could read no message between runs.
  */
 class CopyingSession {
   readonly #session: InferenceSession
@@ -66,6 +70,7 @@ class CopyingSession {
 
   async run(feeds: Record<string, Tensor>, fetches: readonly string[] | Record<string, Tensor | null>) {
     const into = Array.isArray(fetches) ? {} : (fetches as Record<string, Tensor | null>)
+    // `COPY_BARRIER` is a dummy output that only onnxruntime-node needs.
     const names = Array.isArray(fetches) ? fetches : Object.keys(fetches).filter(name => name !== COPY_BARRIER)
     await nextTurn()
     const results = await this.#session.run(feeds, names)

@@ -34,6 +34,7 @@ const cumulativeProduct: KernelRule = (build, { x }, { axis, exclusive, reverse 
   return products
 }
 
+/** The rules that translate tfjs's kernels for counts, searches, top-k and cumulative products into graph nodes. */
 export const countingKernels: KernelRules = {
   Bincount: counts,
   Cumprod: cumulativeProduct,

@@ -24,6 +24,9 @@ const floorDivision: KernelRule = (build, { a, b }) => {
   return build.add('Div', [build.add('Sub', [a!, remainder(build, a!, divisor)]), divisor])
 }
 
+/**
+ * The rules that translate tfjs's kernels for floor division and remainders into graph nodes when a model is traced.
+ */
 export const divisionKernels: KernelRules = {
   FloorDiv: floorDivision,
   Mod: (build, { a, b }) => remainder(build, a!, divisorOf(build, b!)),

@@ -99,6 +99,7 @@ function localNorm(build: GraphBuilder, x: Value, { depthRadius, bias, alpha }: 
   return build.add('Add', [scaled, scalarLike(build, Number(bias), x)])
 }
 
+/** The rules that translate tfjs's kernels for images into graph nodes when a model is traced. */
 export const imageKernels: KernelRules = {
   LRN: (build, { x }, attributes) => {
     const power = scalarLike(build, -Number(attributes.beta), x!)

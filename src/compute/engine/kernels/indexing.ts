@@ -29,6 +29,7 @@ function gatherByBatch(build: GraphBuilder, x: Value, indices: Value, axis: numb
   return build.reshape(ordered, [...x.shape.slice(0, batchRank), ...outer, ...places, ...inner])
 }
 
+/** The rules that translate tfjs's kernels for indexing into graph nodes when a model is traced. */
 export const indexingKernels: KernelRules = {
   GatherV2: (build, { x, indices }, { axis, batchDims }) => {
     const along = axesOf(axis ?? 0, x!.shape.length)[0]!

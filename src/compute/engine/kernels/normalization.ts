@@ -1,5 +1,6 @@
 import { type KernelRules, scalarLike } from './rule.ts'
 
+/** The rules that translate tfjs's kernels for normalization into graph nodes when a model is traced. */
 export const normalizationKernels: KernelRules = {
   FusedBatchNorm: (build, { x, mean, variance, offset, scale }, { varianceEpsilon }) => {
     const deviation = build.add('Sqrt', [build.add('Add', [variance!, scalarLike(build, Number(varianceEpsilon), x!)])])

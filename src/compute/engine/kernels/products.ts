@@ -19,6 +19,7 @@ function swapped(build: GraphBuilder, x: Value): Value {
   return build.add('Transpose', [x], { order })
 }
 
+/** The rules that translate tfjs's kernels for products into graph nodes when a model is traced. */
 export const productKernels: KernelRules = {
   BatchMatMul: product,
   _FusedMatMul: (build, inputs, attributes) => finish(build, product(build, inputs, attributes), inputs, attributes),

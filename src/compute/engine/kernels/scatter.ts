@@ -23,6 +23,7 @@ function scatter(build: GraphBuilder, op: string, x: Value, indices: Value, upda
   return build.reshape(build.add(op, [flat, places, values]), x.shape)
 }
 
+/** The rules that translate tfjs's kernels for scattering into graph nodes when a model is traced. */
 export const scatterKernels: KernelRules = {
   ScatterNd: (build, { indices, updates }, { shape }) => {
     const zeros = build.fill(0, { shape: integers(shape), dtype: updates!.dtype })

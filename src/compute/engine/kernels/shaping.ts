@@ -9,6 +9,7 @@ function resolve(sizes: readonly number[], total: number, combine: (known: numbe
 
 const sum = (values: readonly number[]) => values.reduce((all, value) => all + value, 0)
 
+/** The rules that translate tfjs's kernels for shaping tensors into graph nodes when a model is traced. */
 export const shapingKernels: KernelRules = {
   Concat: (build, inputs, { axis }) => {
     const parts = Object.values(inputs)

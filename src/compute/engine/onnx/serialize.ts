@@ -15,7 +15,10 @@ export interface SerializeInit {
   producerVersion?: string
   /** Metadata for readers. @default none */
   metadata?: Readonly<Record<string, string>>
-  /** Name of an additional first output: an empty sequence. @default none */
+  /**
+   * The name of an additional first output, an empty sequence. It stops onnxruntime-node from copying the outputs that
+   * follow it: see `COPY_BARRIER`. @default none
+   */
   sequence?: string
   /** Whether to add nodes that make onnxruntime's CPU provider keep the order of the graph. @default false */
   ordered?: boolean
@@ -111,6 +114,10 @@ class Serializer {
     ]
   }
 
+  /**
+   * Returns nodes whose results nothing reads. onnxruntime works through such nodes from the last to the first, and
+   * computes what each needs, so listing them in reverse makes it follow the graph's order.
+   */
   #anchors(): object[] {
     return anchoredValues(this.#graph)
       .toReversed()

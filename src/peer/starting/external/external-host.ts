@@ -55,6 +55,10 @@ const MOMENTS = ['second', 'first'] as const
 /** An interrupted loop gets this long to end its step, which is half of the least time for a last checkpoint. */
 const HALT_MS = 5000
 
+/**
+ * The reasons for replacing the loop's model by the common one. `readmission` is the return of a site that was left out
+ * of averaging.
+ */
 const DISCARDED = {
   nan: 'The model holds NaN or infinity',
   reload: 'The loop loaded other weights',
@@ -89,7 +93,10 @@ export class ExternalHost implements PeerTrainer {
   readonly notes: LoopNotes = {}
   onNotes: (() => void) | undefined
   readonly recover?: () => Promise<void>
-  /** The common statistics, in runs that sum them with the gradient. They must be started before the peer. */
+  /**
+   * The model's statistics, such as batch normalization's running means, in runs that hold them equal at all sites by
+   * summing them with the gradient. They must be started before the peer.
+   */
   readonly statistics: CommonStatistics | undefined
   readonly #isSecure: boolean
   readonly #averaging: HostComponents['averaging']
@@ -177,6 +184,8 @@ export class ExternalHost implements PeerTrainer {
 
   onJoined(): void {
     this.#need.announce()
+    // A late joiner may leave out steps only if its loop goes on from any step that the peer names, even an earlier
+    // one.
     const { skips, rewinds } = this.#trainer.plan ?? {}
     if (rewinds === false || !(skips || this.notes.followsSteps)) this.description.skipsSteps = false
     const rules = this.#averaging && rulesOf({ averaging: this.#averaging })
@@ -295,6 +304,7 @@ export class ExternalHost implements PeerTrainer {
       read: (offset, into) => this.#read(offset, into),
       write: (offset, values) => this.#spans.write(offset, values, (own, part) => this.#trainer.write(own, part)),
     }
+    // With `captures`, `parameters` receives the loop's own values, so nothing has to be swapped.
     if (captures) return await copyLong(parameters, loop).then(() => this.#evaluate(signal))
     const own = this.scratch(loop.length)
     try {
@@ -422,10 +432,12 @@ export class ExternalHost implements PeerTrainer {
 
   async #average(own: Float32Array, reduce: GradientReducer, signal: AbortSignal, sum?: SumInit): Promise<void> {
     const gradient = this.#gradient!
+    // A gradient that has overflowed under loss scaling is void, and counts as zero.
     if (sum?.name?.overflows) own.fill(0)
     await this.#spans.read(0, gradient, (at, part) => part.set(own.subarray(at, at + part.length)))
     await this.statistics?.addTo(gradient)
     this.#noteDivergence(0, gradient, 'The gradient of ')
+    // Without a mean, the loop steps on its own gradient. In a secure run it gets zeros instead.
     if (signal.aborted && this.#isSecure) own.fill(0)
     if (signal.aborted) return
     await reduce(gradient, this.paged.step, signal, sum)

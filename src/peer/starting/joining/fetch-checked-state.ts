@@ -33,9 +33,10 @@ interface Candidate {
 const MOST_FETCHED = 3
 
 /**
- * Fetches the swarm's parameters, and asks other peers (witnesses) whether theirs are alike. What the sender says about
- * its progress is believed as far as they agree. Where most disagree, one of those sends its own parameters, and the
- * loss on this peer's data decides.
+ * Fetches the swarm's parameters, and asks other peers (witnesses) whether theirs are alike: near in a sample of values
+ * whose places the sender could not foresee. What the sender says about its progress is believed as far as they agree.
+ * Where most disagree, one of those sends its own parameters, and the loss on this peer's data decides, or the
+ * witnesses if sites have distinct data.
  * @throws see `fetchState`
  */
 export async function fetchCheckedState(

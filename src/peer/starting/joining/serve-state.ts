@@ -66,10 +66,13 @@ class StateSource {
     const copy = ask.run === run && shards.length === 0 ? await kept?.find(ask.shards) : undefined
     if (copy) return await this.#send(channel, copy, copy.layout.shards, signal)
     if (ask.run !== run || shards.length === 0) return await this.#refuse(channel, 'mismatch', signal)
+    // A host with several joiners here gives up one place to a host that has none.
     if (this.#snapshot.isBusy()) await this.#readers.makeRoom(channel)
+    // A peer is invited if this one has asked it to fetch the parameters, as in a hand-over.
     const isShunned = reputation.hasWasted(channel.peer) && !reputation.isInvited(channel.peer)
     const isBusy = !ready() || this.#snapshot.isBusy() || isShunned
     if (isBusy) return await this.#refuse(channel, 'busy', signal)
+    // `ask.snapshot` names the copy from which a broken transfer came, so that the joiner can resume it.
     await this.#serve(channel, signal, inner =>
       this.#snapshot.read(async snapshot => {
         if (ask.patient) await this.#reassure(channel, snapshot, inner)
