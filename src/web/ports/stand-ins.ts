@@ -15,6 +15,7 @@ export type StandIns = [
   StandIn<typeof import('../../compute/data/files/node-readers.ts'), typeof import('./node-readers.ts')>,
   StandIn<typeof import('../../compute/data/find-documents.ts'), typeof import('./find-documents.ts')>,
   StandIn<typeof import('../../compute/data/personal/open-redactor.ts'), typeof import('./open-redactor.ts')>,
+  StandIn<typeof import('../../peer/shards/open-hosting.ts'), typeof import('./open-hosting.ts')>,
   StandIn<typeof import('../../compute/data/idx.ts'), typeof import('./images.ts')>,
   StandIn<typeof import('../../compute/data/images/read-image-folders.ts'), typeof import('./images.ts')>,
   StandIn<typeof import('../../compute/data/read-tokenizer.ts'), typeof import('./read-tokenizer.ts')>,
