@@ -29,7 +29,9 @@ export class RefusedPartners {
    * For each partner, the exchanges that this peer initiated and in which an update arrived, and how many were refused.
    */
   readonly #tallies = new Map<PeerId, { tried: number; refusals: number }>()
-  /** The number of refusals of each kind, whether this peer initiated or answered. */
+  /** For each partner, the kind of the first refusal since an exchange with it last succeeded. */
+  readonly #causes = new Map<PeerId, Refusal>()
+  /** The number of refusals with each cause, whether this peer initiated or answered. */
   #refusals: Record<Refusal, number> = { 'too-stale': 0, 'too-far': 0 }
   #warnings = 0
 
@@ -48,7 +50,7 @@ export class RefusedPartners {
     return tallies.filter(({ tried, refusals }) => tried >= ENOUGH && 2 * refusals > tried)
   }
 
-  /** The more frequent kind of refusal, if there was any. */
+  /** The more frequent cause of refusals, if there was any. */
   get usual(): Refusal | undefined {
     const { 'too-stale': stale, 'too-far': far } = this.#refusals
     return stale + far === 0 ? undefined : stale > far ? 'too-stale' : 'too-far'
@@ -62,12 +64,19 @@ export class RefusedPartners {
     for (const shards of this.#shards.values()) shards.clear()
     if (this.usual !== 'too-far') return
     this.#tallies.clear()
+    this.#causes.clear()
     this.#refusals = { 'too-stale': 0, 'too-far': 0 }
   }
 
   note({ role, partner, shard, outcome }: Pick<ExchangeEvent, 'role' | 'partner' | 'shard' | 'outcome'>): void {
     const isRefusal = outcome === 'too-stale' || outcome === 'too-far'
-    if (isRefusal) this.#refusals[outcome] += 1
+    if (outcome === 'ok') this.#causes.delete(partner)
+    if (isRefusal) {
+      // Sites that a staleness bound keeps from averaging drift apart, until they are refused for their distance too.
+      const cause = this.#causes.get(partner) ?? outcome
+      remember(this.#causes, partner, cause, MAX_PARTNERS)
+      this.#refusals[cause] += 1
+    }
     if (role === 'initiator' && (isRefusal || outcome === 'ok')) {
       const { tried = 0, refusals = 0 } = this.#tallies.get(partner) ?? {}
       remember(this.#tallies, partner, { tried: tried + 1, refusals: refusals + Number(isRefusal) }, MAX_PARTNERS)
