@@ -1,5 +1,6 @@
 import type { Clock } from '../../../core/clock.ts'
 import type { SwarmMember, SwarmMemberInit } from '../../swarm-member.ts'
+import type { Site } from './roster.ts'
 import type { RunProgress } from './run-progress.ts'
 
 /**
@@ -15,7 +16,10 @@ export function quorumWaiver(
   const began = clock.now()
   return () => {
     const present = member.established()
-    const gone = roster.sites.filter(site => site.gone).length
+    // A short run can let a site train and leave between two looks of a new one, which must not wait for it then.
+    const hasTrainedAndLeft = ({ status }: Site): boolean =>
+      quorum > 1 && !resumed && status?.state === 'leaving' && status.step > 0
+    const gone = roster.sites.filter(site => site.gone || hasTrainedAndLeft(site)).length
     if ((plan.cut.aborted && !progress.result) || (gone > 0 && 1 + present.length + gone >= quorum)) return true
     if (!resumed || isFounding) return false
     if (resumed.step > 0 && clock.now() - began >= pacer.awayMs) return true
