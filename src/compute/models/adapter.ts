@@ -52,7 +52,7 @@ const options = settings(
       source: 'docs/guides/experts.md',
     }),
     expertRate: z.number().gt(0).max(10).optional().register(keyDocumentation, {
-      description: "The expert's learning rate, as a multiple of the shared adapter's. Left out: 0.5.",
+      description: "The expert's learning rate, as a multiple of the shared adapter's. Left out: 1.",
       source: 'docs/internals/decisions/measured-defaults.md',
     }),
     virtualTokens: count(1024).optional().register(keyDocumentation, {

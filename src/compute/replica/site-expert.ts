@@ -11,7 +11,7 @@ import type { ReplicaVectors } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
 /** An expert's share of the run's learning rate. docs/internals/decisions/measured-defaults.md has the measurements. */
-const EXPERT_RATE = 0.5
+const EXPERT_RATE = 1
 
 /**
  * The state of a pinned expert, which has the same tensors as the shared adapter. An optimizer of age 0 needs no state.
