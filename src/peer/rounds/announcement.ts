@@ -26,8 +26,10 @@ const announcementSchema = z.object({
       run: z.string().regex(/^[0-9a-f]{32}$/),
       /** The round's specification, in canonical form. */
       specification: z.string(),
-      /** The field that holds the specification in the signed text: see `UPGRADE_NOTICE`. */
+      /** The field in which release 0.7.0 signed the specification. */
       settings: z.string().optional(),
+      /** The field that holds the specification in the signed text: see `UPGRADE_NOTICE`. */
+      canonical: z.string().optional(),
       addresses: z.array(z.string()).max(MAX_ADDRESSES),
       /** The time until which sites get a ticket, in milliseconds since the Unix epoch. */
       deadline: z.number().min(0).max(8e15),
@@ -63,15 +65,16 @@ const fileOf = ({ root }: RunPaths): string => join(root, 'announcement.json')
 const statement = (text: string): string => `murmuration announcement 1\n${text}`
 
 /**
- * The text that is signed in the place of a round's specification. Sites of release 0.6.0 report no state, and hand no
- * protection to a script. They would ignore a new protocol version in silence, but this makes them exit with "upgrade
- * murmur".
+ * The text that is signed where earlier releases look for a round's specification. Sites of 0.6.0 hand no protection to
+ * a script, and those of 0.7.0 would hold up a round under `fragments` without learning why. Both would ignore a new
+ * protocol version in silence, but this makes them exit with "upgrade murmur".
  */
-const UPGRADE_NOTICE = '{"version":6}'
+const UPGRADE_NOTICE = '{"version":7}'
 
 function contentOf(text: string): Announcement | undefined {
   const content = announcementSchema.safeParse(parseJson(new TextEncoder().encode(text))).data
-  if (content?.round) content.round.specification = content.round.settings ?? content.round.specification
+  const round = content?.round
+  if (round) round.specification = round.canonical ?? round.settings ?? round.specification
   return content
 }
 
@@ -110,7 +113,8 @@ export async function announce(
   const { sequence = 0, round, adopted, unsigned, removed = [] } = (await readAnnouncement(paths)) ?? {}
   const all = new Set([...removed, ...excludedBy(await readRevocations(paths))])
   const next: Announcement = { sequence: sequence + 1, round, adopted, unsigned, removed: [...all], ...changes }
-  next.round &&= { ...next.round, specification: UPGRADE_NOTICE, settings: next.round.specification }
+  const notices = { specification: UPGRADE_NOTICE, settings: UPGRADE_NOTICE }
+  next.round &&= { ...next.round, ...notices, canonical: next.round.specification }
   const text = JSON.stringify(next)
   await saveAnnouncement(paths, { text, signature: encodeBase64(key.sign(statement(text))) })
 }

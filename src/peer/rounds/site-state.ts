@@ -47,6 +47,7 @@ export function refusing(objections: readonly Objection[], sequence: number): Si
 export function stateText(state: SiteState): string {
   switch (state.kind) {
     case 'failed':
+      if (state.code === 'FORMAT_TOO_NEW') return stateText({ kind: 'outdated' })
       return `has failed with ${state.code}; its own log has the details`
     case 'refusing': {
       const what = state.objections.map(kind => OBJECTIONS[kind]).join(', nor to ')
