@@ -65,7 +65,8 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
       code: 0,
       last: { result: { finalMean: true, remedy: null }, report: { stoppedBy: 'organizer' } },
     })
-    t.false(peer.all('warning').some(({ reason }) => reason === 'site-dropped' || reason === 'quorum-missed'))
+    const waits = peer.all('warning').filter(({ reason }) => reason === 'site-dropped' || reason === 'quorum-missed')
+    t.deepEqual(waits, [])
   }
   t.true(again.all('incident').some(({ kind }) => kind === 'rollback'))
   t.is((await murmur('evaluate', join(at('z'), 'best'))).code, 0)

@@ -266,7 +266,10 @@ export class Pacer {
     // After a partition, the other side has given up even the sites that are now taking its model along with this one.
     if (status?.state === 'joining' && waitedMs < COMING_MS) return false
     const others = roster.followed().filter(site => !roster.isApart(site))
-    const dropping = others.filter(({ report }) => report?.dropped?.includes(peer)).length
+    // A signed departure ends the wait once it is verified. Until then, the site that left must not be blamed as late.
+    const dropping = others.filter(
+      ({ report }) => report?.dropped?.includes(peer) && !report.departures?.some(each => each.peer === peer),
+    ).length
     return 2 * dropping > others.length || (dropping > 0 && this.isNeeded(waitedMs))
   }
 

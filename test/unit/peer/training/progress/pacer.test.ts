@@ -62,6 +62,11 @@ test('nobody waits for a site that most others have given up', async t => {
   t.deepEqual([await waited({ progress }), await waited({ progress, dropped: ['z'] })], [5, 0])
 })
 
+test('a site whose departure is yet to be verified is not given up as late', async t => {
+  const departures = [{ peer: 'z', signature: '' }]
+  t.is(await waited({ progress: { done: 0.5 }, dropped: ['z'], departures }), 5)
+})
+
 test('an absence counts from its start, and not from when it holds this site up', async t => {
   const level = { progress: { done: 0.5 } }
   t.deepEqual([await waited(level, 3), await waited(level, 8)], [2, 0])
