@@ -91,7 +91,7 @@ export const FIELDS: Record<string, Classified> = {
   'peer/rounds/announcement': {
     protocol:
       'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver round.isFinished adopted removed',
-    setup: 'round.specification round.settings adopted.specification',
+    setup: 'round.specification round.settings round.canonical adopted.specification',
     model: 'adopted.parameters unsigned',
   },
   'peer/rounds/announcer': {
