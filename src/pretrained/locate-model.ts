@@ -43,6 +43,12 @@ export function hubHint(path: string): string {
   return name && !LOCAL.test(name.repository) ? `; for the model on the Hugging Face Hub, write hf://${path}` : ''
 }
 
+/** Returns a hint to append to a message about a missing model, if its name could be a Hub name without the owner. */
+export function ownerHint(model: string): string {
+  const isBare = /^\w[\w.-]*$/.test(model) && !LOCAL.test(model)
+  return isBare ? `; a model on the Hugging Face Hub is named with its owner, as in <owner>/${model}` : ''
+}
+
 /**
  * Turns a path or a Hub name into a path, and downloads the model if need be. Call it only with names that this
  * machine's user gave, never with those from a peer.

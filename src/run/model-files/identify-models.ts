@@ -5,7 +5,7 @@ import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
-import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
+import { hubHint, locateModel, ownerHint } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { requireStages } from '../../pretrained/transformers/require-stages.ts'
 import { divisionOf } from '../specification/division.ts'
@@ -95,7 +95,7 @@ async function ggufContent(path: string, given: string, signal: AbortSignal): Pr
   if (!stats)
     throw new MurmurError({
       code: 'MODEL_MISSING',
-      message: `There is no model ${path}${hubHint(given)}`,
+      message: `There is no model ${path}${hubHint(given) || ownerHint(given)}`,
       details: { path },
     })
   if (stats.isFile() && (await isGguf(path))) return await hashGguf(path, signal)

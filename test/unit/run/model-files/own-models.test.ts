@@ -5,6 +5,7 @@ import { hashFile } from '../../../../src/core/hash-file.ts'
 import { runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { openNamedTokenizer } from '../../../../src/run/model/run-tokenizer.ts'
 import { convertedFolder } from '../../../../src/run/model-files/converted-folder.ts'
+import { identifyModels } from '../../../../src/run/model-files/identify-models.ts'
 import { ModelCache } from '../../../../src/run/model-files/model-cache.ts'
 import { fetchOwnModels } from '../../../../src/run/model-files/own-models.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
@@ -57,4 +58,11 @@ test("names in a peer's run.yaml are neither downloaded nor opened", async t => 
   await fetch({ data: { tokenizer: { file: REPOSITORY } } })
   t.is(hub.requests.length, 0)
   t.like(await fetch({}, [{ key: 'teacher', value: REPOSITORY, from: '--set' }]), { teacher: content })
+})
+
+test('a base that is named without its owner gets a hint, and a missing file gets none', async t => {
+  const identify = (base: string) =>
+    identifyModels(parseSpecification(JSON.stringify({ base })), newFolder(), new ModelCache(newFolder()), signal)
+  await t.throwsAsync(identify('distilgpt2'), { code: 'MODEL_MISSING', message: /as in <owner>\/distilgpt2$/ })
+  await t.throwsAsync(identify('small.gguf'), { code: 'MODEL_MISSING', message: /small\.gguf$/ })
 })
