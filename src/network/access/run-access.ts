@@ -54,7 +54,7 @@ const ACCESS_PROTOCOL = declareProtocol({
 type Refusal = z.infer<typeof refusals>
 
 const REASONS: Record<Refusal, string> = {
-  private: 'the run is private: ask one of its members for an invitation',
+  private: 'the run is private: ask one of its members for an invitation, and copy its whole line',
   invalid: 'the invitation is not valid for this run, which may have been started anew: ask for another one',
   expired: 'the invitation has expired: ask for another one',
   revoked: 'the invitation was revoked',
