@@ -2,7 +2,7 @@ import { quantity } from '../../browser/format.ts'
 import { isExpert } from '../../core/expert-layout.ts'
 import { splitIndexOf } from '../../core/split-layout.ts'
 import type { PeerState, SwarmState } from '../../dashboard/api/state.ts'
-import { finalStepOf } from '../../dashboard/page/figures.ts'
+import { departureWord, finalStepOf, knownStepOf } from '../../dashboard/page/figures.ts'
 import { shareText } from '../../run/records/delivery-text.ts'
 import { formatBytes, formatCount, formatLoss, formatMoment } from '../format.ts'
 import type { Style } from '../paint.ts'
@@ -43,9 +43,10 @@ function styleOf({ presence }: PeerState, { title, style }: Column): Style | und
 }
 
 /** Says what a peer is doing, such as "training", "lost at 12:51", "finished" or "left". */
-function doing({ presence, state, missingSince, step }: PeerState, now: number, finalStep: number): string {
+function doing(peer: PeerState, now: number, finalStep: number): string {
+  const { presence, state, missingSince } = peer
   if (presence === 'lost') return `lost at ${formatMoment(missingSince!, now)}`
-  if (presence === 'left') return step >= finalStep ? 'finished' : 'left'
+  if (presence === 'left') return departureWord(peer, finalStep)
   return stateText(state)
 }
 
@@ -65,7 +66,11 @@ function tableColumns({ peers, time, totals }: SwarmState): Column[] {
     { title: 'peer', width: name, style: 'strong', cell: peer => peer.name },
     { title: 'state', width: Math.max(8, ...states), cell: peer => doing(peer, time, finalStepOf(totals)) },
     ...(shardsFirst ? [shards] : []),
-    { title: 'step', width: -Math.max(6, 2 * of.length - 1), cell: ({ step }) => `${step}${of}` },
+    {
+      title: 'step',
+      width: -Math.max(6, 2 * of.length - 1),
+      cell: peer => known(knownStepOf(peer), step => `${step}${of}`),
+    },
     { title: 'loss', width: -7, cell: ({ loss }) => known(loss, formatLoss) },
     ...deliveryColumns(peers),
     { title: `${totals.unit}s/s`, width: -8, cell: ({ tokensPerSecond }) => known(tokensPerSecond, formatCount) },

@@ -67,6 +67,8 @@ export interface PeerState {
   /** Where the peer's state comes from: its own records, its heartbeats, or only its partners' reports. */
   known: 'events' | 'status' | 'partners'
   presence: Presence
+  /** The peer counts as left only because the peers that saw it have ended. It may still be training. */
+  isOutOfSight?: true
   /** The time of the peer's latest event or heartbeat, or of the latest report by a partner. */
   lastSeenAt: number
   /** When the peer left, or when it was last seen before it was lost; null while it is live. */

@@ -15,6 +15,7 @@ import type { Exchange } from '../api/exchange.ts'
 import type { EdgeState, PeerState } from '../api/state.ts'
 import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import { outcomeWords } from './curves/outcome-words.ts'
+import { knownStepOf } from './figures.ts'
 import { apart, splitShardOf } from './graph/marks.ts'
 import { densityWords, type Moment, stateWords } from './lists/columns.ts'
 
@@ -29,7 +30,7 @@ export function peerFacts(peer: PeerState, at: Moment): Facts {
     ['State', stateWords(peer, at)],
     ['Reason', (peer.state === 'paused' && peer.detail) || NONE],
     ['Backend', peer.backend ?? NONE],
-    ['Step', whole(peer.step)],
+    ['Step', whole(knownStepOf(peer))],
     ['Updates of its layers', whole(peer.updates ?? null)],
     ['Loss', loss(peer.loss)],
     ['Validation', loss(peer.validationLoss)],

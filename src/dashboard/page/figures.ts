@@ -101,6 +101,17 @@ export function finalStepOf({ totalSteps, totalTokens, done }: Totals): number {
   return totalSteps ?? Number.POSITIVE_INFINITY
 }
 
+/** Returns a peer's step, or null if the peer is known only from other peers' records, and these have no step of it. */
+export function knownStepOf({ known, isOutOfSight, step }: PeerState): number | null {
+  return step === 0 && (known === 'partners' || isOutOfSight) ? null : step
+}
+
+/** Returns the word for the state of a peer that counts as left. */
+export function departureWord({ step, isOutOfSight }: PeerState, finalStep: number): string {
+  if (step >= finalStep) return 'finished'
+  return isOutOfSight ? 'unknown' : 'left'
+}
+
 /** Names a metric for people. @param ofTokens whether `accuracy` counts single tokens, and not answers or images */
 export function metricTitle(name: string, ofTokens: boolean): string {
   if (name === 'exactMatch') return 'exact match'

@@ -42,7 +42,7 @@ export function peerState(
   leader: PeerRecord | null,
 ): PeerState {
   const { id, summary, heartbeat, trainer, reported, answered, witnessed } = record
-  const { presence, since } = presenceAt(swarm, record, at, context.timeoutMs)
+  const { presence, since, isOutOfSight } = presenceAt(swarm, record, at, context.timeoutMs)
   const status = heartbeat?.status
   const exchanges = summary?.exchanges ?? reported?.exchanges ?? witnessed.exchanges
   const staleness = finite(medianStaleness(record))
@@ -51,6 +51,7 @@ export function peerState(
     name: context.nameOf(id),
     known: summary ? 'events' : status ? 'status' : 'partners',
     presence,
+    ...(isOutOfSight && { isOutOfSight }),
     lastSeenAt: lastSeenAt(record),
     missingSince: since,
     state: summary?.state ?? status?.state ?? 'unknown',

@@ -7,6 +7,8 @@ export interface PresenceAt {
   presence: Presence
   /** When the peer left, or was last seen before it was lost. */
   since: number | null
+  /** The peer counts as left only because those that saw it have ended. */
+  isOutOfSight?: true
 }
 
 const LIVE: PresenceAt = { presence: 'live', since: null }
@@ -70,7 +72,7 @@ function sightedAt(swarm: Swarm, record: PeerRecord, at: number, timeoutMs: numb
   if (lost !== undefined) return { presence: 'lost', since: lost }
   return watching.some(({ change }) => change === 'joined')
     ? LIVE
-    : { presence: 'left', since: lastSeenAt(record) || record.firstTime }
+    : { presence: 'left', since: lastSeenAt(record) || record.firstTime, isOutOfSight: true }
 }
 
 /** The sightings by peers that are live themselves. */

@@ -1,5 +1,6 @@
 import { ago, bytes, capitalized, count, loss, NONE, percent, quantity, whole } from '../../../browser/format.ts'
 import type { PeerState } from '../../api/state.ts'
+import { departureWord, knownStepOf } from '../figures.ts'
 import { type HostedShard, lackOf, shardsText } from '../hosted-shards.ts'
 import type { TableColumn } from './table-column.ts'
 
@@ -41,7 +42,7 @@ export const columns: readonly Column[] = [
     labelIn: ({ unit }) => capitalized(`${unit}s/s`),
     optional: true,
   }),
-  numeric('step', 'Step', peer => peer.step, whole, { room: 'medium' }),
+  numeric('step', 'Step', knownStepOf, whole, { room: 'medium' }),
   numeric('delivered', 'Delivered', peer => peer.delivery?.delivered ?? null, percent, {
     title: 'Share of its change that has reached the shared model',
     optional: true,
@@ -105,7 +106,7 @@ export function densityWords(density: number | null): string {
 /** Describes a peer's state, as in "training", "compiling 40%", "lost 1 min ago", "finished" or "left". */
 export function stateWords(peer: PeerState, { now, finalStep }: Moment): string {
   if (peer.presence === 'lost') return `lost ${ago(peer.missingSince ?? peer.lastSeenAt, now)}`
-  if (peer.presence === 'left') return peer.step >= finalStep ? 'finished' : 'left'
+  if (peer.presence === 'left') return departureWord(peer, finalStep)
   if (peer.state === 'lingering') return 'waiting'
   return peer.fraction === null ? peer.state : `${peer.state} ${percent(peer.fraction)}`
 }
