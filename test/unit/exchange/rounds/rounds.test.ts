@@ -133,7 +133,8 @@ test('a stream that breaks at any message: the round is tried again and comes to
 
 test('a peer that dies after any number of bytes: the rest get through without it, once they know', async t => {
   const cases = [0, 1, 100, 200, 300, 400, 600, 800, 1000].map(async bytes => {
-    const { peers, network } = await swarmOf(['a', 'b', 'c', 'd'])
+    // A survivor that retries before it knows of the death gives that attempt up only after its values have stood still for a while.
+    const { peers, network } = await swarmOf(['a', 'b', 'c', 'd'], { clock: systemClock })
     await start(peers)
     network.kill('b', bytes)
     const survivors = peers.filter(({ id }) => id !== 'b')
@@ -151,6 +152,7 @@ test('a peer that dies after any number of bytes: the rest get through without i
       while (!enough.signal.aborted) {
         await average(peer, enough.signal)
         if (new Set(survivors.map(({ values }) => values[0])).size === 1) enough.abort()
+        await turn() // A peer that takes all others for absent would else never let them answer.
       }
     })
     await Promise.all([...going, ...over])
