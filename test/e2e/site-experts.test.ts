@@ -5,6 +5,7 @@ import { stateFolderOf } from '../../src/run/checkpoint/checkpoint.ts'
 import { type OpenedCheckpoint, openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { readReport } from '../../src/run/records/report-files.ts'
 import { folderWith } from '../support/data-files.ts'
+import { fixIdentity } from '../support/fixed-identity.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
 import { normOfB, siteFiles } from '../support/site-experts.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
@@ -33,6 +34,7 @@ const run = ['--base', base, '--learning-rate', '0.01', '--batch', '2', ...set('
 
 /** Two sites answer the same prompts differently. */
 async function twoSites(first: string, second: string, ...flags: string[]): Promise<RunningCommand[]> {
+  await Promise.all([fixIdentity(first, 'north'), fixIdentity(second, 'south')])
   const founder = murmurInProcess('start', ...run, ...own('cat'), '--name', 'north', '-d', first, ...local, ...flags)
   const invitation = await founder.printed(/(?<=join ')[^']+/)
   return [founder, murmurInProcess('join', invitation, ...own('dog'), '--name', 'south', '-d', second, ...local)]

@@ -1,9 +1,9 @@
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { generateKeyPairFromSeed, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import test, { type ExecutionContext } from 'ava'
 import { parseInvitation } from '../../src/run/access/invitation.ts'
+import { fixIdentity } from '../support/fixed-identity.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
 import { fileHash, ggufWeightsHash, someLogits } from '../support/stored-values.ts'
 
@@ -224,8 +224,7 @@ test.serial('a personal model of 205f1de3 is exported with its system message', 
 
 /** A site of 274e7199 or later, with the keys that signed its stored tickets. */
 async function storedSite(t: ExecutionContext, site: string, ...args: string[]): Promise<RunningCommand> {
-  const key = await generateKeyPairFromSeed('Ed25519', Buffer.from(site.padEnd(32)))
-  await writeFile(`${site}/identity.key`, privateKeyToProtobuf(key))
+  await fixIdentity(site, site)
   if (site.endsWith('-a')) await writeFile(`${site}/run.key`, btoa('0'.repeat(32)))
   return background(t, ...args, '-d', site, ...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns')
 }
