@@ -7,6 +7,7 @@ import { streamAdapted } from '../../src/run/adapters/adapted-model.ts'
 import { sharedChat } from '../../src/run/adapters/trained-chat.ts'
 import { openCheckpoint } from '../../src/run/checkpoint/open-checkpoint.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
+import { fixIdentity } from '../support/fixed-identity.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
 
@@ -51,6 +52,7 @@ test.serial(
       '0.01',
     ]
     const local = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay', ...cpu]
+    await Promise.all([fixIdentity(lab, 'lab'), fixIdentity(other, 'other')])
     const founder = murmurInProcess(
       'start',
       '--base',
