@@ -86,6 +86,7 @@ export class Recovery {
   /** Catches up after a pause, as after a restart. The trainer must be idle. */
   async resume(signal: AbortSignal): Promise<void> {
     const { member, progress } = this.#c
+    const { rollbacks } = progress.history
     member.life.enter('resuming')
     progress.models.forget()
     if (!member.isLeftOut) {
@@ -95,6 +96,7 @@ export class Recovery {
       progress.onRejoined()
     }
     member.life.enter('joined')
+    if (progress.history.rollbacks > rollbacks) this.#c.onRollback()
   }
 
   /**

@@ -59,6 +59,8 @@ interface ScoringComponents extends SwarmMemberComponents {
   member: SwarmMember
   progress: RunProgress
   scores: SiteScores
+  /** Whether the site's local state may still be that of a model which it has given up. */
+  isRestoring(): boolean
   /** Called with each candidate that counts. The candidate's parameters stay valid until the promise resolves. */
   onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void>
 }
@@ -176,7 +178,7 @@ export class JointScoring {
   }
 
   get #isFree(): boolean {
-    return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut
+    return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut && !this.#c.isRestoring()
   }
 
   /**

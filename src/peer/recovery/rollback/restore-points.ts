@@ -45,6 +45,8 @@ export class RestorePoints implements SiteService {
   readonly #scoring: JointScoring
   /** The latest rollback order for which the site's local state has been set aside. */
   #reserved: { rollbacks: number; done?: Promise<void> }
+  /** The number of restorations of the site's local state that are under way. */
+  #restorations = 0
   #unwatch: (() => void) | undefined
   readonly #stopped = new AbortController()
   #stopSignal: AbortSignal | undefined
@@ -58,8 +60,16 @@ export class RestorePoints implements SiteService {
       self: components.transport.id,
       isNeeded: peer => pace.sites !== 'replaceable' && !roster.get(peer)?.gone,
     })
-    const { scores } = components.scorecard
-    this.#scoring = new JointScoring({ ...components, scores, onScored: (...scored) => this.#onScored(...scored) }, run)
+    this.#scoring = new JointScoring(
+      {
+        ...components,
+        scores: components.scorecard.scores,
+        // `onRollback` comes only after the site has replaced its model, so that time counts too.
+        isRestoring: () => this.#restorations > 0 || !components.member.life.hasModel,
+        onScored: (...scored) => this.#onScored(...scored),
+      },
+      run,
+    )
   }
 
   /** Whether the organizer has ordered a rollback that this site has yet to follow. */
@@ -177,10 +187,12 @@ export class RestorePoints implements SiteService {
   /** Starts to restore the site's local state that belongs to the earlier model. See `restoring`. */
   onRollback(): void {
     const { siteState } = this.#c.checkpoints.kept ?? {}
-    if (siteState)
-      this.restoring = this.reserveState()
-        .then(() => siteState.restore())
-        .catch(this.#onDamage)
+    if (!siteState) return
+    this.#restorations++
+    this.restoring = this.reserveState()
+      .then(() => siteState.restore())
+      .catch(this.#onDamage)
+      .finally(() => this.#restorations--)
   }
 
   get #ordered(): number {
@@ -197,6 +209,8 @@ export class RestorePoints implements SiteService {
   readonly #onFailure = (error: unknown): void => warn(this.#c.telemetry, 'checkpoint-failed', error)
 
   async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
+    // After a rollback, the candidate may have been scored with the local state of the model that replaced it.
+    if (candidate.version.rollbacks !== this.#c.progress.history.rollbacks) return
     this.#c.incidents.onScored(scores)
     const standing = this.#best.judge(scores)
     if (standing) await this.#saveInTime(candidate, standing).catch(this.#onFailure)
