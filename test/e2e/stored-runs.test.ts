@@ -240,6 +240,9 @@ const INTERRUPTED: [release: string, run: string, steps: number[], flags: string
   ['fb77b2c3', 'fragments', [13, 13], [EXAMPLES]],
   ['fb77b2c3', 'stages', [12, 13, 25], [EXAMPLES, '--host stage-0', '--host stage-1']],
   ['fb77b2c3', 'experts', [18, 18], ['--data data/a.txt --own-text', '--own-text --host expert-1']],
+  ['50fed45e', 'expert', [13, 11], [EXAMPLES]],
+  ['50fed45e', 'fragments', [28, 27], [EXAMPLES]],
+  ['50fed45e', 'stages', [12, 13, 25], [EXAMPLES, '--host stage-0', '--host stage-1']],
 ]
 
 for (const [release, run, steps, flags] of INTERRUPTED) {
@@ -283,3 +286,25 @@ for (const file of [[], ['weekly.yaml']]) {
     t.like((await objects('train', ...file, ...flags))[0]?.continues, { run, round: 2, changes: { length: 0 } })
   })
 }
+
+for (const [path, stored] of Object.entries({ 'best-a': 'best', 'best-a/checkpoints': 'best-final' })) {
+  test.serial(`${path} of 50fed45e evaluates as it did`, async t => {
+    await enter(t, '50fed45e')
+    const found = (await objects('evaluate', path, '--validation', 'data/held-a.jsonl', ...CPU)).at(-1)
+    t.true(covers(found, JSON.parse(await text(`${stored}.evaluate.json`))), JSON.stringify(found))
+  })
+}
+
+test.serial('the experiment of 50fed45e runs again in its folder, and its CSV files lose no column', async t => {
+  await enter(t, '50fed45e')
+  const columns = (): Promise<string[][]> =>
+    Promise.all(
+      ['summary', 'records', 'sites'].map(async name =>
+        (await text(`graphs/${name}.csv`)).split(/\r?\n/)[0]!.split(','),
+      ),
+    )
+  const before = await columns()
+  await murmur('experiment', 'graphs.yaml', '-d', 'graphs', '--parallel', '1')
+  for (const [i, after] of (await columns()).entries())
+    t.deepEqual(new Set(before[i]).difference(new Set(after)), new Set())
+})
