@@ -16,6 +16,7 @@ export const FORMAT_VERSIONS = {
   comparison: 1,
   conversion: 1,
   'earlier-sites': 1,
+  edition: 1,
   enrolled: 1,
   enrolment: 2,
   events: 1,

@@ -12,6 +12,7 @@ import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.t
 import { latestPaged, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { PagedCheckpoint } from './checkpoint-file.ts'
 import { inheritSites } from './earlier-sites.ts'
+import { readEdition } from './edition-file.ts'
 import { inheritExpert } from './expert-file.ts'
 import { isDirectory } from './open-checkpoint.ts'
 import { inheritPrivacy } from './privacy-file.ts'
@@ -140,7 +141,7 @@ async function writeStart(
     await inheritRevocations([source.paths], directory.paths, runId(specification))
     const first = await writeCheckpoint(directory.paths.checkpoints, state, { keep: 1 })
     await inheritExpert(source.checkpoint, first.path)
-    await directory.claim(specification)
+    await directory.claim(specification, await readEdition(source.paths))
   } finally {
     await directory.close()
   }

@@ -1,6 +1,7 @@
 import { isMapping } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn } from '../../core/settings/problems.ts'
-import { DEFAULTS, type Facts } from './default-table.ts'
+import type { Facts } from './default-rule.ts'
+import { DEFAULTS } from './default-table.ts'
 import { resolveDefaults } from './resolve-defaults.ts'
 import { type RunSpecification, specificationSchema, withoutShorthands } from './schema.ts'
 import { settingAt, unsetEntries, withoutChoices } from './unset-keys.ts'

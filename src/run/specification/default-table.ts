@@ -2,55 +2,18 @@
 import { transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
-import { type AlgorithmFacts, defaultAveraging } from './default-algorithm.ts'
+import { defaultAveraging } from './default-algorithm.ts'
 import { defaultRate, longestWarmup, rateOfLength, stepsOfImages } from './default-rate.ts'
+import { type DefaultRule, type Facts, when } from './default-rule.ts'
+import { withoutEdition } from './editions.ts'
 import { LEAST_STEPS, leastStepsOfLora, stepsOfEpochs } from './epoch-steps.ts'
+import { FRAGMENT_DEFAULTS } from './fragment-defaults.ts'
 import { hasFrozenA, PRIVATE_MOMENTUM, PRIVATE_RUN, PRIVATE_TIMEOUT, privateRate } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'
 import { DEFAULT_STEPS, type RunSpecification } from './schema.ts'
 import { obstacleToPacing, obstacleToWholeModel, siteSettings, trainsTogether } from './sites.ts'
+import { STAGE_DEFAULTS, STAGE_SIZE_DEFAULTS } from './stage-defaults.ts'
 import { isUnset, settingAt } from './unset-keys.ts'
-
-/**
- * The runs in the directory. A default that has changed since their release retains its former value, so that the same
- * command resumes them.
- */
-type Stored = readonly RunSpecification[]
-
-/** What defaults depend on, by the stage at which it becomes known. */
-export interface Facts {
-  /** The user's file and flags have been read. */
-  file?: {
-    isFineTuning?: boolean | undefined
-    /** Whether the command has `--privacy`. */
-    isPrivate?: boolean | undefined
-    /** The files of `--data`. */
-    data?: readonly string[] | undefined
-    /** Whether to use the defaults that an experiment's file was written for, so that its results stay comparable. */
-    keepsFormer?: boolean | undefined
-  }
-  /** The founder's data has been found. */
-  data?: { hasSites: boolean }
-  /** The founder's data has been opened, for a run with `epochs`. An example has `tokens` on average. */
-  size?: { tokens: number; epochSteps: number; stored?: Stored | undefined }
-  /** The founder's examples have been counted, for a run with `epochs`. */
-  count?: { epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
-  /** The run is about to get its id. */
-  start?: AlgorithmFacts & { stored?: Stored | undefined }
-}
-
-export type DefaultRule = {
-  [Stage in keyof Facts]-?: {
-    stage: Stage
-    key: string
-    /**
-     * Returns the key's default, or undefined to leave the key as it is. A rule sees what the rules before it have set.
-     */
-    value(run: RunSpecification, facts: NonNullable<Facts[Stage]>): unknown
-    /** Whether the rule may set its key. @default the user has left the key unset */
-    isOpen?(run: RunSpecification): boolean
-  }
-}[keyof Facts]
 
 /** The learning rate of an adapter, whatever the size of its base: docs/reference/fine-tuning.md#settings. */
 const ADAPTER_RATE = 0.001
@@ -65,17 +28,7 @@ const ADAPTER_TIMEOUT = 120
 const INNER_BY_WIDTH = 3
 /** The warm-up of a run with `time`, in steps. A slow site may make only a few dozen before the deadline. */
 const TIMED_WARMUP = 4
-/** The averaging weight under `fragments`, with which two sites meet in the middle in one exchange. */
-const FRAGMENT_WEIGHT = 0.5
 
-/**
- * The bounds of the default batch in pipeline stages. Such a fine-tuning has at most two batches under way. These must
- * hold what ordinary links, of 100 Mb/s and 25 ms, carry during a round trip through all stages. Little data gets a
- * smaller batch, so that an epoch has enough steps.
- */
-const STAGED_BATCH = { tokensPerStage: 640, leastEpochSteps: 32 }
-
-const when = <T>(condition: unknown, value: T): T | undefined => (condition ? value : undefined)
 const always = (): boolean => true
 
 const hasLength = (run: RunSpecification): boolean => (run.steps ?? run.tokens ?? run.epochs ?? run.time) !== undefined
@@ -101,7 +54,9 @@ function rateOfAdapter({ model, optimizer, steps }: RunSpecification): number | 
 }
 
 function leastSteps(run: RunSpecification, { epochSteps, stored = [] }: NonNullable<Facts['count']>): number {
-  const hadUsual = stored.some(({ base, steps, sites }) => base && steps === LEAST_STEPS && !sites?.leastSteps)
+  const hadUsual = withoutEdition(run, stored).some(
+    ({ base, steps, sites }) => base && steps === LEAST_STEPS && !sites?.leastSteps,
+  )
   const isShort = runFeatures(run).lora && !hasFrozenA(run.model) && !hadUsual
   return run.sites?.leastSteps ?? (isShort ? leastStepsOfLora(epochSteps) : LEAST_STEPS)
 }
@@ -118,35 +73,10 @@ function canPool(run: RunSpecification): boolean {
 }
 
 /** Whether an earlier release began the directory's run without the pooled second moment, perhaps before there were `sites`. */
-function beganUnpooled(
-  { averaging }: RunSpecification,
-  { stored = [], trained = [] }: NonNullable<Facts['start']>,
-): boolean {
-  const earlier = [...stored.filter(canPool), ...trained.filter(({ sites }) => !sites)]
+function beganUnpooled(run: RunSpecification, { stored = [], trained = [] }: NonNullable<Facts['start']>): boolean {
+  const { averaging } = run
+  const earlier = withoutEdition(run, [...stored.filter(canPool), ...trained.filter(({ sites }) => !sites)])
   return earlier.some(each => each.averaging.algorithm === averaging.algorithm && !('secondMoment' in each.averaging))
-}
-
-/** Whether a release up to 0.7.0 began the directory's run in stages. */
-const hadFormerStages = (runs: Stored): boolean => runs.some(run => run.stages && run.staleness === undefined)
-
-/** Returns a batch size that fills the pipeline of a new fine-tuning in stages: see `STAGED_BATCH`. */
-function batchOfStages(
-  run: RunSpecification,
-  { tokens, epochSteps, stored = [] }: NonNullable<Facts['size']>,
-): number | undefined {
-  if (!run.base || !run.stages || hadFormerStages(stored)) return undefined
-  const filling = Math.ceil((STAGED_BATCH.tokensPerStage * run.stages) / tokens)
-  return Math.max(run.batch, Math.min(filling, Math.floor((run.batch * epochSteps) / STAGED_BATCH.leastEpochSteps)))
-}
-
-/** Returns a rule that gives new runs in stages a setting. */
-function ofNewStages(key: string, value: (run: RunSpecification) => unknown): DefaultRule {
-  return {
-    stage: 'start',
-    key,
-    value: (run, { stored = [], trained = [] }) =>
-      when(run.stages && !hadFormerStages([...stored, ...trained]), value(run)),
-  }
 }
 
 /**
@@ -159,7 +89,7 @@ function asInPaper(key: string, value: unknown, algorithms: readonly string[]): 
     key,
     value: (run, { stored = [], trained = [] }) => {
       const { algorithm } = run.averaging
-      const hadOther = [...stored, ...trained].some(
+      const hadOther = withoutEdition(run, [...stored, ...trained]).some(
         each => each.averaging.algorithm === algorithm && settingAt(each, key) !== value,
       )
       return when(algorithms.includes(algorithm) && !runFeatures(run).secure && !hadOther, value)
@@ -256,7 +186,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
     value: (run, { hasSites }) => when(hasSites && !obstacleToPacing(run), siteSettings.parse({})),
   },
 
-  { stage: 'size', key: 'batch', value: batchOfStages },
+  ...STAGE_SIZE_DEFAULTS,
 
   // `epochs` becomes `steps`, and stays under `sites` for larger sites to lengthen the run.
   {
@@ -293,7 +223,9 @@ export const DEFAULTS: readonly DefaultRule[] = [
     key: 'optimizer.learningRate',
     value: (run, { stored = [] }) => {
       const rate = constantRate(run)
-      const hadIt = stored.some(each => each.optimizer.learningRate === rate && (fittedRate(each) ?? rate) !== rate)
+      const hadIt = withoutEdition(run, stored).some(
+        each => each.optimizer.learningRate === rate && (fittedRate(each) ?? rate) !== rate,
+      )
       return when(hadIt && fittedRate(run), rate)
     },
   },
@@ -302,14 +234,12 @@ export const DEFAULTS: readonly DefaultRule[] = [
     key: 'schedule.warmup',
     value: (run, { stored = [] }) => {
       const warmup = constantWarmup(run)
-      const hadIt = stored.some(each => stepsOfImages(each) && each.schedule.warmup === warmup)
+      const hadIt = withoutEdition(run, stored).some(each => stepsOfImages(each) && each.schedule.warmup === warmup)
       return when(hadIt && stepsOfImages(run), warmup)
     },
   },
 
-  // Stages.
-  ofNewStages('activations', () => 'int6'),
-  ofNewStages('staleness', ({ activations }) => (activations === 'float32' ? 0 : 'auto')),
+  ...STAGE_DEFAULTS,
 
   // Averaging. A privacy budget is laid out for the founder's steps, so a larger site must not lengthen a run that sums its noise.
   {
@@ -324,27 +254,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
   },
   { stage: 'start', key: 'averaging', value: defaultAveraging },
   ...PAPER_DEFAULTS,
-  {
-    stage: 'start',
-    key: 'averaging.every',
-    value: ({ averaging }, { trained = [] }) => {
-      const last = trained.at(-1)?.averaging
-      return when(
-        averaging.algorithm === 'fragments' && (last?.algorithm !== 'fragments' || last.every === 'auto'),
-        'auto',
-      )
-    },
-  },
-  {
-    stage: 'start',
-    key: 'averaging.weight',
-    value: ({ averaging }, { stored = [], trained = [] }) => {
-      const hadOther = [...stored, ...trained].some(
-        each => each.averaging.algorithm === 'fragments' && each.averaging.weight !== FRAGMENT_WEIGHT,
-      )
-      return when(averaging.algorithm === 'fragments' && !hadOther, FRAGMENT_WEIGHT)
-    },
-  },
+  ...FRAGMENT_DEFAULTS,
   {
     stage: 'start',
     key: 'averaging.secondMoment',

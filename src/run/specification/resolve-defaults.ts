@@ -1,5 +1,6 @@
 import { isMapping } from '../../core/settings/merge.ts'
-import { DEFAULTS, type DefaultRule, type Facts } from './default-table.ts'
+import type { DefaultRule, Facts } from './default-rule.ts'
+import { DEFAULTS } from './default-table.ts'
 import type { RunSpecification } from './schema.ts'
 import { isUnset, unsetEntries } from './unset-keys.ts'
 

@@ -21,6 +21,7 @@ import { readRevocations, readRunKey } from '../../../src/run/access/run-key.ts'
 import { verifyAudit } from '../../../src/run/audit/verify-audit.ts'
 import { readCheckpoint, writeCheckpoint } from '../../../src/run/checkpoint/checkpoint.ts'
 import { readEarlierSites } from '../../../src/run/checkpoint/earlier-sites.ts'
+import { readEdition } from '../../../src/run/checkpoint/edition-file.ts'
 import { openPrivacy } from '../../../src/run/checkpoint/privacy-file.ts'
 import {
   openRunDirectory,
@@ -103,6 +104,11 @@ const cases: Record<StoredFormat, Case> = {
     fixture: 'd663b0e6/site-a/earlier-sites.json',
     newer: json,
     read: async (_, paths) => (await readEarlierSites(paths)).length,
+  },
+  edition: {
+    fixture: 'formats/defaults.json',
+    newer: json,
+    read: (path, paths) => readEdition({ ...paths, specification: path }),
   },
   enrolled: {
     fixture: 'formats/enrolled/enrolled.json',

@@ -1,5 +1,6 @@
 import { isErrorCode } from '../../../core/errors.ts'
 import { registerPeer } from '../../../core/machine-share.ts'
+import { readEdition } from '../../../run/checkpoint/edition-file.ts'
 import { newAttempt, placeRun, storedRuns } from '../../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunDirectory, runPaths } from '../../../run/checkpoint/run-directory.ts'
@@ -11,6 +12,7 @@ import { sharedSpecification } from '../../../run/own-data/shared-specification.
 import type { SiteData } from '../../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../../run/specification/canonical.ts'
 import { dependsOnSize } from '../../../run/specification/default-algorithm.ts'
+import { withEdition } from '../../../run/specification/editions.ts'
 import { frozenModels } from '../../../run/specification/frozen-models.ts'
 import { displacedDefaultText } from '../../../run/specification/implied-algorithm.ts'
 import { requireMasksRetained } from '../../../run/specification/inherited-masks.ts'
@@ -75,7 +77,11 @@ export async function openOwnRun(
   const place = { paths: runPaths(init.directory), data: files.data, redaction: files.reading?.redaction }
   const stored = await storedRuns(init.directory)
   const { specification: local, router } = await identifyRouter(
-    await identifyFiles(given, here, signal, { ...init, ...files, stored }),
+    await identifyFiles(withEdition(given, await readEdition(place.paths)), here, signal, {
+      ...init,
+      ...files,
+      stored,
+    }),
     place,
     signal,
   )

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { checkSpecification } from '../../../../src/run/specification/check.ts'
-import type { Facts } from '../../../../src/run/specification/default-table.ts'
+import type { Facts } from '../../../../src/run/specification/default-rule.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { runId } from '../../../../src/run/specification/run-id.ts'

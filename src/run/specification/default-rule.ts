@@ -1,0 +1,42 @@
+import type { AlgorithmFacts } from './default-algorithm.ts'
+import type { RunSpecification } from './schema.ts'
+
+/** The runs in the directory. Only a directory without an edition is judged by them: see `withoutEdition`. */
+export type Stored = readonly RunSpecification[]
+
+/** What defaults depend on, by the stage at which it becomes known. */
+export interface Facts {
+  /** The user's file and flags have been read. */
+  file?: {
+    isFineTuning?: boolean | undefined
+    /** Whether the command has `--privacy`. */
+    isPrivate?: boolean | undefined
+    /** The files of `--data`. */
+    data?: readonly string[] | undefined
+    /** Whether to use the defaults that an experiment's file was written for, so that its results stay comparable. */
+    keepsFormer?: boolean | undefined
+  }
+  /** The founder's data has been found. */
+  data?: { hasSites: boolean }
+  /** The founder's data has been opened, for a run with `epochs`. An example has `tokens` on average. */
+  size?: { tokens: number; epochSteps: number; stored?: Stored | undefined }
+  /** The founder's examples have been counted, for a run with `epochs`. */
+  count?: { epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
+  /** The run is about to get its id. */
+  start?: AlgorithmFacts & { stored?: Stored | undefined }
+}
+
+export type DefaultRule = {
+  [Stage in keyof Facts]-?: {
+    stage: Stage
+    key: string
+    /**
+     * Returns the key's default, or undefined to leave the key as it is. A rule sees what the rules before it have set.
+     */
+    value(run: RunSpecification, facts: NonNullable<Facts[Stage]>): unknown
+    /** Whether the rule may set its key. @default the user has left the key unset */
+    isOpen?(run: RunSpecification): boolean
+  }
+}[keyof Facts]
+
+export const when = <T>(condition: unknown, value: T): T | undefined => (condition ? value : undefined)
