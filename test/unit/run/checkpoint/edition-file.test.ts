@@ -14,7 +14,7 @@ async function claim(folder: string, yaml: string, edition?: number): Promise<vo
 }
 
 test('a directory retains the edition that it began with, also for another run', async t => {
-  const paths = runPaths((await runFolder(t)).folder)
+  const paths = runPaths(`${(await runFolder(t)).folder}/run`)
   t.is(await readEdition(paths), NEWEST_EDITION)
   await claim(paths.root, 'steps: 5')
   t.is(await readEdition(paths), NEWEST_EDITION)
@@ -24,7 +24,7 @@ test('a directory retains the edition that it began with, also for another run',
 })
 
 test('a later edition and a damaged file are refused, and an editor’s byte order mark is not', async t => {
-  const paths = runPaths((await runFolder(t)).folder)
+  const paths = runPaths(`${(await runFolder(t)).folder}/run`)
   await claim(paths.root, 'steps: 5', NEWEST_EDITION + 1)
   await t.throwsAsync(readEdition(paths), { code: 'FORMAT_TOO_NEW', message: /upgrade murmur/ })
   await writeFile(paths.edition, '{"edit')
