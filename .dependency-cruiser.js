@@ -112,7 +112,7 @@ export default {
     arrow(
       'libp2p-transport-by-the-launcher',
       {
-        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(starting/connection/open-transport|starting/connection/member-transport|observe)\\.ts$|cli/|index\\.ts$)',
+        path: '^src/(?!network/libp2p/|web/(peer|ports|network)/|peer/(connection/open-transport|connection/member-transport|observe)\\.ts$|cli/|index\\.ts$)',
       },
       { path: '^src/network/libp2p/' },
       'Generating, exporting, evaluating and simulating must not load libp2p, half of all modules.',
@@ -120,10 +120,10 @@ export default {
     arrow(
       'launcher-by-the-cli',
       {
-        path: '^src/(?!cli/|peer/(launch|answering-peer|starting/connection/open-transport|rounds/(organize|lead-round|await-round)|ending/steering/(give-order|order-rollback|order-reset))\\.ts$|web/peer/|index\\.ts$)',
+        path: '^src/(?!cli/|peer/(launch|answering-peer|connection/open-transport|rounds/(organize|lead-round|await-round)|orders/(give-order|order-rollback|order-reset))\\.ts$|web/peer/|index\\.ts$)',
       },
       {
-        path: '^src/peer/(launch|answering-peer|observe|starting/connection/open-transport|starting/connection/member-transport|rounds/(organize|lead-round|await-round)|ending/steering/(give-order|order-rollback|order-reset))\\.ts$',
+        path: '^src/peer/(launch|answering-peer|observe|connection/open-transport|connection/member-transport|rounds/(organize|lead-round|await-round)|orders/(give-order|order-rollback|order-reset))\\.ts$',
       },
       'For the same reason.',
     ),

@@ -1426,7 +1426,7 @@ export function rescaleRow(
   }
 }
 
-/** See src/peer/starting/external/rounding.ts. The count is a multiple of four. */
+/** See src/peer/external/rounding.ts. The count is a multiple of four. */
 export function roundToBfloat16(values: usize, count: i32): void {
   const belowHalf = i32x4.splat(halfMagnitudes)
   for (let at = 0; at < 4 * count; at += 16) {

@@ -37,6 +37,16 @@ export { AdmissionGate, type AdmissionRequest, type AdmissionRule } from './netw
 export { type Libp2pTransportInit, libp2pTransport } from './network/libp2p/transport.ts'
 export { memoryNetwork } from './network/memory.ts'
 export type { Channel, PeerId, Transport } from './network/transport.ts'
+export type { NetworkInit } from './peer/connection/open-transport.ts'
+// For a training loop of your own: docs/reference/external-trainers.md.
+export { externalSpecification } from './peer/external/external-specification.ts'
+export type {
+  ExternalModel,
+  ExternalStep,
+  ExternalTensor,
+  ExternalTrainer,
+  LoopListener,
+} from './peer/external/external-trainer.ts'
 // A peer as the command line runs it.
 export {
   joinPeer,
@@ -46,17 +56,7 @@ export {
 } from './peer/launch.ts'
 // A peer from parts.
 export { createPeer, type Peer, type PeerComponents, type PeerInit } from './peer/peer.ts'
-export type { Listening } from './peer/run-role.ts'
-export type { NetworkInit } from './peer/starting/connection/open-transport.ts'
-// For a training loop of your own: docs/reference/external-trainers.md.
-export { externalSpecification } from './peer/starting/external/external-specification.ts'
-export type {
-  ExternalModel,
-  ExternalStep,
-  ExternalTensor,
-  ExternalTrainer,
-  LoopListener,
-} from './peer/starting/external/external-trainer.ts'
+export type { Listening } from './peer/starting/setup/run-role.ts'
 // Generating with a pretrained or fine-tuned model: docs/reference/models.md.
 export type { ModelProgress } from './pretrained/model-progress.ts'
 export { formatInvitation, type Invitation, parseInvitation } from './run/access/invitation.ts'

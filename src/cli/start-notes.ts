@@ -1,6 +1,6 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
-import type { TrainingStart } from '../peer/run-role.ts'
+import type { TrainingStart } from '../peer/starting/setup/run-role.ts'
 import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
 import { divisionOf } from '../run/specification/division.ts'
 import { stepsOfEpochs } from '../run/specification/epoch-steps.ts'

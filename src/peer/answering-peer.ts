@@ -16,8 +16,8 @@ import { openRunDirectory, type RunPaths } from '../run/checkpoint/run-directory
 import { recordMemory } from '../run/records/memory-samples.ts'
 import type { RecordSink } from '../run/records/recorder.ts'
 import { answeringGroup } from './answering/answering-group.ts'
-import { type NetworkInit, openTransport, signerOf, type TransportInit } from './starting/connection/open-transport.ts'
-import { ownInvitations } from './starting/joining/own-invitations.ts'
+import { type NetworkInit, openTransport, signerOf, type TransportInit } from './connection/open-transport.ts'
+import { ownInvitations } from './connection/own-invitations.ts'
 import { openRecords } from './training/recording/open-records.ts'
 import { StatusSamples } from './training/recording/status-samples.ts'
 

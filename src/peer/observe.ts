@@ -7,9 +7,9 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import { type Invitation, introducersOf } from '../run/access/invitation.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
-import { rulesOf } from './common-model/rules.ts'
-import { type ObservedStatus, withReports } from './ending/steering/observed-reports.ts'
-import { type FindRunInit, findRun } from './starting/joining/find-run.ts'
+import { type FindRunInit, findRun } from './connection/find-run.ts'
+import { rulesOf } from './member/rules.ts'
+import { type ObservedStatus, withReports } from './orders/observed-reports.ts'
 
 export interface ObserveInit extends Pick<FindRunInit, 'waitTimeout'> {
   /** The registry that gets libp2p's own metrics. */

@@ -1,15 +1,15 @@
 import { isErrorCode } from '../core/errors.ts'
 import { warn } from '../core/telemetry.ts'
 import { requireRoom } from '../run/specification/peer-limit.ts'
-import { endRun } from './ending/end-run.ts'
+import { confined } from './connection/boundary.ts'
+import { withSparseState } from './connection/sparse-state.ts'
 import { awaitFirstStep, restartOf, watchSwarm } from './life/beginning.ts'
+import { endRun } from './life/end-run.ts'
 import { LocalSite } from './life/local-site.ts'
+import type { PeerComponents, PeerInit } from './life/peer-options.ts'
 import { pauseUntilAllowed, trainUntilPause } from './life/steps.ts'
-import type { PeerComponents, PeerInit } from './peer-options.ts'
 import type { Recovery } from './recovery/recovery.ts'
-import { withSparseState } from './starting/connection/sparse-state.ts'
 import { withTransferEvents } from './training/recording/transfers.ts'
-import { confined } from './training/secure/boundary.ts'
 
 export type { PeerComponents, PeerInit }
 

@@ -5,12 +5,12 @@ import ts from 'typescript'
 const DECODED: Record<string, string> = {
   'network/membership/status': 'Status',
   'exchange/sparse/update': 'Update',
-  'peer/ending/keeping/result-protocol': 'HeldResult',
+  'peer/transfer/result-protocol': 'HeldResult',
   'peer/ending/keeping/kept-layout': 'layoutSchema',
-  'peer/starting/external/tensor-list': 'TensorList',
+  'peer/external/tensor-list': 'TensorList',
 }
 
-/** The fields of all messages that a peer reads, by the file of their schema, such as `peer/starting/joining/witnesses`. */
+/** The fields of all messages that a peer reads, by the file of their schema, such as `peer/transfer/witnesses`. */
 export function findMessages(program: ts.Program, source: string): Map<string, Set<string>> {
   const checker = program.getTypeChecker()
   const found = new Map<string, Set<string>>()

@@ -129,7 +129,7 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'type reason retryAfter',
   },
   // `Disclosure.vitals` decides for each reading and concern. Here they have the strictest of their categories.
-  'peer/training/comparison/vitals': {
+  'peer/member/vitals': {
     protocol: 'steps readings',
     setup: 'of measure types',
     training: 'value ceiling concerns',
@@ -139,28 +139,28 @@ export const FIELDS: Record<string, Classified> = {
   'peer/shards/copies/copy-protocol': { protocol: 'after type has series number step published version wait count' },
   'peer/shards/copies/expert-subject': { protocol: 'run shard layout' },
   'peer/shards/copies/feedback-protocol': { protocol: 'type' },
-  'peer/starting/external/tensor-list': {
+  'peer/external/tensor-list': {
     setup:
       'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features tokens chatTemplate',
     buffers: 'constants fixed.sample fixed.data',
   },
   'run/checkpoint/shard-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
   'peer/shards/hosting/shard-collection': { protocol: 'wanted part' },
-  'peer/starting/joining/assign-experts': { protocol: 'experts expert' },
-  'peer/starting/joining/file-protocol': { protocol: 'bytes' },
-  'peer/starting/joining/hand-over': { protocol: 'run shard kept' },
+  'peer/shards/placement/assign-experts': { protocol: 'experts expert' },
+  'peer/transfer/file-protocol': { protocol: 'bytes' },
+  'peer/transfer/hand-over': { protocol: 'run shard kept' },
   'peer/starting/joining/partition-claims': { protocol: 'run claim partition settled revision addresses referrals' },
-  'peer/starting/joining/state-protocol': {
+  'peer/transfer/state-protocol': {
     protocol: `type run shards shards.name shards.layout patient snapshot reason step shards.length compares
       version shard begin`,
     amount: 'tokens counts',
     model: 'shards.sha256 checksum holds blocks',
   },
-  'peer/starting/joining/witnesses': { protocol: 'run shards shards.name shards.layout rows step', model: 'values' },
+  'peer/transfer/witnesses': { protocol: 'run shards shards.name shards.layout rows step', model: 'values' },
   'peer/ending/keeping/kept-layout': { setup: 'tensors name offset length shape part shard padding scale shards' },
-  'peer/ending/keeping/result-protocol': { protocol: 'report heard isBusy' },
-  'peer/starting/model-transfer/model-protocol': { protocol: 'type sha256 begin bytes reason' },
-  'peer/training/progress/site-report': {
+  'peer/transfer/result-protocol': { protocol: 'report heard isBusy' },
+  'peer/transfer/models/model-protocol': { protocol: 'type sha256 begin bytes reason' },
+  'peer/member/site-report': {
     protocol: `version plan progress progress.step progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped departures peer signature parts finalShards result result.missing
       result.missing.peer result.missing.name result.quorum result.scores run follow report same deltas
@@ -184,7 +184,7 @@ export const FIELDS: Record<string, Classified> = {
     training: 'incidents kind step overfits',
     statistics: 'skipped',
   },
-  'peer/recovery/claim': {
+  'peer/member/claim': {
     protocol: 'version lineage step tolerance wasLevel hasRestarted isStepping generation',
     decisions: 'refuses',
     model: 'checksum steppedFrom',

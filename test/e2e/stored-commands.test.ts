@@ -5,8 +5,8 @@ import test from 'ava'
 import { parse } from 'yaml'
 import { changesBetween } from '../../src/core/settings/changes.ts'
 import { writeDrawnDigits } from '../../src/experiment/simulation/drawn-digits.ts'
+import { externalSpecification } from '../../src/peer/external/external-specification.ts'
 import { createRun } from '../../src/peer/launch.ts'
-import { externalSpecification } from '../../src/peer/starting/external/external-specification.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 
 /** A user's file and flags, or a loop's settings, and the run.yaml that release fb77b2c3 stored for them. */

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto'
 import { withDeadline } from '../../src/core/deadline.ts'
 import type { Received } from '../../src/core/partial-file.ts'
 import type { PeerId } from '../../src/network/transport.ts'
-import type { SourcesComponents } from '../../src/peer/starting/joining/sources.ts'
-import { fetchModel } from '../../src/peer/starting/model-transfer/fetch-model.ts'
-import type { ServedFile } from '../../src/peer/starting/model-transfer/serve-models.ts'
+import { fetchModel } from '../../src/peer/transfer/models/fetch-model.ts'
+import type { ServedFile } from '../../src/peer/transfer/models/serve-models.ts'
+import type { SourcesComponents } from '../../src/peer/transfer/sources.ts'
 
 const content = Uint8Array.from({ length: 1000 }, (_, i) => i % 251)
 const hashOf = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex')

@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/core/clock.ts'
 import { random } from '../../src/core/random.ts'
-import type { ExternalTrainer, LoopListener } from '../../src/peer/starting/external/external-trainer.ts'
+import type { ExternalTrainer, LoopListener } from '../../src/peer/external/external-trainer.ts'
 import { MARKS, MATRIX, RATE, SLOPE, startingModel, TARGET, tensorsOf } from './model.ts'
 
 // A loop whose work can be recognized in any model. Every few steps it takes a value that nobody has moved, and raises it.

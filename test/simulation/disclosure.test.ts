@@ -1,7 +1,7 @@
 import test from 'ava'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
 import type { Channel, Transport } from '../../src/network/transport.ts'
-import type { ExternalStep, ExternalTrainer } from '../../src/peer/starting/external/external-trainer.ts'
+import type { ExternalStep, ExternalTrainer } from '../../src/peer/external/external-trainer.ts'
 import { deriveChannel } from '../support/derive-channel.ts'
 import { trainLoops } from '../support/virtual-loops.ts'
 

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
-import { PeerModelTracker } from '../../src/peer/recovery/peer-model-tracker.ts'
+import { PeerModelTracker } from '../../src/peer/sites/versions/peer-model-tracker.ts'
 import { findingsOf } from '../lives/checks.ts'
 import type { Fault, Life } from '../lives/life.ts'
 import { weightIn } from '../lives/marking-loop.ts'

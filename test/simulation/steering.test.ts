@@ -1,6 +1,6 @@
 import test, { type ExecutionContext } from 'ava'
 import { deriveTransport } from '../../src/network/derived-transport.ts'
-import { announceDeparture } from '../../src/peer/ending/steering/departure.ts'
+import { announceDeparture } from '../../src/peer/sites/departure.ts'
 import { ordered } from '../support/orders.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 

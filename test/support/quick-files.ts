@@ -4,7 +4,7 @@ import { join } from 'node:path'
 /** These train or compute for five seconds of processor time or more, so `npm run test:slow` runs them. */
 const LONG = [
   'test/compliance/{backend,models,page-transport}',
-  'test/unit/cli/{bench/benchmark-parts,hub-data,quantize-model,retrain-model,shrink/make-family}',
+  'test/unit/cli/{bench/benchmark-parts,hub-data,quantize/quantize-model,retrain-model,shrink/make-family}',
   'test/unit/compute/{blockwise/blockwise-graph,models/causal-attention,pipeline/staged-training}',
   'test/unit/compute/{decoder/large-memory,grammar/constrained-decoding,replica/example-graph}',
   'test/unit/cli/{bench/benchmark-exchange,doctor/backends}',

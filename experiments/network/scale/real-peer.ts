@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Recorded } from '../../../src/core/telemetry.ts'
 import { startPeer } from '../../../src/peer/launch.ts'
-import type { TrainingStart } from '../../../src/peer/run-role.ts'
+import type { TrainingStart } from '../../../src/peer/starting/setup/run-role.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
 import { EXCHANGE_EVERY, type Setup } from './setup.ts'
 

@@ -2,8 +2,8 @@ import * as z from 'zod'
 import type { Moments } from '../../core/parameters.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
-import { tensorListSchema } from '../../peer/starting/external/tensor-list.ts'
-import { fingerprintSchema, readingsSchema } from '../../peer/training/comparison/vitals.ts'
+import { tensorListSchema } from '../../peer/external/tensor-list.ts'
+import { fingerprintSchema, readingsSchema } from '../../peer/member/vitals.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/reference/external-trainers.md.

@@ -11,8 +11,8 @@ import type {
   ExternalStep,
   ExternalTrainer,
   LoopListener,
-} from '../../peer/starting/external/external-trainer.ts'
-import type { LoopNotes } from '../../peer/training/comparison/vitals.ts'
+} from '../../peer/external/external-trainer.ts'
+import type { LoopNotes } from '../../peer/member/vitals.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { Frames } from './frames.ts'
 import {

@@ -70,7 +70,7 @@ async function invite(context: CommandContext, options: InviteOptions, path: str
   const hasSettings = overridesOf(options).length > 0 || options.data !== undefined
   const directory = isPlanned || hasSettings ? await createPlannedRun(context, options, path) : place
   const { output, clock } = context
-  const { invite } = await import('../../peer/starting/joining/invite.ts')
+  const { invite } = await import('../../peer/rounds/invite.ts')
   const expires = options.expires && Math.ceil(clock.date() / 1000) + options.expires
   const made = await invite(directory, { expires, peer: options.for, addresses, stay: options.stay })
   output.result({ ...made, expires: expires ?? null, for: options.for ?? null }, () => made.invitation)

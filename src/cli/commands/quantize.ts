@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { MurmurError } from '../../core/errors.ts'
-import { openGate } from '../../peer/starting/connection/open-gate.ts'
+import { openGate } from '../../peer/connection/open-gate.ts'
 import { refuseSoftPrompt } from '../../pretrained/refuse-soft-prompt.ts'
 import { integer, number } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'

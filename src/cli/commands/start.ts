@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { openGate } from '../../peer/starting/connection/open-gate.ts'
+import { openGate } from '../../peer/connection/open-gate.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addEnergyOptions } from '../energy-options.ts'

@@ -1,7 +1,7 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isPersonal, placeholdersText } from '../../core/personal-details.ts'
-import type { Listening } from '../../peer/run-role.ts'
+import type { Listening } from '../../peer/starting/setup/run-role.ts'
 import { readPersonalDetails } from '../../run/own-data/details-record.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import { type CommandContext, commandName } from '../command.ts'

@@ -1,7 +1,7 @@
 import { hasSiteExperts } from '../../compute/models/registry.ts'
 import { ADAPTER_COPIES } from '../../compute/trainer/plan-base.ts'
 import { traitsOf } from '../../core/combinations/algorithms.ts'
-import { lingerMs } from '../../peer/ending/finish.ts'
+import { lingerMs } from '../../peer/member/ending.ts'
 import { GENERATION, generationMs, scoredExamples } from '../../peer/training/report/report-budget.ts'
 import { SHORT_RUN } from '../../peer/training/report/validation.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'

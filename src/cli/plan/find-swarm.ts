@@ -35,7 +35,7 @@ export async function findSwarm(where: string | undefined, signal: AbortSignal):
   if (!invitation) return undefined
   const { parseInvitation } = await import('../../run/access/invitation.ts')
   const { observeRun } = await import('../../peer/observe.ts')
-  const { fetchTokenizer } = await import('../../peer/starting/joining/fetch-tokenizer.ts')
+  const { fetchTokenizer } = await import('../../peer/transfer/fetch-tokenizer.ts')
   const { askForResources } = await import('../../peer/training/resources/resources-protocol.ts')
   const shards = new Map<PeerId, readonly string[]>()
   let specification: RunSpecification | undefined

@@ -4,7 +4,7 @@ import type { Example } from '../../compute/data/examples/encode-conversation.ts
 import { sha256Of } from '../../core/sha256.ts'
 import { makeDirectory } from '../../core/storage.ts'
 import { identifyFiles } from '../../peer/starting/setup/identify-files.ts'
-import { dataConfig } from '../../peer/training/progress/settle-run.ts'
+import { dataConfig } from '../../peer/starting/setup/settle-run.ts'
 import { readGgufParameters } from '../../pretrained/gguf/open-gguf.ts'
 import { planLosslessGguf } from '../../pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'

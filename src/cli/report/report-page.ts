@@ -1,6 +1,6 @@
 import type { RunReport } from '../../core/run-report.ts'
 import { element } from '../../experiment/figure/svg.ts'
-import { shareableReport } from '../../peer/training/disclosure/disclosure.ts'
+import { shareableReport } from '../../peer/disclosure/disclosure.ts'
 import { reportOverview } from '../../run/records/report-overview.ts'
 import type { ReportTable } from '../../run/records/report-table.ts'
 import { overallText, reportTable } from '../../run/records/report-table.ts'

@@ -1,5 +1,5 @@
-import { hasLeft } from '../../peer/ending/steering/left-file.ts'
 import { readEnrolment } from '../../peer/rounds/enrolment.ts'
+import { hasLeft } from '../../peer/sites/left-file.ts'
 import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { runId } from '../../run/specification/run-id.ts'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Recorded } from '../../core/telemetry.ts'
 import { type AnsweringPeer, openAnsweringPeer } from '../../peer/answering-peer.ts'
-import { openGate } from '../../peer/starting/connection/open-gate.ts'
+import { openGate } from '../../peer/connection/open-gate.ts'
 import type { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import type { Invitation } from '../../run/access/invitation.ts'
 import type { AnsweringOptions } from '../answering-options.ts'

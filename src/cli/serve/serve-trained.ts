@@ -1,6 +1,6 @@
 import { warn } from '../../core/telemetry.ts'
 import { shareTrained } from '../../peer/answering/share-model.ts'
-import type { TrainingStart } from '../../peer/run-role.ts'
+import type { TrainingStart } from '../../peer/starting/setup/run-role.ts'
 import { promptWarning } from '../../run/adapters/trained-chat.ts'
 import { followTraining, type TrainedModelInit, trainedLanguageModel } from '../../run/model/trained-language-model.ts'
 import { runId } from '../../run/specification/run-id.ts'

@@ -1,7 +1,7 @@
 import type { TrainingGraph } from '../../compute/engine/engine.ts'
 import type { Moments } from '../../core/parameters.ts'
 import type { Random } from '../../core/random.ts'
-import type { SiteReport } from '../../peer/training/progress/site-report.ts'
+import type { SiteReport } from '../../peer/member/site-report.ts'
 
 /** What attackers know, which is everything: no defence may rest on a secret. */
 export interface Knowledge {

@@ -4,7 +4,7 @@ import { meanVector } from '../../core/vector.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import { parseJson } from '../../network/messages.ts'
 import type { Transport } from '../../network/transport.ts'
-import { SITE_PROTOCOL, siteReport } from '../../peer/training/progress/site-report.ts'
+import { SITE_PROTOCOL, siteReport } from '../../peer/member/site-report.ts'
 import type { Attack, Knowledge } from './attack.ts'
 
 /** The ports of an attacker, in place of those that an honest peer gets. */

@@ -9,7 +9,7 @@ import { parseJson } from '../../network/messages.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { sharedChat } from '../../run/adapters/trained-chat.ts'
-import { fetchFile, serveFile } from '../starting/joining/file-protocol.ts'
+import { fetchFile, serveFile } from '../transfer/file-protocol.ts'
 import { MOST_TOKENS } from './offer.ts'
 
 /**

@@ -6,17 +6,24 @@ import type { PeerId } from '../../network/transport.ts'
 import type { CheckpointStore } from '../../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import { currentModel } from '../../run/checkpoint/model-state.ts'
-import type { Ending, EndingActions } from '../ending/ending.ts'
-import type { FinishInit } from '../ending/finish.ts'
 import { finishTogether } from '../ending/finish.ts'
+import type { Claim } from '../member/claim.ts'
+import type {
+  Adopted,
+  CandidateSource,
+  FamilyModel,
+  Fetched,
+  FrozenModel,
+  Origin,
+  Supplement,
+} from '../member/common-model.ts'
+import type { Ending, EndingActions, FinishInit } from '../member/ending.ts'
+import { rulesOf } from '../member/rules.ts'
+import type { SiteReport } from '../member/site-report.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../member/swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import { adopt } from '../recovery/adopt.ts'
-import type { Claim } from '../recovery/claim.ts'
 import type { Recovery } from '../recovery/recovery.ts'
-import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../swarm-member.ts'
-import type { RunProgress } from '../training/progress/run-progress.ts'
-import type { SiteReport } from '../training/progress/site-report.ts'
-import type { Adopted, CandidateSource, FamilyModel, Fetched, FrozenModel, Origin, Supplement } from './common-model.ts'
-import { rulesOf } from './rules.ts'
 
 export interface FamilyComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore

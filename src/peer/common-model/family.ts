@@ -3,14 +3,14 @@ import { createAverager } from '../../exchange/averaging/registry.ts'
 import { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
 import { CommonMean } from '../../exchange/secure/common-mean.ts'
 import { SecureAverager } from '../../exchange/secure/secure-averager.ts'
+import type { FamilyModel } from '../member/common-model.ts'
+import { rulesOf } from '../member/rules.ts'
 import type { FamilyComponents, FamilyInit } from './averaged-model.ts'
 import { AveragedModel } from './averaged-model.ts'
-import type { FamilyModel } from './common-model.ts'
 import { GradientModel } from './gradient-model.ts'
 import { MaskedGradientModel } from './masked-gradient-model.ts'
 import { MaskedMeanModel } from './masked-mean-model.ts'
 import { ReplicatedModel } from './replicated-model.ts'
-import { rulesOf } from './rules.ts'
 
 /** A run's averagers, and the common model that belongs to them. */
 export interface Family {

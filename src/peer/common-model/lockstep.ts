@@ -1,9 +1,9 @@
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { SwarmMember } from '../swarm-member.ts'
-import { NEEDED_MS } from '../training/progress/pacer.ts'
-import type { RunProgress } from '../training/progress/run-progress.ts'
+import type { SwarmMember } from '../member/swarm-member.ts'
+import { NEEDED_MS } from '../progress/pacer.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 
 const HOLD_LOOK_MS = 100
 

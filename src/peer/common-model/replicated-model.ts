@@ -8,13 +8,12 @@ import type { SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import { bareState, restoreModel } from '../../run/checkpoint/model-state.ts'
-import type { Ending, EndingActions } from '../ending/ending.ts'
-import { ENDS_ALONE } from '../ending/ending.ts'
-import { lingerMs } from '../ending/finish.ts'
 import { linger } from '../ending/linger.ts'
-import { hasRunAhead } from '../recovery/claim.ts'
+import { hasRunAhead } from '../member/claim.ts'
+import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin } from '../member/common-model.ts'
+import type { Ending, EndingActions } from '../member/ending.ts'
+import { ENDS_ALONE, lingerMs } from '../member/ending.ts'
 import { AveragedModel } from './averaged-model.ts'
-import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin } from './common-model.ts'
 
 /** The most steps that are permitted at once, so that a site can take another model soon after a fork. */
 const FORK_STEPS = 50

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
-import { isLeftOut } from '../training/comparison/vitals.ts'
-import type { RunProgress } from '../training/progress/run-progress.ts'
+import { isLeftOut } from '../member/vitals.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 
 const LOOK_MS = 500
 /** Milliseconds without any site's progress for which neighbours may say that they still wait. Nobody can verify that. */

@@ -3,42 +3,11 @@ import { warn } from '../../core/telemetry.ts'
 import { sumOfSquares } from '../../core/vector.ts'
 import { copyOf, type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
 import { runId } from '../../run/specification/run-id.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
-import { trainsTogether } from '../../run/specification/sites.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import type { Ending, EndingActions } from './ending.ts'
-import { ENDS_ALONE } from './ending.ts'
+import type { Ending, EndingActions, FinishInit } from '../member/ending.ts'
+import { ENDS_ALONE, lingerMs } from '../member/ending.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
 import { type LingerInit, linger } from './linger.ts'
 import { ShardGroupMean, takeAll } from './shard-group-mean.ts'
-
-/** The default of `linger`, in seconds. */
-const DEFAULT_LINGER = 30
-
-/**
- * The default of `linger` with a base or where sites train together. It is long enough for a restart, and for steps
- * that take seconds.
- */
-const SITE_LINGER = 600
-
-export interface FinishInit {
-  /**
-   * The seconds that a peer waits for others. Where sites train together, it is the wait for one that is away or makes
-   * no progress. Elsewhere it is the whole wait after the peer's last step; by default and with a split model, it
-   * begins anew at each step of another peer. @default 600 with a base or where sites train together, else 30
-   */
-  linger?: number
-  /** Whether to end with the mean of the parameters of all peers, if they finish together. @default true */
-  finalMean?: boolean
-  /**
-   * Whether to end with all stages, slices or experts of the model in the run directory. @default true for the hosts of
-   * the first one
-   */
-  collect?: boolean | undefined
-}
-
-export function lingerMs({ specification, linger }: FinishInit & { specification: RunSpecification }): number {
-  return 1000 * (linger ?? (specification.base || trainsTogether(specification) ? SITE_LINGER : DEFAULT_LINGER))
-}
 
 /** A final mean whose loss is this many times one's own is suspect: somebody may have lied, and a ring does not say who. */
 const WORSE = 1.1

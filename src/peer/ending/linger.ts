@@ -1,10 +1,10 @@
 import { release } from '../../core/long-vector.ts'
 import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import type { Recovery } from '../recovery/recovery.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import type { Site } from '../training/progress/roster.ts'
-import type { RunProgress } from '../training/progress/run-progress.ts'
+import type { Site } from '../sites/roster.ts'
 import { awaitSwarm } from './await-swarm.ts'
 
 /**

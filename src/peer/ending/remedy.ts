@@ -1,6 +1,6 @@
 import type { MissingReason } from '../../core/run-report.ts'
 import type { RunResult } from '../../core/telemetry.ts'
-import type { SitePlan } from '../training/progress/site-plan.ts'
+import type { SitePlan } from '../sites/site-plan.ts'
 import type { Refusals } from './refusals.ts'
 
 interface RemedyInit {

@@ -3,8 +3,8 @@ import { type LongVector, MOST_IN_MEMORY, readRange, writeRange } from '../../co
 import { rootMeanSquare } from '../../core/vector.ts'
 import type { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import { FinalMean, type FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import type { ShardGroup } from './shard-groups.ts'
+import type { ShardGroup } from '../member/shard-groups.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
 
 /** The mean of some shards over the peers that host them. */
 export class ShardGroupMean {

@@ -1,11 +1,11 @@
 import { discard } from '../../core/debug-log.ts'
 import { warn } from '../../core/telemetry.ts'
-import { warnIfRelayed } from '../starting/connection/relay-warning.ts'
-import { warnIfAlone } from '../starting/connection/warn-if-alone.ts'
-import { awaitQuorum } from '../training/progress/await-start.ts'
-import { quorumWaiver } from '../training/progress/start-rule.ts'
+import { warnIfRelayed } from '../connection/relay-warning.ts'
+import { warnIfAlone } from '../connection/warn-if-alone.ts'
+import type { ServiceStart } from '../member/services.ts'
+import { awaitQuorum } from '../progress/await-start.ts'
+import { quorumWaiver } from '../progress/start-rule.ts'
 import type { LocalSite } from './local-site.ts'
-import type { ServiceStart } from './services.ts'
 import { pauseUntilAllowed } from './steps.ts'
 
 /** Compares the site's checkpoint with the run that it has just joined. */

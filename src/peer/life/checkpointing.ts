@@ -4,11 +4,11 @@ import { warn } from '../../core/telemetry.ts'
 import { type AsideFolder, pagedStore } from '../../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import { saveWhenThereIsSpace } from '../ending/await-space.ts'
-import type { PeerComponents } from '../peer-options.ts'
+import type { FinishedStep, SiteService } from '../member/services.ts'
 import type { RestorePoints } from '../recovery/rollback/restore-points.ts'
 import type { CheckpointWriter } from '../training/recording/checkpoint-writer.ts'
 import { withLastCheckpointDeadline } from '../training/recording/last-checkpoint.ts'
-import type { FinishedStep, SiteService } from './services.ts'
+import type { PeerComponents } from './peer-options.ts'
 
 interface CheckpointingComponents extends PeerComponents {
   writer: CheckpointWriter

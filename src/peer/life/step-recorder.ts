@@ -1,11 +1,11 @@
 import type { StepReport } from '../../compute/trainer/trainer.ts'
 import { median } from '../../core/median.ts'
-import type { PeerComponents } from '../peer-options.ts'
-import type { SwarmMember } from '../swarm-member.ts'
-import { ProgressMeter } from '../training/progress/progress-meter.ts'
-import type { RunLength } from '../training/progress/run-length.ts'
-import type { RunProgress } from '../training/progress/run-progress.ts'
-import type { SiteService } from './services.ts'
+import type { SiteService } from '../member/services.ts'
+import type { SwarmMember } from '../member/swarm-member.ts'
+import { ProgressMeter } from '../progress/progress-meter.ts'
+import type { RunLength } from '../progress/run-length.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
+import type { PeerComponents } from './peer-options.ts'
 
 interface RecorderComponents extends PeerComponents {
   member: SwarmMember

@@ -1,9 +1,9 @@
 import { warn } from '../../core/telemetry.ts'
 import { adoptModel, type ModelState } from '../../run/checkpoint/model-state.ts'
-import type { Adopted } from '../common-model/common-model.ts'
-import type { EndingActions } from '../ending/ending.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../swarm-member.ts'
-import type { RunProgress } from '../training/progress/run-progress.ts'
+import type { Adopted } from '../member/common-model.ts'
+import type { EndingActions } from '../member/ending.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 
 export interface AdoptComponents extends SwarmMemberComponents, Pick<EndingActions, 'setAside'> {
   member: SwarmMember

@@ -1,4 +1,4 @@
-import type { Site } from '../training/progress/roster.ts'
+import type { Site } from '../sites/roster.ts'
 import type { AdoptComponents } from './adopt.ts'
 
 /** Reloads at different sites count as the same one if they are at most this many steps apart. */

@@ -23,10 +23,10 @@ import { relaysOf } from '../../network/reach.ts'
 import { askOn, request, serve } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
-import { isGenuineDeparture, signDeparture } from '../ending/steering/departure.ts'
-import { hasLeft } from '../ending/steering/left-file.ts'
-import { plainAddressOf } from '../starting/joining/known-members.ts'
-import { type Departure, departure } from '../training/progress/site-report.ts'
+import { plainAddressOf } from '../connection/known-members.ts'
+import { type Departure, departure } from '../member/site-report.ts'
+import { isGenuineDeparture, signDeparture } from '../sites/departure.ts'
+import { hasLeft } from '../sites/left-file.ts'
 import {
   type KnownAnnouncement,
   MOST_ANNOUNCED_BYTES,

@@ -11,7 +11,8 @@ import {
   openUnguarded,
   openWaiting,
   type TransportInit,
-} from '../starting/connection/open-transport.ts'
+} from '../connection/open-transport.ts'
+import type { TransferAudit } from '../training/recording/transfer-audit.ts'
 import { serveAdopted, takeAdopted } from './adopted-model.ts'
 import { type AnnouncedRound, type Announcement, announce, readAnnouncement } from './announcement.ts'
 import { Announcer, type AnnouncerInit } from './announcer.ts'
@@ -19,7 +20,6 @@ import { bindSite } from './bind-site.ts'
 import { adoptedOf, endRound, type Organizer, type RoundEnd } from './end-round.ts'
 import { readEnrolledSites } from './enrolled-sites.ts'
 import { type Enrolment, readEnrolment } from './enrolment.ts'
-import type { TransferAudit } from './transfer-audit.ts'
 
 // The organizer, which holds the run's key, announces rounds and adopted models to the enrolled sites. This file
 // connects it to those sites, and decides what it announces and when.

@@ -1,9 +1,9 @@
 import { expertsOf, mixtureOf } from '../../compute/models/registry.ts'
+import { type Hosting, WholeModel } from '../member/hosting.ts'
 import { CopiedExperts } from './copies/copied-experts.ts'
 import { CutModel } from './hosting/cut-model.ts'
 import { PinnedExperts } from './hosting/pinned-experts.ts'
 import type { HostingComponents, HostingInit } from './hosting/split-model.ts'
-import { type Hosting, WholeModel } from './hosting.ts'
 
 /** Chooses the implementation for the way in which the run's model is split. @throws MurmurError `USAGE` */
 export function openHosting(components: HostingComponents, init: HostingInit): Hosting {

@@ -2,7 +2,7 @@ import { lowerMedian } from '../../core/median.ts'
 import type { Telemetry, TelemetryEvent } from '../../core/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { ProgressMeter } from '../../peer/training/progress/progress-meter.ts'
+import { ProgressMeter } from '../../peer/progress/progress-meter.ts'
 import type { Progress } from '../api/page-protocol.ts'
 
 /** Peers remembered at most. */

@@ -2,9 +2,9 @@ import { systemClock } from '../../core/clock.ts'
 import type { MurmurError } from '../../core/errors.ts'
 import { RunAccess } from '../../network/access/run-access.ts'
 import type { Transport } from '../../network/transport.ts'
-import { memberTransport } from '../../peer/starting/connection/member-transport.ts'
-import { fetchTokenizer } from '../../peer/starting/joining/fetch-tokenizer.ts'
-import { type FoundRun, findRun } from '../../peer/starting/joining/find-run.ts'
+import { type FoundRun, findRun } from '../../peer/connection/find-run.ts'
+import { memberTransport } from '../../peer/connection/member-transport.ts'
+import { fetchTokenizer } from '../../peer/transfer/fetch-tokenizer.ts'
 import type { Invitation } from '../../run/access/invitation.ts'
 
 /** A connection to the peers of a run. */

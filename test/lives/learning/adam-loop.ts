@@ -4,7 +4,7 @@ import { createOptimizer } from '../../../src/compute/optim/registry.ts'
 import { createSchedule } from '../../../src/compute/optim/schedule.ts'
 import type { PooledTrainerInit, TrainerPool } from '../../../src/compute/trainer/trainer-pool.ts'
 import { ALONE } from '../../../src/core/step-scaling.ts'
-import type { ExternalTrainer } from '../../../src/peer/starting/external/external-trainer.ts'
+import type { ExternalTrainer } from '../../../src/peer/external/external-trainer.ts'
 import { STEPS } from './tasks.ts'
 
 const BETAS = { first: 0.9, second: 0.95 }

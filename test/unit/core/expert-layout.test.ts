@@ -3,7 +3,7 @@ import { loadExperiment } from '../../../src/cli/experiment/shipped.ts'
 import { byteTokenizer } from '../../../src/compute/data/byte-tokenizer.ts'
 import { expertLayout, layoutHosted, layoutPath, trunkLength } from '../../../src/core/expert-layout.ts'
 import { layoutParameters, type TensorSpec } from '../../../src/core/layout.ts'
-import { shardDigest } from '../../../src/peer/starting/joining/state-protocol.ts'
+import { shardDigest } from '../../../src/peer/transfer/state-protocol.ts'
 import { textModelOf } from '../../../src/run/checkpoint/checkpoint-model.ts'
 
 const specs: TensorSpec[] = [

@@ -9,9 +9,9 @@ import { statusTopic } from '../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../src/network/memory.ts'
 import { request } from '../../../src/network/request.ts'
 import type { Channel } from '../../../src/network/transport.ts'
-import { askResult } from '../../../src/peer/ending/keeping/result-protocol.ts'
-import { fetchFile, serveFile } from '../../../src/peer/starting/joining/file-protocol.ts'
 import { logState } from '../../../src/peer/training/recording/log-state.ts'
+import { fetchFile, serveFile } from '../../../src/peer/transfer/file-protocol.ts'
+import { askResult } from '../../../src/peer/transfer/result-protocol.ts'
 
 const never = new AbortController().signal
 const SECRET = 'Jane Doe has measles'

@@ -2,7 +2,7 @@ import test from 'ava'
 import { noteReach } from '../../../src/cli/reach-note.ts'
 import { type Interfaces, interfaceRank } from '../../../src/network/interfaces.ts'
 import { reachOf } from '../../../src/network/reach.ts'
-import { ownInvitations } from '../../../src/peer/starting/joining/own-invitations.ts'
+import { ownInvitations } from '../../../src/peer/connection/own-invitations.ts'
 
 const machine = (addresses: Record<string, string>): Interfaces =>
   Object.fromEntries(

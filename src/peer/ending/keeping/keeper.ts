@@ -11,12 +11,12 @@ import type { Membership } from '../../../network/membership/membership.ts'
 import { isEstablished } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
-import type { Claim } from '../../recovery/claim.ts'
-import { serveState } from '../../starting/joining/serve-state.ts'
-import { SiteReports } from '../../training/progress/site-reports.ts'
+import type { Claim } from '../../member/claim.ts'
+import { SiteReports } from '../../sites/site-reports.ts'
 import { reportEvent } from '../../training/report/build-report.ts'
 import { KnownRows } from '../../training/report/known-rows.ts'
-import { askResult, fetchParameters, serveJson } from './result-protocol.ts'
+import { askResult, fetchParameters, serveJson } from '../../transfer/result-protocol.ts'
+import { serveState } from '../../transfer/serve-state.ts'
 
 /**
  * The milliseconds between two checks of the sites, between two copies of an unfinished model, and before a failed site

@@ -5,12 +5,12 @@ import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { obstacleToWholeModel } from '../../../run/specification/sites.ts'
+import { shareableReport } from '../../disclosure/disclosure.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import type { Recovery } from '../../recovery/recovery.ts'
-import { transferTimeout } from '../../starting/joining/state-protocol.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
-import { shareableReport } from '../../training/disclosure/disclosure.ts'
-import type { RunProgress } from '../../training/progress/run-progress.ts'
-import { askResult, serveJson } from './result-protocol.ts'
+import { askResult, serveJson } from '../../transfer/result-protocol.ts'
+import { transferTimeout } from '../../transfer/state-protocol.ts'
 
 const MOST_KEEPERS = 4
 

@@ -8,7 +8,7 @@ import { replaceFile } from '../../../core/replace-file.ts'
 import { storageError } from '../../../core/storage.ts'
 import { parseStored } from '../../../core/stored-formats.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
-import { fetchFile } from '../../starting/joining/file-protocol.ts'
+import { fetchFile } from '../../transfer/file-protocol.ts'
 
 /**
  * How often and how long a keeper asks for a description. A site knows its tensors only when it has opened its base and

@@ -4,9 +4,9 @@ import { isExpert, trainedShards } from '../../../core/expert-layout.ts'
 import type { ShardResult } from '../../../core/run-report.ts'
 import { withReplaceableHandlers } from '../../../network/replaceable-handlers.ts'
 import { runId } from '../../../run/specification/run-id.ts'
-import { assemble } from '../../ending/assemble.ts'
+import { WholeModel } from '../../member/hosting.ts'
+import { assemble } from '../hosting/assemble.ts'
 import type { HostingComponents, HostingInit } from '../hosting/split-model.ts'
-import { WholeModel } from '../hosting.ts'
 import { MixtureHosting } from './mixture-hosting.ts'
 
 /**

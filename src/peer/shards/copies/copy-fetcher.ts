@@ -8,7 +8,7 @@ import { receiveValues } from '../../../exchange/compression/streaming.ts'
 import { accepted } from '../../../exchange/exactly-once/offer.ts'
 import { request } from '../../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
-import { LARGEST_EXPERT } from '../../starting/joining/expert-size.ts'
+import { LARGEST_EXPERT } from '../../transfer/expert-size.ts'
 import {
   COPY_PROTOCOL,
   changeEncoding,

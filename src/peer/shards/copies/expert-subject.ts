@@ -1,7 +1,7 @@
 import * as z from 'zod'
 import { isExpert } from '../../../core/expert-layout.ts'
 import type { ParameterLayout, Shard } from '../../../core/layout.ts'
-import { shardDigest } from '../../starting/joining/state-protocol.ts'
+import { shardDigest } from '../../transfer/state-protocol.ts'
 
 /** The fields by which a message names an expert. */
 export const subject = {

@@ -3,7 +3,7 @@ import { expertName, isExpert, trainedShards } from '../../../core/expert-layout
 import type { ParameterHost } from '../../../core/parameters.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { Membership } from '../../../network/membership/membership.ts'
-import { handOver, serveKeeping } from '../../starting/joining/hand-over.ts'
+import { handOver, serveKeeping } from '../../transfer/hand-over.ts'
 import { ExpertCopies, type ExpertCopiesComponents } from './expert-copies.ts'
 import { FeedbackSender } from './feedback-sender.ts'
 import { serveCopies } from './serve-copies.ts'

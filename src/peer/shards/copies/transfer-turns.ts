@@ -5,7 +5,7 @@ import { remember } from '../../../core/remember.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
 import { ExchangeRefused } from '../../../exchange/failure.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-protocol.ts'
+import { ANSWER_TIMEOUT, transferTimeout } from '../../transfer/state-protocol.ts'
 
 /** The share of the time that failed transfers with one peer may take, in the long run. */
 const LOST_SHARE = 0.05

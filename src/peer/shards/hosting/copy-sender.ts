@@ -1,8 +1,8 @@
 import { withDeadline } from '../../../core/deadline.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
-import { heirsOf, offerShards } from '../../starting/joining/hand-over.ts'
-import { transferTimeout } from '../../starting/joining/state-protocol.ts'
+import { heirsOf, offerShards } from '../../transfer/hand-over.ts'
+import { transferTimeout } from '../../transfer/state-protocol.ts'
 import type { SplitComponents } from './split-components.ts'
 
 /** The largest share of the time, and so of its link, that a host spends on sending copies. */

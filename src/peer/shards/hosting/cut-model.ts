@@ -1,5 +1,5 @@
-import { lingerMs } from '../../ending/finish.ts'
-import type { Hosting } from '../hosting.ts'
+import { lingerMs } from '../../member/ending.ts'
+import type { Hosting } from '../../member/hosting.ts'
 import { ShardHosting, type ShardSite } from './shard-hosting.ts'
 import { type HostingComponents, type HostingInit, SplitModel } from './split-model.ts'
 

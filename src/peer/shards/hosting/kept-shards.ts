@@ -6,10 +6,11 @@ import type { Membership } from '../../../network/membership/membership.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { type CopyStore, memoryCopies, type ShardCopy } from '../../../run/checkpoint/copy-store.ts'
 import { newestFirst, standsIn } from '../../../run/checkpoint/shard-claims.ts'
-import { serveKeeping } from '../../starting/joining/hand-over.ts'
-import { shardDigest } from '../../starting/joining/state-protocol.ts'
-import { describeShards, type StateSnapshot } from '../../starting/joining/state-snapshot.ts'
-import { fetchShardVector } from './fetch-shard-vector.ts'
+import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
+import { serveKeeping } from '../../transfer/hand-over.ts'
+import type { KeptShard } from '../../transfer/serve-state.ts'
+import { shardDigest } from '../../transfer/state-protocol.ts'
+import { describeShards } from '../../transfer/state-snapshot.ts'
 import type { ShardVersions } from './shard-versions.ts'
 
 /** The most parameters of copies that a peer keeps in memory, for each of its own: half of what training takes. */
@@ -26,8 +27,6 @@ interface KeepingComponents {
   /** The layout of this peer's own parameter vector. */
   layout: ParameterLayout
 }
-
-type KeptShard = StateSnapshot & { layout: ParameterLayout }
 
 /**
  * Keeps copies of other peers' stages, slices or experts that have one host or none, so that the run survives the loss

@@ -11,10 +11,10 @@ import { askOn, inTime, longRequest } from '../../../network/request.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { PartStore } from '../../../run/checkpoint/collected-shards.ts'
 import { runId } from '../../../run/specification/run-id.ts'
-import { type FinishInit, lingerMs } from '../../ending/finish.ts'
-import { ANSWER_TIMEOUT, transferTimeout } from '../../starting/joining/state-protocol.ts'
-import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../swarm-member.ts'
-import { fetchShardVector } from './fetch-shard-vector.ts'
+import { type FinishInit, lingerMs } from '../../member/ending.ts'
+import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../../member/swarm-member.ts'
+import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
+import { ANSWER_TIMEOUT, transferTimeout } from '../../transfer/state-protocol.ts'
 
 const offerSchema = z.object({ part: z.string().max(64) })
 const answerSchema = z.object({ wanted: z.boolean() })

@@ -1,6 +1,6 @@
 import { isExpert } from '../../../core/expert-layout.ts'
 import { warn } from '../../../core/telemetry.ts'
-import { heirsOf } from '../../starting/joining/hand-over.ts'
+import { heirsOf } from '../../transfer/hand-over.ts'
 import type { SplitComponents } from './split-components.ts'
 
 /** The number of heartbeats after which the same members are asked again. */

@@ -1,6 +1,6 @@
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
-import type { RunProgress } from '../../training/progress/run-progress.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import type { ShardVersions } from './shard-versions.ts'
 
 /** The components of a peer whose model is split into stages, slices or sequence-routed experts. */

@@ -5,7 +5,7 @@ import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MISSED_STEPS } from '../../../run/checkpoint/shard-claims.ts'
 import { objectionTo } from '../../recovery/vet-model.ts'
-import { fetchShardVector } from './fetch-shard-vector.ts'
+import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
 import type { SplitComponents } from './split-components.ts'
 
 /** Two hosts count as equally far along within this share of the run, or within these steps. */

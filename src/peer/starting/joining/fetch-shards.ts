@@ -5,9 +5,9 @@ import { StatusObserver } from '../../../network/membership/status-observer.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { Invitation } from '../../../run/access/invitation.ts'
 import type { WantedShards } from '../../../run/checkpoint/shard-source.ts'
-import { fetchState } from './fetch-state.ts'
-import { findRun } from './find-run.ts'
-import { transferTimeout } from './state-protocol.ts'
+import { findRun } from '../../connection/find-run.ts'
+import { fetchState } from '../../transfer/fetch-state.ts'
+import { transferTimeout } from '../../transfer/state-protocol.ts'
 
 type Connect = (invitation: Invitation) => Promise<Transport>
 

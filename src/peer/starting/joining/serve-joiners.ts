@@ -4,10 +4,10 @@ import { statusTopic } from '../../../network/membership/membership.ts'
 import type { Transport } from '../../../network/transport.ts'
 import { canonicalSpecification, runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { serveRun } from '../../connection/run-protocol.ts'
 import type { PeerResources } from '../../training/resources/resources-protocol.ts'
 import { ResourceServer } from '../../training/resources/serve-resources.ts'
-import { serveFile } from './file-protocol.ts'
-import { serveRun } from './run-protocol.ts'
+import { serveFile } from '../../transfer/file-protocol.ts'
 
 interface JoinersInit {
   transport: Transport

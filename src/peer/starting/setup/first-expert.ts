@@ -8,8 +8,8 @@ import { readExpert } from '../../../run/checkpoint/expert-file.ts'
 import { hasOtherBase } from '../../../run/checkpoint/place-run.ts'
 import { storedRounds } from '../../../run/checkpoint/stored-rounds.ts'
 import { runId } from '../../../run/specification/run-id.ts'
-import type { RunRole } from '../../run-role.ts'
-import type { SwarmMemberInit } from '../../swarm-member.ts'
+import type { SwarmMemberInit } from '../../member/swarm-member.ts'
+import type { RunRole } from './run-role.ts'
 
 type Place = Pick<RunRole, 'specification' | 'directory' | 'weights' | 'continues'>
 

@@ -3,7 +3,7 @@ import { identifyModels } from '../../../run/model-files/identify-models.ts'
 import { ModelCache } from '../../../run/model-files/model-cache.ts'
 import { requireTokens } from '../../../run/model-files/require-tokens.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
-import { type OwnData, settleRun } from '../../training/progress/settle-run.ts'
+import { type OwnData, settleRun } from './settle-run.ts'
 
 /**
  * Returns the specification with the hashes of the files that this user names in it, and that all peers of the run

@@ -10,8 +10,8 @@ import {
 } from '../../../run/checkpoint/checkpoint-store.ts'
 import { type ModelState, saveModel } from '../../../run/checkpoint/model-state.ts'
 import type { SavedProgress } from '../../../run/checkpoint/saved-progress.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import type { Scorecard } from '../report/scorecard.ts'
 
 /** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */

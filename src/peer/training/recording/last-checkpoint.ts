@@ -1,5 +1,5 @@
 import { withDeadline } from '../../../core/deadline.ts'
-import type { SwarmMemberComponents } from '../../swarm-member.ts'
+import type { SwarmMemberComponents } from '../../member/swarm-member.ts'
 
 /**
  * The milliseconds for the last checkpoint. A busy machine needs several seconds, and a second Ctrl-C ends the wait. A

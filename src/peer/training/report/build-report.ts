@@ -2,7 +2,7 @@ import type { Incident, RunReport, SiteScores } from '../../../core/run-report.t
 import type { ReportEvent, RunResult } from '../../../core/telemetry.ts'
 import { agreedBest, clearlyLowerLoss } from '../../../run/records/best-scores.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
-import type { RunProgress } from '../progress/run-progress.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 
 const SITES_IN_EVENT = 32
 

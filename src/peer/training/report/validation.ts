@@ -3,10 +3,10 @@ import { isErrorCode, MurmurError } from '../../../core/errors.ts'
 import { SingleFlight } from '../../../core/single-flight.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../../run/specification/schema.ts'
-import type { TrainingSteps } from '../../common-model/common-model.ts'
-import type { FinishedStep, SiteService } from '../../life/services.ts'
-import type { SwarmMember, SwarmMemberComponents } from '../../swarm-member.ts'
-import type { SitePlan } from '../progress/site-plan.ts'
+import type { TrainingSteps } from '../../member/common-model.ts'
+import type { FinishedStep, SiteService } from '../../member/services.ts'
+import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
+import type { SitePlan } from '../../sites/site-plan.ts'
 
 /** A short run validates after this share of it and these steps, as long as that takes at most this share of the time. */
 export const SHORT_RUN = { share: 0.1, steps: 5, time: 0.1 }

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { SigningKey } from '../../../../src/network/access/signatures.ts'
 import { encodeTicket, ticketForAll } from '../../../../src/network/access/ticket.ts'
-import { ownInvitations } from '../../../../src/peer/starting/joining/own-invitations.ts'
+import { ownInvitations } from '../../../../src/peer/connection/own-invitations.ts'
 import {
   formatInvitation,
   introducersOf,

@@ -1,6 +1,6 @@
 import test from 'ava'
 import type { BestScore, ReportedSite } from '../../../../src/core/run-report.ts'
-import { shareableReport } from '../../../../src/peer/training/disclosure/disclosure.ts'
+import { shareableReport } from '../../../../src/peer/disclosure/disclosure.ts'
 import { agreedBest } from '../../../../src/run/records/best-scores.ts'
 import { reportTable } from '../../../../src/run/records/report-table.ts'
 

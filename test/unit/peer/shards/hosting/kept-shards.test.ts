@@ -8,8 +8,8 @@ import type { Member } from '../../../../../src/network/membership/membership-vi
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { KeptShards } from '../../../../../src/peer/shards/hosting/kept-shards.ts'
 import { ShardVersions } from '../../../../../src/peer/shards/hosting/shard-versions.ts'
-import { handOver } from '../../../../../src/peer/starting/joining/hand-over.ts'
-import { serveState } from '../../../../../src/peer/starting/joining/serve-state.ts'
+import { handOver } from '../../../../../src/peer/transfer/hand-over.ts'
+import { serveState } from '../../../../../src/peer/transfer/serve-state.ts'
 import { LocalHost } from '../../../../support/local-host.ts'
 import { virtualClock } from '../../../../support/virtual-clock.ts'
 

@@ -1,0 +1,53 @@
+import { MurmurError } from '../../core/errors.ts'
+import { findProtocol, findTopic } from '../../core/protocols.ts'
+import { deriveTransport } from '../../network/derived-transport.ts'
+import type { Transport } from '../../network/transport.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+
+/**
+ * Returns the transport that a site of this run may use. A run with secure aggregation neither answers nor opens a
+ * protocol unless its declaration allows that, so a new protocol leaks nothing by default. Nor does it use a topic
+ * whose declaration refuses it.
+ */
+export function confined(transport: Transport, run: RunSpecification): Transport {
+  if (!runFeatures(run).secure) return transport
+  const allowed = ['allowed', ...(runFeatures(run).gradientAveraging ? ['summed-gradients'] : [])]
+  const isAllowed = (protocol: string): boolean => allowed.includes(findProtocol(protocol)?.inSecureRun ?? 'refused')
+  const isTopicAllowed = (topic: string): boolean => allowed.includes(findTopic(topic)?.inSecureRun ?? 'allowed')
+  const refusal = (id: string) =>
+    new MurmurError({ code: 'PROTOCOL_MISMATCH', message: `A secure run does not use ${id}` })
+  return deriveTransport(transport, {
+    async handle(protocol, handler) {
+      if (isAllowed(protocol)) await transport.handle(protocol, handler)
+    },
+    async open(peer, protocol, ...rest) {
+      if (isAllowed(protocol)) return await transport.open(peer, protocol, ...rest)
+      throw refusal(protocol)
+    },
+    subscribe: (topic, validate) => (isTopicAllowed(topic) ? transport.subscribe(topic, validate) : Promise.resolve()),
+    publish: (topic, data) => (isTopicAllowed(topic) ? transport.publish(topic, data) : Promise.reject(refusal(topic))),
+  })
+}
+
+/**
+ * Checks that a run has secure aggregation, for a site that asks for it.
+ * @throws MurmurError `RUN_MISMATCH`
+ */
+export function requireSecure(run: RunSpecification): void {
+  if (runFeatures(run).secure) return
+  const message = `This site asks for secure aggregation, but the run averages unmasked, with ${run.averaging.algorithm}. No update was sent: ask its organizer to start it with --secure or secure=True`
+  throw new MurmurError({ code: 'RUN_MISMATCH', message })
+}
+
+/**
+ * Refuses, in a secure run, the options that would show the site's current model to others.
+ * @param options the values of those options, by flag
+ * @throws MurmurError `USAGE`
+ */
+export function refuseExposure(run: RunSpecification, options: Record<string, unknown>): void {
+  const flag = Object.keys(options).find(name => options[name] !== undefined)
+  if (!flag || !runFeatures(run).secure) return
+  const message = `${flag} shows this site's own model to others, which secure aggregation is meant to prevent: leave it out`
+  throw new MurmurError({ code: 'USAGE', message })
+}

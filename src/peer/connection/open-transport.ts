@@ -1,0 +1,121 @@
+import { join } from 'node:path'
+import type { Registry } from 'prom-client'
+import { systemClock } from '../../core/clock.ts'
+import type { MurmurError } from '../../core/errors.ts'
+import { isLocked } from '../../core/file-lock.ts'
+import type { Ticket } from '../../network/access/ticket.ts'
+import type { AdmissionGate } from '../../network/admission.ts'
+import { signAs } from '../../network/libp2p/identity.ts'
+import { type Libp2pTransportInit, libp2pTransport } from '../../network/libp2p/transport.ts'
+import type { WebSocketGate } from '../../network/libp2p/web-socket-gate.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
+import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { storePorts, withFormerPorts } from './former-port.ts'
+import { memberTransport } from './member-transport.ts'
+import { openAccess } from './open-access.ts'
+
+/** How a peer finds others and is found. */
+export interface NetworkInit {
+  /** The multiaddrs to listen on. */
+  listen: readonly string[]
+  /** The multiaddrs to announce instead of those that the peer listens on. */
+  announce: readonly string[]
+  /** The multiaddrs of peers that introduce others. */
+  bootstrap: readonly string[]
+  /** Whether to find peers on the local network by multicast. */
+  mdns: boolean
+  /** Whether to use a relay where this peer cannot be dialled. */
+  relay: boolean
+  /** With this gate, the peer accepts browsers, and relays between them and peers that do not. @default accepts none */
+  webSockets?: WebSocketGate
+}
+
+export interface TransportInit {
+  /** The registry that gets libp2p's own metrics. */
+  metrics?: Registry
+  /** Decides which peers may connect, open streams and publish to this one. @default admits all */
+  admission?: AdmissionGate
+}
+
+export interface OwnAccess {
+  /** Returns this peer's ticket, given its id; undefined for a public run. */
+  ticketOf(peer: PeerId): Ticket | undefined
+  /** Called when this peer's access to the run is revoked. */
+  onExcluded?(error: MurmurError): void
+  /**
+   * Called with the transport that lacks the run's guard, for protocols that judge peers by themselves and are open to
+   * peers outside the run.
+   */
+  onStarted?(unguarded: Transport): Promise<void>
+}
+
+/**
+ * Returns the path of the lock that `join --stay` holds while it waits for a round, since it then uses the directory's
+ * identity and port.
+ */
+export const waitingLock = ({ root }: RunPaths): string => join(root, 'waiting.lock')
+
+/**
+ * How often, and how many times, to look at that lock. `join --stay` releases it within a second of seeing the
+ * directory locked.
+ */
+const WAITING = { lookMs: 100, looks: 600 }
+
+/** Waits until `join --stay` has given up the site's identity and port. Call it after locking the directory. */
+export async function awaitRoom(paths: RunPaths): Promise<void> {
+  for (let look = 0; look < WAITING.looks && (await isLocked(waitingLock(paths))); look++)
+    await systemClock.sleep(WAITING.lookMs)
+}
+
+/**
+ * Starts the libp2p transport of a run directory's peer, with the directory's identity, revocations and former ports.
+ * Only members of the run reach its protocols and topics.
+ * @throws MurmurError see `libp2pTransport` and `RunAccess.guard`
+ */
+export async function openTransport(
+  paths: RunPaths,
+  { ticketOf, onExcluded = () => {}, onStarted }: OwnAccess,
+  { relay, ...network }: NetworkInit,
+  { metrics, admission }: TransportInit,
+  resources: AsyncDisposableStack,
+): Promise<Transport> {
+  const stopped = new AbortController()
+  resources.defer(() => stopped.abort())
+  const access = await openAccess(paths, onExcluded, stopped.signal)
+  const own = { identityPath: paths.identity, ...network, relay: { client: relay }, metrics, admission }
+  await awaitRoom(paths)
+  const listen = await withFormerPorts(network.listen, paths)
+  const transport = await memberTransport(access, ticketOf, { ...own, listen }, resources, onStarted)
+  await storePorts(paths, transport.addresses())
+  return transport
+}
+
+/**
+ * Starts a libp2p transport that belongs to no run, and checks no tickets.
+ * @throws MurmurError see `libp2pTransport`
+ */
+export async function openUnguarded(init: Libp2pTransportInit, resources: AsyncDisposableStack): Promise<Transport> {
+  const transport = await libp2pTransport(init)
+  resources.defer(() => transport.stop())
+  await transport.start()
+  return transport
+}
+
+/** Starts an unguarded transport for a site between rounds, with the identity and ports that it has in a run. */
+export async function openWaiting(
+  paths: RunPaths,
+  { relay, ...network }: NetworkInit,
+  { admission, isMember }: TransportInit & Pick<Libp2pTransportInit, 'isMember'>,
+  resources: AsyncDisposableStack,
+): Promise<Transport> {
+  const listen = await withFormerPorts(network.listen, paths)
+  const own = { identityPath: paths.identity, ...network, listen, relay: { client: relay }, admission, isMember }
+  const transport = await openUnguarded(own, resources)
+  await storePorts(paths, transport.addresses())
+  return transport
+}
+
+/** Returns a function that signs with the key of the directory's identity. */
+export function signerOf(paths: RunPaths): (data: Uint8Array) => Promise<Uint8Array> {
+  return data => signAs(paths.identity, data)
+}

@@ -1,0 +1,92 @@
+import { type CategoryName, maySend } from '../../core/disclosure-categories.ts'
+import type { RunReport, SiteScores } from '../../core/run-report.ts'
+import type { Concern, Reading, Vitals } from '../member/vitals.ts'
+import type { GuaranteeSources } from './guarantee.ts'
+
+const READINGS: Record<Reading['measure'], CategoryName> = {
+  rate: 'setup',
+  statistic: 'statistics',
+  gradient: 'training',
+  update: 'training',
+  loss: 'training',
+}
+
+const CONCERNS: Record<Concern, CategoryName> = {
+  spike: 'training',
+  answers: 'validation',
+  overfitting: 'training',
+  reload: 'decisions',
+}
+
+export interface DisclosureComponents extends GuaranteeSources {
+  reportStore?: { readonly baseline: Pick<SiteScores, 'withheld'> | undefined } | undefined
+}
+
+export interface DisclosureInit {
+  /** Whether other sites get this site's losses and metrics. @default as before a restart; else true, unless it protects its data */
+  shareMetrics?: boolean | undefined
+}
+
+/**
+ * Decides which categories of information this site may send, given differential privacy and its user's choice about
+ * metrics. Ask at the time of sending, because a user's loop can turn private after it has joined.
+ */
+export class Disclosure {
+  readonly #c: DisclosureComponents
+  readonly #init: DisclosureInit
+  readonly #isMasked: boolean
+
+  /** @param isMasked whether the run has secure aggregation, which hides even the size of a site's gradient */
+  constructor(components: DisclosureComponents, init: DisclosureInit, isMasked = false) {
+    this.#isMasked = isMasked
+    this.#c = components
+    this.#init = init
+  }
+
+  get isPrivate(): boolean {
+    const { privacy, trainer } = this.#c
+    return Boolean(privacy ?? trainer.description.privacy ?? trainer.notes?.isPrivate)
+  }
+
+  get sharesMetrics(): boolean {
+    return this.#init.shareMetrics ?? !(this.#c.reportStore?.baseline?.withheld || this.isPrivate)
+  }
+
+  allows(category: CategoryName): boolean {
+    return maySend(category, this)
+  }
+
+  /** Returns the vitals without the readings and concerns that this site may not send. */
+  vitals(own: Vitals): Vitals {
+    const concerns = own.concerns?.filter(concern => this.allows(CONCERNS[concern]))
+    return {
+      ...own,
+      readings: own.readings.filter(
+        ({ measure }) => this.allows(READINGS[measure]) && !(this.#isMasked && measure === 'gradient'),
+      ),
+      concerns: concerns?.length ? concerns : undefined,
+    }
+  }
+}
+
+/**
+ * Returns a site's row of the report without what may not leave the site, in a message or in a file that is meant to be
+ * passed on.
+ */
+export function shareable<T extends SiteScores>(site: T): T {
+  const choices = { isPrivate: site.privacy !== undefined, sharesMetrics: !site.withheld }
+  const incidents = site.incidents?.filter(({ kind }) => maySend(kind === 'spike' ? 'training' : 'validation', choices))
+  return {
+    ...site,
+    ...(!maySend('validation', choices) && {
+      before: null,
+      after: null,
+      curve: [],
+      ...(site.best && { best: undefined }),
+    }),
+    ...(site.overfits && !maySend('training', choices) && { overfits: undefined }),
+    ...(incidents && { incidents }),
+  }
+}
+
+export const shareableReport = (report: RunReport): RunReport => ({ ...report, sites: report.sites.map(shareable) })

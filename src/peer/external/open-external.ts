@@ -1,0 +1,210 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { basename } from 'node:path'
+import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
+import { systemClock } from '../../core/clock.ts'
+import { requireCombinable } from '../../core/combinations/conflicts.ts'
+import { discard } from '../../core/debug-log.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { obtainableMemory } from '../../core/free-memory.ts'
+import { replaceFile } from '../../core/replace-file.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { storageError } from '../../core/storage.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
+import type { RunDirectory } from '../../run/checkpoint/run-directory.ts'
+import { freeDisk, scratchVector } from '../../run/checkpoint/scratch-file.ts'
+import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
+import { runFeatures } from '../../run/specification/run-features.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { rulesOf } from '../member/rules.ts'
+import { fetchFile, serveFile } from '../transfer/file-protocol.ts'
+import { baseTokens } from './base-tokens.ts'
+import { ExternalHost } from './external-host.ts'
+import type { ExternalTrainer } from './external-trainer.ts'
+import {
+  matchBaseTokens,
+  matchFixed,
+  matchMeanings,
+  matchTensors,
+  matchTokens,
+  requireSameConstants,
+  templatesDiffer,
+  withAdapterNames,
+} from './match-tensors.ts'
+import { MemoryNeed } from './memory-need.ts'
+import {
+  adapterModelOf,
+  decodeTensorList,
+  encodeTensorList,
+  layoutOfList,
+  listPath,
+  type TensorList,
+} from './tensor-list.ts'
+
+interface Place {
+  specification: RunSpecification
+  directory: RunDirectory
+  transport: Transport
+  introducer?: PeerId | undefined
+}
+
+/**
+ * How to wait for the list of the run's tensors. A built-in peer prints its invitation before it has opened its base
+ * and data, and knows its tensors only after that.
+ */
+const LIST_WAIT = { everyMs: 1000, attempts: 600 }
+
+export const OTHER_TEMPLATE =
+  "This site's chat template differs from the one with which the run began, so the model may learn two formats of a conversation: use the same template at every site"
+
+/** @throws MurmurError `USAGE` if only the built-in trainer can take part in the run */
+function requireExternalRun(specification: RunSpecification): void {
+  const { kind } = specification.model
+  if (kind !== 'external' && kind !== 'adapter') {
+    const message = `This run trains murmur's own model of kind ${kind}: join it with \`murmur join\`. Your own loop can join a LoRA run, or one that such a loop started`
+    throw new MurmurError({ code: 'USAGE', message, details: { kind } })
+  }
+  requireCombinable({ ...runFeatures(specification), external: true })
+}
+
+/**
+ * Checks a user's own training loop against the run's tensors, and wraps it as the peer's trainer.
+ * @throws MurmurError `MODEL_MISMATCH`, `STATE_UNAVAILABLE`, `USAGE`
+ */
+export async function openExternal(
+  trainer: ExternalTrainer,
+  place: Place,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<PeerTrainer> {
+  const { specification, transport } = place
+  requireExternalRun(specification)
+  const averagesGradients = rulesOf(specification).needsGradients
+  if (averagesGradients && !trainer.gradients) {
+    const message =
+      'This run uses all-reduce, and this trainer does not hand out gradients: in PyTorch, pass the optimizer to `start` or `join`'
+    throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key: 'averaging.algorithm' } })
+  }
+  const list = await obtainList(trainer, place, telemetry, signal)
+  const isAdapter = specification.model.kind === 'adapter'
+  const own = isAdapter ? withAdapterNames(trainer) : trainer
+  const layout = layoutOfList(list, specification)
+  const tokens = (isAdapter ? matchBaseTokens : matchTokens)(list, trainer)
+  for (const message of [...matchMeanings(list, own), ...tokens]) warn(telemetry, 'meanings-unchecked', message)
+  if (!isAdapter && templatesDiffer(list, own)) warn(telemetry, 'template-differs', OTHER_TEMPLATE)
+  const spans = matchTensors(layout, own)
+  requireSameConstants(list, own)
+  const copies = matchFixed(list, own)
+  if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
+  warnOfOtherBase(trainer, specification, telemetry)
+  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(list))
+  const { root } = place.directory.paths
+  const need = new MemoryNeed(telemetry, {
+    specification,
+    layout,
+    free: { memory: obtainableMemory(), disk: await freeDisk(root) },
+  })
+  const host = new ExternalHost(
+    {
+      trainer,
+      clock: systemClock,
+      need,
+      averagesGradients,
+      averaging: specification.averaging,
+      checkpointEvery: specification.checkpoint.every,
+      scratch: length => scratchVector(root, length),
+    },
+    { layout, spans },
+  )
+  await host.statistics?.start()
+  const { backend, threads, tokensPerStep } = host.description
+  const shards = layout.shards.map(({ name }) => name)
+  const parameters = layout.tensors.reduce((sum, { length }) => sum + length, 0)
+  telemetry.record({ type: 'state', state: 'starting', detail: `${parameters} parameters on ${backend}` })
+  telemetry.record({ type: 'trainer', backend, threads, tokensPerStep, parameters, shards })
+  return host
+}
+
+/** Lets PEFT peers join a LoRA run through this built-in peer, without fetching its base. */
+export async function serveAdapterList(
+  { specification, transport }: Place,
+  { layout, stage }: PeerTrainer,
+): Promise<void> {
+  const { model, base } = specification
+  if (model.kind !== 'adapter' || stage) return
+  const describe = async (): Promise<Uint8Array> => {
+    // Without the tokens the list is still usable: a joiner's tokenizer then goes unchecked.
+    const tokens = base && (await cachedModelPath(base).then(baseTokens).catch(discard("reading the base's tokens")))
+    return encodeTensorList({ ...adapterModelOf(layout, model), ...(tokens && { tokens }) })
+  }
+  // Most runs have no such joiner, so the tokens are read only for the first.
+  let list: Promise<Uint8Array> | undefined
+  await serveFile({ transport, clock: systemClock }, 'tensors', () => (list ??= describe()))
+}
+
+/**
+ * Returns the list of the run's tensors: the stored one, else the trainer's own if it has the run's hash, else a
+ * peer's. The list is stored for a restart.
+ */
+async function obtainList(
+  trainer: ExternalTrainer,
+  place: Place,
+  telemetry: Telemetry,
+  signal: AbortSignal,
+): Promise<TensorList> {
+  const { specification, directory } = place
+  const { model } = specification
+  const path = listPath(directory.paths.root, specification)
+  const accept = (content: Uint8Array | undefined): TensorList | undefined =>
+    content && (model.kind !== 'external' || sha256Of(content) === model.sha256)
+      ? decodeTensorList(content, path)
+      : undefined
+  const own = model.kind === 'external' ? accept(encodeTensorList(trainer)) : undefined
+  const known = accept(await readFile(path).catch(() => undefined)) // An unreadable list is obtained anew.
+  if (known) return known
+  if (!own) telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
+  const list = own ?? (await fetchList(place, accept, signal))
+  await replaceFile(path, temporary => writeFile(temporary, encodeTensorList(list))).catch((error: unknown) => {
+    throw storageError('write', path, error)
+  })
+  return list
+}
+
+async function fetchList(
+  { transport, introducer }: Place,
+  accept: (content: Uint8Array) => TensorList | undefined,
+  signal: AbortSignal,
+): Promise<TensorList> {
+  for (let attempt = 0, isStarting = true; isStarting && attempt < LIST_WAIT.attempts; attempt++) {
+    if (attempt > 0) await systemClock.sleep(LIST_WAIT.everyMs, signal)
+    isStarting = false
+    for (const peer of new Set([...(introducer ? [introducer] : []), ...transport.connected()])) {
+      const content = await fetchFile({ transport, clock: systemClock }, peer, 'tensors', signal).catch(
+        (error: unknown) => {
+          signal.throwIfAborted()
+          isStarting ||= peer === introducer && isErrorCode(error, 'PROTOCOL_MISMATCH')
+        },
+      )
+      const list = content && accept(content)
+      if (list) return list
+    }
+  }
+  const message =
+    "No peer sent the list of the run's tensors: is the run still going, with a current release of murmur?"
+  throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
+}
+
+/**
+ * Warns if the loop's base has another name than the run's. A built-in peer may hold a quantized file of the same
+ * model, so only names can be compared.
+ */
+function warnOfOtherBase({ base: own }: ExternalTrainer, { base }: RunSpecification, telemetry: Telemetry): void {
+  if (!own || !base) return
+  const stem = (name: string): string =>
+    basename(name.replace(/@[^:]*/, ''))
+      .toLowerCase()
+      .replace(/^.*:|([.-](i?q\d\w*|b?f\d\d))?\.gguf$/g, '')
+  if (stem(own) === stem(base.file)) return
+  const message = `The run fine-tunes ${base.file} and this peer ${own}: unless these are one model, averaging harms the adapter`
+  warn(telemetry, 'base-differs', message)
+}

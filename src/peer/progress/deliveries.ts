@@ -1,0 +1,162 @@
+import type { Clock } from '../../core/clock.ts'
+import { DELIVERY_RENEWAL_MS, type Delivery, type SiteDelivery } from '../../core/delivery.ts'
+import { median } from '../../core/median.ts'
+import { type Telemetry, warn } from '../../core/telemetry.ts'
+import type { PeerId } from '../../network/transport.ts'
+import { undeliveredText, weakLinkText } from '../../run/records/delivery-text.ts'
+import { deliverySchema } from '../../run/records/report-schema.ts'
+import type { Roster, Site } from '../sites/roster.ts'
+
+/**
+ * The delivered shares below which delivery is low: at the end, and during training once `afterSteps` are made.
+ * Delivery lags while a site trains, and most of all in its first steps.
+ */
+const LOW = { atEnd: 0.5, meanwhile: 0.25, afterSteps: 100 }
+
+/**
+ * A weak link matters below this delivered share, and this share of the usual density. Density swings tenfold even on equal links,
+ * so the site's delivered share must also lag the usual one by this much.
+ */
+const WEAK = { delivered: 0.85, density: 0.25, lag: 0.2 }
+
+interface DeliveriesComponents {
+  self: PeerId
+  clock: Pick<Clock, 'now'>
+  telemetry: Telemetry
+  roster: Roster
+  measure(): Delivery | undefined
+  publish(): void
+  /** Exchanges reports with a site, without waiting. */
+  ask(peer: PeerId): void
+}
+
+/** Records how much of each site's change reaches the shared model under `sparse`, and warns if it is little. */
+export class Deliveries {
+  /** This site's delivery. It is rounded and seldom renewed, so that reports stay short and alike. */
+  own: SiteDelivery | undefined
+  readonly #c: DeliveriesComponents
+  readonly #recorded = new WeakMap<Site, { at: number; text: string }>()
+  readonly #contactAt = new WeakMap<Site, number>()
+  #steps = 0
+  #renewedAt = -Infinity
+  #wasLow = false
+  #hasWarned = false
+
+  constructor(components: DeliveriesComponents) {
+    this.#c = components
+  }
+
+  onStep(): void {
+    this.#steps++
+    if (this.#c.clock.now() - this.#renewedAt < DELIVERY_RENEWAL_MS) return
+    if (!this.#renew(this.#steps >= LOW.afterSteps ? LOW.meanwhile : 0)) return
+    this.#askLongestUnheard()
+    if (this.#hasWarned) return
+    // The warning waits one renewal, by which time the other sites that the same link limits have said so too.
+    const message = this.#warning()
+    this.#hasWarned = this.#wasLow && message !== undefined
+    this.#wasLow = message !== undefined
+    if (this.#hasWarned) warn(this.#c.telemetry, 'change-undelivered', message)
+  }
+
+  /** Measures the delivery a last time. Call it after the site has sent its final updates. */
+  onFlushed(): void {
+    this.#renew(LOW.atEnd)
+  }
+
+  onReport(peer: PeerId): void {
+    const site = this.#c.roster.get(peer)
+    if (!site) return
+    const now = this.#c.clock.now()
+    this.#contactAt.set(site, now)
+    // A site must not be able to fill this one's log.
+    if (now - (this.#recorded.get(site)?.at ?? -Infinity) >= DELIVERY_RENEWAL_MS / 2) this.#record(site)
+  }
+
+  /** Records all sites' deliveries, and warns if one is low. Call it when the others have sent their last reports. */
+  conclude(): void {
+    for (const site of this.#c.roster.sites) this.#record(site)
+    const message = this.#warning()
+    if (message) warn(this.#c.telemetry, 'change-undelivered', message)
+  }
+
+  /**
+   * Measures and publishes this site's delivery.
+   * @param least the delivered share below which it is marked as low
+   * @returns false if there is nothing to tell yet
+   */
+  #renew(least: number): boolean {
+    const { measure, clock, telemetry, self, publish } = this.#c
+    const exact = measure()
+    const own = exact && deliverySchema.safeParse({ ...rounded(exact), isLow: exact.delivered < least }).data
+    // After a rollback or a fetched model the measurement begins anew, and lags as at the start.
+    if (!own && this.own) this.#steps = 0
+    if (!own) return false
+    this.own = own
+    this.#renewedAt = clock.now()
+    telemetry.record({ type: 'delivery', peer: self, delivery: own })
+    publish()
+    return true
+  }
+
+  #record(site: Site): void {
+    const delivery = site.report?.delivery
+    const text = JSON.stringify(delivery)
+    if (!delivery || text === this.#recorded.get(site)?.text) return
+    this.#recorded.set(site, { at: this.#c.clock.now(), text })
+    this.#c.telemetry.record({ type: 'delivery', peer: site.peer, delivery })
+  }
+
+  /**
+   * Asks the site that has been silent longest for its report. A site of a large swarm follows the reports of few
+   * others, and one that trains freely follows none.
+   */
+  #askLongestUnheard(): void {
+    const { roster, clock, ask } = this.#c
+    const at = (site: Site): number => this.#contactAt.get(site) ?? Number.MIN_SAFE_INTEGER
+    const [site] = roster.sites.filter(each => roster.isPresent(each)).sort((a, b) => at(a) - at(b))
+    if (!site || clock.now() - at(site) < DELIVERY_RENEWAL_MS) return
+    this.#contactAt.set(site, clock.now())
+    ask(site.peer)
+  }
+
+  #warning(): string | undefined {
+    const { roster, self } = this.#c
+    const nameOf = (peer: PeerId): string => roster.named(peer).name
+    const others = roster.sites.map(({ peer, report }) => ({ peer, name: nameOf(peer), delivery: report?.delivery }))
+    const sites = [{ peer: self, name: nameOf(self), delivery: this.own }, ...others]
+    const known = sites.flatMap(({ peer, delivery }) => (delivery ? { ...delivery, peer } : []))
+    const weak = this.#steps >= LOW.afterSteps ? weakLink(known) : undefined
+    return undeliveredText(sites, nameOf) ?? (weak && weakLinkText(nameOf(weak)))
+  }
+}
+
+/**
+ * Returns the site whose link limits most others, or makes its own updates far sparser than theirs. Such a link costs
+ * accuracy long before delivery is low.
+ */
+function weakLink(all: readonly (Delivery & { peer: PeerId })[]): PeerId | undefined {
+  // With two sites, either end may be the slow one.
+  if (all.length < 3) return undefined
+  const usual = (key: 'density' | 'delivered'): number => median(all.map(site => site[key]))
+  const lags = ({ density, delivered }: Delivery): boolean =>
+    density < WEAK.density * usual('density') && delivered < usual('delivered') - WEAK.lag
+  // A site names its own link whenever its paths are alike, so that is no evidence.
+  const limitsMost = (named: PeerId): boolean => {
+    const others = all.filter(({ peer }) => peer !== named)
+    return 2 * others.filter(({ limitedBy }) => limitedBy === named).length > others.length
+  }
+  return all.find(
+    site => site.limitedBy && site.delivered < WEAK.delivered && (limitsMost(site.limitedBy) || lags(site)),
+  )?.limitedBy
+}
+
+function rounded({ density, period, delivered, ...limit }: Delivery): Delivery {
+  return {
+    density: Number(density.toPrecision(2)),
+    period: Number(period.toPrecision(3)),
+    // The share is rounded down, so that 100% means all, and a share that is too low never reads as 50%.
+    delivered: Math.max(0, Math.floor(100 * delivered + 1e-6) / 100),
+    ...limit,
+  }
+}

@@ -1,0 +1,99 @@
+import type { Telemetry } from '../../core/telemetry.ts'
+import { warn } from '../../core/telemetry.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import type { SiteReport } from '../member/site-report.ts'
+import type { SwarmMember } from '../member/swarm-member.ts'
+import type { Roster } from '../sites/roster.ts'
+import type { SitePlan } from '../sites/site-plan.ts'
+import { EarlyStopping, type SiteLoss } from './early-stopping.ts'
+import { STALE } from './lag.ts'
+
+/**
+ * The number of steps that a user's loop may make after the run is over, before it is warned that it has not noticed.
+ */
+const OVERRUN_STEPS = 110
+
+interface EarlyEndComponents {
+  self: PeerId
+  telemetry: Telemetry
+  member: SwarmMember
+  plan: SitePlan
+  roster: Roster
+  onEnded: () => void
+}
+
+/** Ends a run before its planned end: by early stopping, by the sites' vote or by the organizer's order. */
+export class EarlyEnd {
+  /** The share of the run at which it ended early. */
+  stoppedAt: number | undefined
+  /** Whether the organizer ordered that end. */
+  isOrdered: boolean | undefined
+  readonly #c: EarlyEndComponents
+  readonly #run: RunSpecification
+  readonly #stopping: EarlyStopping | undefined
+  #overrunAt: number | undefined
+
+  constructor(components: EarlyEndComponents, run: RunSpecification, saved: SavedProgress | undefined) {
+    this.#c = components
+    this.#run = run
+    this.stoppedAt = saved?.stoppedAt
+    this.isOrdered = saved?.isOrdered
+    if (run.evaluation.patience) this.#stopping = new EarlyStopping(run.evaluation.patience)
+  }
+
+  get watchesLosses(): boolean {
+    return this.#stopping !== undefined
+  }
+
+  /** Ends the site's training at once. A user's own loop finds out by its progress, which becomes 1. */
+  endNow(): void {
+    const { plan, member } = this.#c
+    plan.endNow()
+    if (plan.isOwnLoop) this.#overrunAt ??= member.progress.step + OVERRUN_STEPS
+    this.#c.onEnded()
+  }
+
+  /** Ends the run at the current point, unless it is over. */
+  stop(cause: 'vote' | 'order'): void {
+    const { done } = this.#c.plan
+    if (done >= 1) return
+    this.stoppedAt = done
+    if (cause === 'order') this.isOrdered = true
+    this.endNow()
+  }
+
+  /**
+   * Applies early stopping, given this site's latest validation. The first site that decides to stop ends the run for
+   * all. A site that is far behind it catches up instead, and so ends too.
+   */
+  consider(validation: SiteReport['validation']): void {
+    const { plan, roster } = this.#c
+    if (!this.#stopping || plan.done >= 1) return
+    const reports = [this, ...roster.followed().map(({ report }) => report)]
+    const [stoppedAt] = reports.flatMap(report => (report?.isOrdered ? [] : (report?.stoppedAt ?? [])))
+    if (plan.pace.mode !== 'free' && (stoppedAt ?? 0) > plan.done + 2 * STALE.share + 2 / plan.stepsPerRun) return
+    if (stoppedAt === undefined && !this.#stopping.update(this.#losses(validation))) return
+    this.stoppedAt = stoppedAt ?? plan.done
+    this.endNow()
+  }
+
+  onStep(step: number): void {
+    if (step === this.#overrunAt)
+      warn(
+        this.#c.telemetry,
+        'plan-exceeded',
+        'The run is over, but this loop trains on, so the model may forget the other sites. End the loop when swarm.progress reaches 1',
+      )
+  }
+
+  /** Returns the latest validation losses of this site, and of the present sites that share theirs. */
+  #losses(own: SiteReport['validation']): SiteLoss[] {
+    const { self, plan, roster } = this.#c
+    const byExamples = this.#run.sites?.weights === 'examples'
+    return [{ peer: self, report: { validation: own, plan } }, ...roster.followed()].flatMap(({ peer, report }) =>
+      report?.validation ? { peer, ...report.validation, weight: (byExamples && report.plan.examples) || 1 } : [],
+    )
+  }
+}

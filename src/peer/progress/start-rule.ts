@@ -1,0 +1,31 @@
+import type { Clock } from '../../core/clock.ts'
+import type { SwarmMember, SwarmMemberInit } from '../member/swarm-member.ts'
+import type { Site } from '../sites/roster.ts'
+import type { RunProgress } from './run-progress.ts'
+
+/**
+ * Decides when a site need not wait for its quorum. `--wait-for` gathers the sites of a new run, or of a finished one
+ * that is repeated. It must not hold a resuming site for others that the run has given up.
+ * @returns a function that says whether the site may begin without its quorum
+ */
+export function quorumWaiver(
+  { clock, member, progress }: { clock: Clock; member: SwarmMember; progress: RunProgress },
+  { resumed, isFounding, quorum = 1 }: SwarmMemberInit & { quorum?: number },
+): () => boolean {
+  const { plan, roster, pacer, pace } = progress
+  const began = clock.now()
+  return () => {
+    const present = member.established()
+    // A short run can let a site train and leave between two looks of a new one, which must not wait for it then.
+    const hasTrainedAndLeft = ({ status }: Site): boolean =>
+      quorum > 1 && !resumed && status?.state === 'leaving' && status.step > 0
+    const gone = roster.sites.filter(site => site.gone || hasTrainedAndLeft(site)).length
+    if ((plan.cut.aborted && !progress.result) || (gone > 0 && 1 + present.length + gone >= quorum)) return true
+    if (!resumed || isFounding) return false
+    if (resumed.step > 0 && clock.now() - began >= pacer.awayMs) return true
+    if (progress.result) return false
+    // The pacer knows better whom to wait for.
+    if (resumed.step > 0 && pace.mode === 'paced' && resumed.progress?.sites.length) return true
+    return present.some(peer => member.membership.get(peer)!.step > 0)
+  }
+}

@@ -1,0 +1,170 @@
+import { isErrorCode } from '../../core/errors.ts'
+import { registerPeer } from '../../core/machine-share.ts'
+import { readEdition } from '../../run/checkpoint/edition-file.ts'
+import { newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
+import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
+import { openRunDirectory, type RunDirectory, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { identifyRouter, storeRouter } from '../../run/model/run-router.ts'
+import { storeTokenizer } from '../../run/model/run-tokenizer.ts'
+import { dataFingerprint } from '../../run/own-data/data-fingerprint.ts'
+import { type FounderInit, founderData } from '../../run/own-data/founder-data.ts'
+import { sharedSpecification } from '../../run/own-data/shared-specification.ts'
+import type { SiteData } from '../../run/own-data/site-data.ts'
+import { parseCanonical } from '../../run/specification/canonical.ts'
+import { dependsOnSize } from '../../run/specification/default-algorithm.ts'
+import { withEdition } from '../../run/specification/editions.ts'
+import { frozenModels } from '../../run/specification/frozen-models.ts'
+import { displacedDefaultText } from '../../run/specification/implied-algorithm.ts'
+import { requireMasksRetained } from '../../run/specification/inherited-masks.ts'
+import { withModelFile } from '../../run/specification/model-file.ts'
+import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
+import { runId } from '../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import { isUnset, withoutChoices } from '../../run/specification/unset-keys.ts'
+import { requireSecure } from '../connection/boundary.ts'
+import { countParameters } from '../starting/setup/count-parameters.ts'
+import { type FirstWeights, openFirstWeights } from '../starting/setup/first-weights.ts'
+import { identifyFiles } from '../starting/setup/identify-files.ts'
+import type { RunPeerInit, RunRole } from '../starting/setup/run-role.ts'
+import { allowCopies } from '../transfer/models/allowed-copies.ts'
+import type { Announcement } from './announcement.ts'
+import { beginRound, type RoundRequest, recordData } from './begin-round.ts'
+import { completeReplacement } from './replace-run.ts'
+import { copiedRoundAt, storedRoundAt } from './round-weights.ts'
+
+export interface OwnRunInit extends FounderInit, RoundRequest, Pick<RunPeerInit, 'privacy' | 'hosts' | 'external'> {
+  /**
+   * The weights to begin with instead of random ones, either already opened or as a path. The path of a stored round
+   * makes the next round begin from its model.
+   */
+  weights?: string | FirstWeights
+  /** The folder that the tokenizer's path is relative to. @default the working directory */
+  tokenizerFolder?: string | undefined
+  mayLackData?: boolean
+  /** Whether no other peer starts the same run by itself, so that its id may be random. */
+  isUnique?: boolean
+  /** Whether the site demands secure aggregation. */
+  secure?: boolean | undefined
+  announcement?: Announcement | undefined
+}
+
+type OwnRun = Pick<
+  RunRole,
+  | 'specification'
+  | 'directory'
+  | 'continues'
+  | 'continuedBy'
+  | 'tokenizerSource'
+  | 'weights'
+  | 'dataWarning'
+  | 'averagingWarning'
+> & { router: Uint8Array | undefined; files: SiteData }
+
+/**
+ * Prepares the run that this user's own specification describes: completes the specification, decides whether it
+ * resumes a run, continues one or begins a round, and locks the run's directory.
+ */
+export async function openOwnRun(
+  given: RunSpecification,
+  init: OwnRunInit,
+  resources: AsyncDisposableStack,
+  signal: AbortSignal,
+): Promise<OwnRun> {
+  const here = init.tokenizerFolder ?? process.cwd()
+  await completeReplacement(init.directory)
+  const { own, named, history } = await founderData(given, init)
+  const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
+  const place = { paths: runPaths(init.directory), data: files.data, redaction: files.reading?.redaction }
+  const stored = await storedRuns(init.directory)
+  const { specification: local, router } = await identifyRouter(
+    await identifyFiles(withEdition(given, await readEdition(place.paths)), here, signal, {
+      ...init,
+      ...files,
+      stored,
+    }),
+    place,
+    signal,
+  )
+  // The weights are checked before anything is written.
+  const kept = typeof init.weights === 'string' ? storedRoundAt(init.directory, init.weights) : undefined
+  const path = kept ? undefined : init.weights
+  const from = typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept
+  const weights = typeof path === 'string' ? await openFirstWeights(path, local) : path
+  const fingerprint = await dataFingerprint(place.paths, local, files, signal).catch((error: unknown) => {
+    if (init.mayLackData && isErrorCode(error, 'CORPUS_MISSING')) return undefined
+    throw error
+  })
+  // A model that cannot be counted cannot be trained either, and the trainer says better why.
+  const size = async (): Promise<number> =>
+    init.hosts
+      ? 0
+      : Math.max(
+          init.external?.totalParameters ?? 0,
+          await countParameters(local, { ...files, folder: here }).catch(() => 0),
+        )
+  const isPrivate = !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy)))
+  const { isUnique = false, nextRound, trial, announcement } = init
+  const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
+  const last = stored.at(-1)
+  const isBehind = text !== undefined && number > (last?.round ?? 1)
+  // A run that came to nothing, often by a mistake, is not in `history`, and so binds its successor to nothing.
+  const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
+  requireMasksRetained(local, earlier)
+  const start = {
+    parameters: isUnset(local, 'averaging') && dependsOnSize(local, history.runs) ? await size() : 0,
+    isPrivate,
+    trained: history.runs,
+    predecessor: earlier,
+    stored: earlier ? [...stored, earlier] : stored,
+  }
+  const asked = await sharedSpecification(withoutChoices(resolveDefaults(local, { start })), files, history)
+  if (init.secure) requireSecure(asked)
+  const foreignWeights = from ? undefined : weights?.path
+  const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
+  const announced = announcement && { round: number, run: announcedRun, isFinished, removed: announcement.removed }
+  const begun = await beginRound(init.directory, asked, {
+    ...round,
+    nextRound,
+    trial,
+    isUnique,
+    from,
+    foreignWeights,
+    announced,
+  })
+  // A first run from given weights gets another id than one with the same settings from random weights.
+  const branches = isUnique && weights !== undefined && last === undefined
+  const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked
+  const { specification, continues, continuedBy, ...placed } =
+    begun ?? (await placeRun(init.directory, first, isUnique))
+  const directory = await openDirectory(placed.directory, resources)
+  await directory.claim(specification)
+  const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
+  await storeTokenizer(directory.paths, local, { directory: here })
+  await joinMachine(resources)
+  if (router) await storeRouter(directory.paths, specification, async () => router)
+  for (const { file } of frozenModels(specification)) await allowCopies(directory.paths, file.sha256)
+  return {
+    specification,
+    directory,
+    continues,
+    continuedBy,
+    dataWarning,
+    averagingWarning: await displacedDefaultText(local, size, { isPrivate }),
+    tokenizerSource: { directory: here },
+    weights: begun && from ? undefined : weights,
+    router,
+    files,
+  }
+}
+
+export async function openDirectory(path: string, resources: AsyncDisposableStack): Promise<RunDirectory> {
+  const directory = await openRunDirectory(path)
+  resources.defer(() => directory.close())
+  return directory
+}
+
+/** Registers this peer, so that other peers on this machine leave it its share of the cores. */
+export async function joinMachine(resources: AsyncDisposableStack): Promise<void> {
+  const registration = await registerPeer()
+  resources.defer(() => registration?.release())
+}

@@ -1,0 +1,25 @@
+import type { Clock } from '../../core/clock.ts'
+import { withDeadline } from '../../core/deadline.ts'
+import type { ParameterLayout } from '../../core/layout.ts'
+import { sharedFloats } from '../../core/parameters.ts'
+import type { PeerId, Transport } from '../../network/transport.ts'
+import { fetchState } from './fetch-state.ts'
+import { transferTimeout } from './state-protocol.ts'
+
+/**
+ * Fetches some shards, such as one stage, slice or expert, from any of these peers into a new vector.
+ * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason
+ */
+export async function fetchShardVector(
+  { transport, clock, run }: { transport: Transport; clock: Clock; run: string },
+  layout: ParameterLayout,
+  peers: readonly PeerId[],
+  signal: AbortSignal,
+): Promise<{ parameters: Float32Array; steps: number }> {
+  const parameters = sharedFloats(layout.length)
+  const what = `fetching ${layout.shards[0]!.name}`
+  const { step } = await withDeadline(clock, transferTimeout(layout.length), what, signal, inner =>
+    fetchState({ transport, clock, run, layout, candidates: () => peers }, parameters, inner),
+  )
+  return { parameters, steps: step }
+}

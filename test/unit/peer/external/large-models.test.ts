@@ -1,0 +1,61 @@
+import test from 'ava'
+import { layoutEvenly } from '../../../../src/core/layout.ts'
+import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import { VirtualTime } from '../../../../src/core/virtual-time.ts'
+import { takeAll } from '../../../../src/peer/ending/shard-group-mean.ts'
+import { MemoryNeed } from '../../../../src/peer/external/memory-need.ts'
+import { awaitQuorum } from '../../../../src/peer/progress/await-start.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+
+const { signal } = new AbortController()
+const layout = layoutEvenly([{ name: 'w', part: 'model', shape: [7e9] }], 'auto')
+const specification = parseSpecification('averaging: { algorithm: sparse }')
+
+test('a peer states what 7 B parameters need, and refuses them on a small machine', t => {
+  const events: TelemetryEvent[] = []
+  const need = (memory: number) =>
+    new MemoryNeed(
+      { record: event => void events.push(event) },
+      { specification, layout, free: { memory, disk: 1e11 } },
+    )
+  t.throws(() => need(32e9), { code: 'USAGE', message: /needs at least 46 GB .* 32 GB are free.*pairwise/ })
+  t.throws(() => need(50e9).add(5e9), { message: /at least 51 GB/ })
+  need(50e9).announce()
+  t.like(events, [
+    { detail: 'this peer needs about 46.2 GB of memory and up to 140 GB of disk' },
+    { reason: 'disk-short' },
+  ])
+})
+
+test('a final mean counts only if every piece has it, and only for the sites in all of them', async t => {
+  const take = (...pieces: [outcome: 'ok' | 'timed-out' | 'no-partner', members: string][]) =>
+    takeAll(
+      pieces.map(([outcome, ids]) => ({
+        isPiece: true,
+        take: async () => ({ outcome, members: [...ids], peers: ids.length, distance: 0 }),
+      })),
+      new Float32Array(),
+      { furthest: 1, weight: undefined },
+      signal,
+    )
+  for (const failure of ['timed-out', 'no-partner'] as const)
+    t.deepEqual(await take(['ok', 'ab'], [failure, '']), { taken: [], failure })
+  t.deepEqual((await take(['ok', 'abc'], ['ok', 'ab'])).taken[0]!.members, ['a', 'b'])
+})
+
+for (const what of ['parameters', 'base'])
+  test(`the quorum waits while a joiner fetches the ${what}, and gives up a minute after that has stopped`, async t => {
+    const [clock, hour] = [new VirtualTime(), 3_600_000]
+    const peers = () => (what === 'parameters' && clock.now() < hour ? [{ state: 'joining' }] : [])
+    const baseBytesSent = () => (what === 'base' ? 1000 * Math.min(hour, clock.now()) : 0)
+    const components = { clock, trainer: { layout }, baseBytesSent, telemetry: { record() {} } }
+    await clock.run(
+      awaitQuorum(
+        components as never,
+        { membership: { peers, update() {} } } as never,
+        { specification, quorum: 2, isOver: () => false, roster: {} as never, waiting: { set() {} } as never },
+        signal,
+      ),
+    )
+    t.is(Math.round(clock.now() / 60_000), 61)
+  })

@@ -1,0 +1,174 @@
+import test from 'ava'
+import { reportPage } from '../../../../src/cli/report/report-page.ts'
+import { reportText } from '../../../../src/cli/report/report-text.ts'
+import { systemClock } from '../../../../src/core/clock.ts'
+import type { Delivery } from '../../../../src/core/delivery.ts'
+import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
+import type { AveragerFactory } from '../../../../src/exchange/averager.ts'
+import { createAverager } from '../../../../src/exchange/averaging/registry.ts'
+import type { Status } from '../../../../src/network/membership/status.ts'
+import { memoryNetwork } from '../../../../src/network/memory.ts'
+import { siteReport } from '../../../../src/peer/member/site-report.ts'
+import { withReports } from '../../../../src/peer/orders/observed-reports.ts'
+import { Deliveries } from '../../../../src/peer/progress/deliveries.ts'
+import { Roster } from '../../../../src/peer/sites/roster.ts'
+import { SiteReports } from '../../../../src/peer/sites/site-reports.ts'
+import { mergeReports } from '../../../../src/peer/training/report/build-report.ts'
+import { reportSchema } from '../../../../src/run/records/report-schema.ts'
+import { runFolder } from '../../../support/run-folder.ts'
+import { SwarmInProcess, tinySpecification } from '../../../support/swarm-in-process.ts'
+
+const starved: Delivery = { density: 0.0004321, period: 4, delivered: 0.129, limit: 'link', limitedBy: 'b' }
+const told = { ...starved, density: 0.00043, delivered: 0.12, isLow: true }
+
+/** Site a, which makes a step a second beside b and c. */
+function site(delivered: number) {
+  let now = 0
+  const [events, asked] = [[] as TelemetryEvent[], [] as string[]]
+  const common = { self: 'a', clock: { ...systemClock, now: () => now } }
+  const roster = new Roster({ ...common, isLive: () => true, isProven: () => true }, { most: 8 })
+  for (const peer of ['b', 'c'])
+    roster.onStatus(peer, { state: 'training', shards: ['all'], name: `lab-${peer}` } as Status)
+  const deliveries = new Deliveries({
+    ...common,
+    roster,
+    telemetry: { record: event => events.push(event) },
+    measure: () => ({ ...starved, delivered }),
+    publish: () => {},
+    ask: peer => asked.push(peer),
+  })
+  return {
+    asked,
+    deliver(share: number) {
+      delivered = share
+    },
+    recorded: () => events.flatMap(event => (event.type === 'delivery' ? event.delivery.delivered : [])),
+    warnings: () => events.flatMap(event => (event.type === 'warning' ? event.message : [])),
+    train(steps: number) {
+      for (let i = 0; i < steps; i++, now += 1000) deliveries.onStep()
+    },
+    hear(peer: string, changes: object) {
+      roster.onReport(peer, siteReport.parse({ version: 1, plan: {}, delivery: { ...told, ...changes } }))
+      deliveries.onReport(peer)
+    },
+    end() {
+      deliveries.onFlushed()
+      deliveries.conclude()
+    },
+  }
+}
+
+test('a starved run warns once after 100 steps, in one line for all sites', t => {
+  const a = site(0.2)
+  a.train(105)
+  a.hear('c', {})
+  a.train(200)
+  t.deepEqual(
+    a.warnings().map(line => /: (.*) Use larger batches/.exec(line)?.[1]),
+    ["12% from lab-c, 20% from a. Updates are limited by lab-b's link."],
+  )
+})
+
+test('one weak link is named although most of each change arrives', t => {
+  const warnings = (b: object, c: object) => {
+    const a = site(0.95)
+    a.hear('b', { delivered: 0.7, isLow: false, ...b })
+    a.hear('c', { delivered: 0.7, isLow: false, ...c })
+    a.train(200)
+    return a.warnings().join()
+  }
+  t.regex(warnings({}, {}), /^lab-b's link is much slower/)
+  const sparser = { limitedBy: 'c', density: 0.00005 }
+  t.regex(warnings({ limitedBy: 'a' }, { ...sparser, delivered: 0.45 }), /^lab-c's link is much slower/)
+  t.is(warnings({ limitedBy: 'a' }, { ...sparser, delivered: 0.59 }), '', 'equal links also have sparse moments')
+  t.is(warnings({ limitedBy: 'a' }, { limitedBy: 'c' }), '')
+  t.is(warnings({ limitedBy: 'b' }, { limitedBy: 'c' }), '', 'only one of the others names b')
+  t.is(warnings({ delivered: 0.95 }, { delivered: 0.95 }), '')
+})
+
+test('the lag after a rollback is no cause for a warning', t => {
+  const a = site(0.9)
+  for (const share of [0.9, 0.9, 0.9, Number.NaN, 0.2]) {
+    a.deliver(share)
+    a.train(40)
+  }
+  t.deepEqual(a.warnings(), [])
+})
+
+test('less than half is too little only at the end', t => {
+  const counts = [0.25, 0.499, 0.5, Number.NaN].map(delivered => {
+    const a = site(delivered)
+    a.train(200)
+    a.end()
+    return a.warnings().length
+  })
+  t.deepEqual(counts, [1, 1, 0, 0])
+})
+
+test('every ten seconds a site renews its figures, and asks one that it has not heard', t => {
+  const a = site(0.499)
+  a.train(30)
+  t.deepEqual(
+    [a.recorded(), a.asked],
+    [
+      [0.49, 0.49, 0.49],
+      ['b', 'c', 'b'],
+    ],
+  )
+})
+
+test('a flood of reports and invalid figures stay out of the log', t => {
+  const a = site(1)
+  for (const changes of [{ delivered: 2 }, { limitedBy: '\u001b[2J' }]) a.hear('c', changes)
+  for (const delivered of [0.1, 0.2, 0.3]) a.hear('b', { delivered })
+  a.end()
+  t.deepEqual(a.recorded(), [0.1, 1, 0.3])
+})
+
+test('an observer asks sites that keep stepping', async t => {
+  const network = memoryNetwork()
+  const [own, other] = [network.transport('observer'), network.transport('a')]
+  for (const transport of [own, other]) {
+    await transport.start()
+    t.teardown(() => transport.stop())
+  }
+  const signal = AbortSignal.timeout(20_000)
+  await own.dial('/memory/a', signal)
+  const common = { clock: systemClock, run: 'run' }
+  const report = { version: 1, plan: {}, delivery: told }
+  await new SiteReports({ ...common, transport: other, own: () => report, onReport: () => {} }).start()
+  const heard = await new Promise(resolve => {
+    signal.addEventListener('abort', () => resolve(undefined))
+    const components = { ...common, transport: own, isSparse: true }
+    const receive = withReports(components, (_, { delivery }) => delivery && resolve(delivery), signal)
+    receive('a', { state: 'joining', step: 0 } as Status)
+    receive('a', { state: 'training', step: 1 } as Status)
+  })
+  t.deepEqual(heard, told)
+})
+
+test.serial('all sites warn of one that delivered little, and report it', async t => {
+  const { text } = await runFolder(t)
+  const run = tinySpecification(text, { steps: 20, averaging: { algorithm: 'sparse' }, sites: { pace: 'together' } })
+  const delivering =
+    (value: Delivery): AveragerFactory =>
+    components => {
+      const averager = createAverager(run.averaging)(components)
+      Object.defineProperty(averager.shared, 'delivery', { value })
+      return averager
+    }
+  const swarm = new SwarmInProcess(t, run)
+  const a = await swarm.add('a', { quorum: 2, averager: delivering(starved) })
+  const averager = delivering({ ...starved, delivered: 0.9, limitedBy: '<b>' })
+  const b = await swarm.add('b', { quorum: 2, name: 'lab-b', introducer: 'a', dials: ['a'], averager })
+  await Promise.all([a.ended, b.ended])
+  for (const peer of [a, b]) {
+    const warnings = peer.all('warning').filter(({ reason }) => reason === 'change-undelivered')
+    t.regex(warnings.map(({ message }) => message).join('\n'), /^.*12% from a\. .*lab-b's link.*$/)
+    const report = reportSchema.parse(peer.all('report')[0])
+    t.regex(reportText(report), /12% +0.043% +lab-b's link\n.*90%.*\nLittle of/)
+    t.regex(reportPage(report, undefined), /&lt;b&gt;/)
+    const restarted = { ...report, sites: report.sites.map(({ delivery: _, ...row }) => row) }
+    t.deepEqual(mergeReports(report, restarted, 'a').sites[0]!.delivery, told)
+  }
+})
