@@ -51,7 +51,7 @@ async function live(site: LocalSite, stop: AbortSignal): Promise<number | undefi
     if (!(await pauseReason?.())) await site.scorecard.measureInitial(signal)
     await versions.follow(recovery.join(signal))
     await common.onJoined()
-    progress.onJoined()
+    progress.ownProgress.onJoined()
     await services.start({ ...restartOf(site), signal })
 
     // The site waits until the run begins, and trains whenever its limits allow.

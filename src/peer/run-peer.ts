@@ -1,3 +1,4 @@
+import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { expertsOf, mixtureOf } from '../compute/models/registry.ts'
 import { trainingBytes } from '../compute/trainer/memory-limit.ts'
 import type { PeerTrainer } from '../compute/trainer/trainer.ts'
@@ -12,7 +13,7 @@ import { type Telemetry, warn } from '../core/telemetry.ts'
 import type { Status } from '../network/membership/status.ts'
 import { countServed } from '../network/protocol-bytes.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
-import type { PeerId } from '../network/transport.ts'
+import type { PeerId, Transport } from '../network/transport.ts'
 import { copyStore, partStore } from '../run/checkpoint/collected-shards.ts'
 import { checkpointStore } from '../run/checkpoint/directory-store.ts'
 import { warnOfAbsentSites } from '../run/checkpoint/earlier-sites.ts'
@@ -33,7 +34,7 @@ import { keepRun } from './ending/keeping/keep-run.ts'
 import { spareTime } from './external/spare-time.ts'
 import { rulesOf } from './member/rules.ts'
 import { withPaths } from './member/with-paths.ts'
-import { createPeer } from './peer.ts'
+import { createPeer, type Peer } from './peer.ts'
 import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
 import { isEnrolled } from './rounds/enrolment.ts'
 import { adviseForm } from './shards/placement/advise-form.ts'
@@ -71,7 +72,39 @@ export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSig
  * @returns the index of the stage or slice that the peer moves to; undefined if it has ended
  */
 async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<number | undefined> {
-  const { specification, directory, transport } = peer
+  const site = await checkSite(peer, init)
+  await using resources = new AsyncDisposableStack()
+  let started: Started | undefined
+  let hasPeer = false
+  const speed = new ComputingSpeed()
+  const telemetry = await openEventLog(site, resources, speed, () => started)
+  const { tokenizer, assignments } = await answerJoiners(site, speed, () => started?.deviceBytes)
+  await announce(site, telemetry, resources, signal)
+  resources.defer(() => {
+    // A peer records its own end. A site that stops sooner would count as lost without this.
+    if (!hasPeer) telemetry.record({ type: 'state', state: 'stopped' })
+  })
+  const { onStatus, left } = watchSite(site, telemetry, resources, assignments)
+  const over = AbortSignal.any([signal, left])
+  const transport = withTransferEvents(peer.transport, telemetry)
+  if (peer.isKeeper) {
+    const { name, reportStore } = site
+    await keepRun({ ...peer, transport, name, paths: peer.directory.paths, telemetry, reportStore, onStatus }, over)
+    return undefined
+  }
+  started = await startTrainer(site, { transport, tokenizer, telemetry, resources }, signal)
+  const training = await buildPeer(site, started, { telemetry, onStatus })
+  hasPeer = true
+  return await training.run(over)
+}
+
+type Site = Awaited<ReturnType<typeof checkSite>>
+type Started = Awaited<ReturnType<typeof startTrainer>>
+type OnStatus = (from: PeerId, status: Status) => void
+
+/** Refuses options that exclude each other before anything is written, and reads what the run directory holds. */
+async function checkSite(peer: RunRole, init: RunPeerInit) {
+  const { specification, directory } = peer
   const run = runId(specification)
   refuseIfLeft(directory.paths.root, run)
   const name = siteName(init)
@@ -83,26 +116,53 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   if (init.external && (limits.pauseReason || limits.throttle || init.watts))
     throw new MurmurError({ code: 'USAGE', message: 'Limits and energy estimates need the built-in trainer' })
   const reportStore = await openReportStore(directory.paths.root, run)
-  await using resources = new AsyncDisposableStack()
-  const speed = new ComputingSpeed()
-  let started: GuaranteeSources | undefined
+  return { peer, init, run, name, privacyState, limits, reportStore }
+}
+
+/** Opens the event log, the audit log and the user's sinks. */
+async function openEventLog(
+  { peer, init, run }: Site,
+  resources: AsyncDisposableStack,
+  speed: ComputingSpeed,
+  started: () => GuaranteeSources | undefined,
+): Promise<Telemetry> {
+  const { specification, directory, transport } = peer
   const masked = rulesOf(specification).isMasked && !peer.alone
-  const protection = () => ({ masked, privacy: (started && guaranteeOf(started)) ?? null })
+  const protection = () => {
+    const sources = started()
+    return { masked, privacy: (sources && guaranteeOf(sources)) ?? null }
+  }
   const author = { paths: directory.paths, run, peer: transport.id, sign: peer.sign, protection }
   const onError = (error: unknown): void => warn(telemetry, 'tensorboard-failed', error)
   const board = init.tensorboard ? [resources.use(await openTensorBoard(init.tensorboard, specification, onError))] : []
   const open = (records: AsyncDisposableStack) => openRecords(author, [...init.sinks, ...board, speed], records)
   const telemetry: Telemetry = withPaths(await (peer.audit?.handOver(open, resources) ?? open(resources)), transport)
+  return telemetry
+}
+
+/** Begins to serve the run's settings, tokenizer and router, so that an invitation works as soon as it is shown. */
+async function answerJoiners({ peer, init }: Site, speed: ComputingSpeed, deviceBytes: () => number | undefined) {
+  const { specification, directory, transport } = peer
   const tokenizer = await storeTokenizer(directory.paths, specification, peer.tokenizerSource)
   const assignments = assignmentsOf(peer)
   if (peer.experts) await serveFile({ transport, clock: systemClock }, 'router', peer.experts.router)
   await assignments?.serve(transport)
-  let deviceBytes: number | undefined
   const own = () => ({
-    memory: Math.min(init.compute.memory ?? deviceBytes ?? ownMemory(), deviceBytes ?? Infinity),
+    memory: Math.min(init.compute.memory ?? deviceBytes() ?? ownMemory(), deviceBytes() ?? Infinity),
     tokensPerSecond: speed.tokensPerSecond,
   })
-  await serveJoiners({ transport, specification, tokenizer: tokenizer?.content, own }) // before the invitation is shown
+  await serveJoiners({ transport, specification, tokenizer: tokenizer?.content, own })
+  return { tokenizer: tokenizer?.config, assignments }
+}
+
+/** Shows the invitations, and records the first events. */
+async function announce(
+  { peer, init, run, name }: Site,
+  telemetry: Telemetry,
+  resources: AsyncDisposableStack,
+  signal: AbortSignal,
+): Promise<void> {
+  const { specification, directory, transport } = peer
   const invitations = peer.alone ? [] : await ownInvitations(transport, { ...peer, run }, signal)
   await directory.announce(invitations)
   await init.onListening?.({
@@ -122,40 +182,64 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
   if (peer.averagingWarning && !peer.alone) warn(telemetry, 'algorithm-implied', peer.averagingWarning)
   peer.onRecording?.(telemetry)
-  let starting = true
-  resources.defer(() => {
-    if (starting) telemetry.record({ type: 'state', state: 'stopped' }) // or the peer would count as lost
-  })
+}
 
+/** Samples memory and heartbeats. @returns also a signal that fires when the site has left the run for good */
+function watchSite(
+  { peer, init, run }: Site,
+  telemetry: Telemetry,
+  resources: AsyncDisposableStack,
+  assignments: ExpertAssignments | undefined,
+): { onStatus: OnStatus; left: AbortSignal } {
+  const { directory, transport } = peer
   const sampling = new AbortController()
   resources.defer(() => sampling.abort())
   void recordMemory(telemetry, systemClock, sampling.signal)
   const samples = new StatusSamples({ telemetry, clock: systemClock })
-  const onStatus = (from: PeerId, status: Status) => {
+  const onStatus: OnStatus = (from, status) => {
     samples.receive(from, status)
     assignments?.receive(from, status)
     init.onStatus?.(from, status)
   }
-  const audited = withTransferEvents(transport, telemetry)
   const left = whenLeft({ transport, telemetry }, { directory: directory.paths.root, run }, sampling.signal)
-  const over = AbortSignal.any([signal, left])
-  if (peer.isKeeper) {
-    await keepRun({ ...peer, transport: audited, name, paths: directory.paths, telemetry, reportStore, onStatus }, over)
-    return undefined
-  }
-  const served = countServed(audited, MODEL_PROTOCOL)
+  return { onStatus, left }
+}
+
+interface TrainerNeeds {
+  transport: Transport
+  tokenizer: TokenizerConfig | undefined
+  telemetry: Telemetry
+  resources: AsyncDisposableStack
+}
+
+/** Starts the built-in trainer's thread, or attaches the user's loop, with the state from which it goes on. */
+async function startTrainer(
+  { peer, init, privacyState }: Site,
+  { transport, tokenizer, telemetry, resources }: TrainerNeeds,
+  signal: AbortSignal,
+) {
+  const served = countServed(transport, MODEL_PROTOCOL)
   const { trainer, resumed, experts } = init.external
     ? await startExternal(init.external, peer, telemetry, signal)
     : await startBuiltIn(
-        { ...peer, transport: served.transport, tokenizer: tokenizer?.config },
+        { ...peer, transport: served.transport, tokenizer },
         { ...init, privacy: privacyState?.settings },
         { telemetry, resources },
         signal,
       )
   const { privacy: plan } = trainer.description
   const privacy = plan && privacyState && new PrivacyBudget(plan, privacyState.ledger)
-  started = { trainer, privacy }
-  deviceBytes = trainer.description.memory?.deviceBytes
+  const deviceBytes = trainer.description.memory?.deviceBytes
+  return { trainer, resumed, experts, privacy, deviceBytes, baseBytesSent: served.bytes }
+}
+
+/** Gives `createPeer` the real clock, the run directory's stores and the user's options. */
+async function buildPeer(
+  { peer, init, name, limits, reportStore }: Site,
+  { trainer, resumed, experts, privacy, baseBytesSent }: Started,
+  { telemetry, onStatus }: { telemetry: Telemetry; onStatus: OnStatus },
+): Promise<Peer> {
+  const { specification, directory, transport } = peer
   const checkpoints = checkpointStore(
     trainer,
     { ...peer, experts, isFinalSigned: isEnrolled(peer.directory.paths) },
@@ -172,12 +256,12 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
   const observed = init.external
     ? telemetry
     : withTrainingCost(adviseForm({ telemetry, trainer }, specification, memory), cost, resumed?.tokens)
-  const training = createPeer(
+  return createPeer(
     {
       transport, // the peer audits its own transfers
       trainer,
       checkpoints,
-      baseBytesSent: served.bytes,
+      baseBytesSent,
       reportStore,
       copies: copyStore(directory.paths.root, specification),
       storePart: partStore(directory.paths.root, specification),
@@ -205,8 +289,6 @@ async function runOnce(peer: RunRole, init: RunPeerInit, signal: AbortSignal): P
       moves,
     },
   )
-  starting = false // From here on, the peer records its own end.
-  return await training.run(over)
 }
 
 /** Returns a test of whether a stage or slice is among `parts`, and can be trained within `memory` bytes. */

@@ -6,6 +6,7 @@ import type { PeerId } from '../../network/transport.ts'
 import type { CheckpointStore } from '../../run/checkpoint/checkpoint-store.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import { currentModel } from '../../run/checkpoint/model-state.ts'
+import type { FinishSettings } from '../ending/finish.ts'
 import { finishTogether } from '../ending/finish.ts'
 import type { Claim } from '../member/claim.ts'
 import type {
@@ -25,11 +26,15 @@ import type { RunProgress } from '../progress/run-progress.ts'
 import { adopt } from '../recovery/adopt.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 
+/** What the families use of a site's progress, besides what they pass on to the final mean. */
+type FamilyProgress = Pick<FinishSettings, keyof FinishSettings & keyof RunProgress> &
+  Pick<RunProgress, 'pace' | 'sums' | 'waits' | 'waiting' | 'deliveries' | 'earlyEnd' | 'ownProgress'>
+
 export interface FamilyComponents extends SwarmMemberComponents {
   checkpoints: CheckpointStore
   member: SwarmMember
   /** Returns objects that use the common model too, and so exist only after its constructor. */
-  site(): { progress: RunProgress; recovery: Recovery }
+  site(): { progress: FamilyProgress; recovery: Recovery }
 }
 
 export interface FamilyInit extends SwarmMemberInit, FinishInit {
@@ -62,12 +67,12 @@ export class AveragedModel implements FamilyModel {
     return this.c.member.averaging.averager
   }
 
-  protected get progress(): RunProgress {
+  protected get progress(): FamilyProgress {
     return this.c.site().progress
   }
 
   protected adopt(model: Adopted): Promise<void> {
-    return adopt({ ...this.c, progress: this.progress }, model)
+    return adopt({ ...this.c, ...this.progress }, model)
   }
 
   get delivery(): Delivery | undefined {
@@ -164,7 +169,7 @@ export class AveragedModel implements FamilyModel {
   async beginSteps(_: AbortSignal): Promise<void> {}
 
   permit(signal: AbortSignal): Promise<number> {
-    return this.progress.permit(signal)
+    return this.progress.ownProgress.permit(signal)
   }
 
   train(...steps: Parameters<FamilyModel['train']>): Promise<void> {
@@ -193,6 +198,10 @@ export class AveragedModel implements FamilyModel {
   }
 
   finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {
-    return finishTogether(this.c, this.c.member, { ...this.init, ...this.c.site(), ...actions }, signal)
+    return finishTogether(this.c, this.c.member, { ...this.settings, ...actions }, signal)
+  }
+
+  protected get settings(): Omit<FinishSettings, keyof EndingActions> {
+    return { ...this.init, ...this.progress, recovery: this.c.site().recovery }
   }
 }

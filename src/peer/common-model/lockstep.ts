@@ -7,10 +7,12 @@ import type { RunProgress } from '../progress/run-progress.ts'
 
 const HOLD_LOOK_MS = 100
 
+type Progress = Pick<RunProgress, 'plan' | 'roster' | 'models' | 'pacer' | 'waiting' | 'waits' | 'ownProgress'>
+
 interface LockstepComponents {
   clock: Clock
   member: SwarmMember
-  site(): { progress: RunProgress }
+  site(): { progress: Progress }
 }
 
 /** The waits that hold the sites of an all-reduce run at one step. */
@@ -25,7 +27,7 @@ export class Lockstep {
     this.#c = components
   }
 
-  get #progress(): RunProgress {
+  get #progress(): Progress {
     return this.#c.site().progress
   }
 
@@ -84,7 +86,7 @@ export class Lockstep {
       this.#heldMs = new Map(
         coming.map(each => [each.peer, { ...this.#heldMs.get(each.peer), [each.state]: heldMs(each) + ms }]),
       )
-      const awaited = coming.filter(each => heldMs(each) < this.#progress.patienceMs(each.state))
+      const awaited = coming.filter(each => heldMs(each) < this.#progress.ownProgress.patienceMs(each.state))
       if (awaited.length === 0 || pacer.isNeeded(clock.now() - since)) break
       for (const { peer, state } of coming) if (state === 'training' && !models.hasAsked(peer)) models.check(peer)
       const sites = awaited.map(({ peer }) => roster.named(peer))
@@ -92,7 +94,7 @@ export class Lockstep {
         reason: 'behind',
         sites,
         waitedMs: heldMs(awaited[0]!),
-        limitMs: this.#progress.patienceMs(awaited[0]!.state),
+        limitMs: this.#progress.ownProgress.patienceMs(awaited[0]!.state),
       })
       const began = clock.now()
       await roster.changed.wait(HOLD_LOOK_MS, signal)

@@ -178,7 +178,7 @@ export class ReplicatedModel extends AveragedModel {
       () => {},
     )
     try {
-      await linger(this.c, this.c.member, { ...this.init, ...this.c.site(), ms, save: async () => {} }, signal)
+      await linger(this.c, this.c.member, { ...this.settings, ms, save: async () => {} }, signal)
     } finally {
       over.abort('the wait is over')
       await saving

@@ -8,22 +8,26 @@ const MOST_PLEADED_MS = 1_800_000
 /** More hops than any swarm has. */
 const EVERYWHERE = 64
 
+interface SwarmWait extends Pick<RunProgress, 'roster' | 'reports' | 'pacer' | 'ownReport'> {
+  clock: Clock
+  hasAdvanced(): boolean
+}
+
 /**
  * In a large swarm, a site waits only for its own neighbours. Call this when they are done: it waits until that holds at all sites, so
  * that they begin the final mean together. Each site is done within one hop more than the least of its neighbours (Szymanski et al. 1985).
  */
 export async function awaitSwarm(
-  { clock, progress, hasAdvanced }: { clock: Clock; progress: RunProgress; hasAdvanced(): boolean },
+  { clock, roster, reports, pacer, ownReport, hasAdvanced }: SwarmWait,
   signal: AbortSignal,
 ): Promise<void> {
-  const { roster, reports, pacer } = progress
   const tell = (hops: number): void => {
-    if (hops === progress.doneWithin) return
-    progress.doneWithin = hops
+    if (hops === ownReport.told.doneWithin) return
+    ownReport.tell({ doneWithin: hops })
     reports.publish()
   }
   const patienceMs = MOST_PLEADED_MS + pacer.awayMs
-  for (let end = clock.now() + patienceMs; progress.doneWithin <= roster.hops && clock.now() < end; ) {
+  for (let end = clock.now() + patienceMs; ownReport.told.doneWithin <= roster.hops && clock.now() < end; ) {
     await roster.changed.wait(LOOK_MS, signal)
     signal.throwIfAborted()
     const finished = roster.followed().filter(site => site.hasFinished && !isLeftOut(site))

@@ -33,8 +33,22 @@ const QUIET_MS = 30_000
 /** A final loss of this many times the first one is more than noise. */
 const WORSE = 1.1
 
-interface ConcludeInit extends Pick<SwarmMemberInit, 'specification' | 'name'> {
-  progress: RunProgress
+interface ConcludeInit
+  extends Pick<SwarmMemberInit, 'specification' | 'name'>,
+    Pick<
+      RunProgress,
+      | 'plan'
+      | 'pace'
+      | 'roster'
+      | 'reports'
+      | 'common'
+      | 'history'
+      | 'comparison'
+      | 'deliveries'
+      | 'lateJoin'
+      | 'ownReport'
+      | 'outcome'
+    > {
   ending: Ending
   quorum?: number
   scores: SiteScores
@@ -53,30 +67,29 @@ export async function conclude(
   signal: AbortSignal,
 ): Promise<RunResult> {
   const { telemetry, transport } = components
-  const { progress, ending, shards } = init
-  const { roster } = progress
-  const model =
-    shards && member.hosting.versions ? assembledHash(shards) : await hashOf(progress.common, components.clock)
-  const isDistinct = progress.pace.sites !== 'replaceable'
+  const { roster, common, pace, ownReport, deliveries, outcome, comparison, ending, shards } = init
+  const model = shards && member.hosting.versions ? assembledHash(shards) : await hashOf(common, components.clock)
+  const isDistinct = pace.sites !== 'replaceable'
   const nameOf = (peer: string): string => roster.named(peer).name
   const refusals = concludeRefusals(member.averaging.refused, init.specification, { telemetry, nameOf })
   const own = isDistinct
     ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init, refusals)].slice(0, MOST_LISTED)
     : []
-  progress.outcome = {
-    model,
-    quorum: init.quorum,
-    scores: shareable(init.scores),
-    missing: own,
-  }
+  ownReport.tell({
+    result: {
+      model,
+      quorum: init.quorum,
+      scores: shareable(init.scores),
+      missing: own,
+    },
+  })
   if (roster.isLarge) await hearOthers(components, init, signal)
   await askOthers(components, init, signal)
-  progress.deliveries.conclude()
+  deliveries.conclude()
   // A finished run that is started again has met nobody, and its model is what it was.
-  const earlier = progress.result?.model === model ? progress.result : undefined
+  const earlier = outcome.result?.model === model ? outcome.result : undefined
   // A mean reaches all its members, but a site may fail to complete a shared or split model.
-  const presumesShared =
-    ending.isMean && (!(progress.common.isReplicated || shards) || ending.members.length > ALL_ASKED)
+  const presumesShared = ending.isMean && (!(common.isReplicated || shards) || ending.members.length > ALL_ASKED)
   // Earlier releases hash only their own part of a model.
   const resultOf = (report: Site['report']) =>
     member.hosting.versions && !report?.finalShards ? undefined : report?.result
@@ -86,7 +99,7 @@ export async function conclude(
       : (presumesShared && ending.members.includes(peer)) ||
         ending.holders?.includes(peer) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
-  const shares = (site: Site): boolean => hasHash(site) && progress.comparison.frozen.agreesWith(site)
+  const shares = (site: Site): boolean => hasHash(site) && comparison.frozen.agreesWith(site)
   const matters = (site: Site): boolean =>
     (site.hasParticipated || member.averaging.refused.has(site.peer)) &&
     !site.gone &&
@@ -100,7 +113,7 @@ export async function conclude(
     member.hasText ? [[transport.id, own]] : [],
   )
   for (const { peer, report } of roster.withData)
-    if (hasSites(progress.pace) && report?.result?.model === model) views.set(peer, report.result.missing)
+    if (hasSites(pace) && report?.result?.model === model) views.set(peer, report.result.missing)
   // A site that came late has not met those that went before, and takes two others' word for them.
   const named = (lack: Lack): MissingSite | [] => {
     if (views.has(lack.peer) || roster.get(lack.peer)) return { ...lack, ...roster.named(lack.peer) }
@@ -128,9 +141,9 @@ export async function conclude(
   // What people have decided needs no warning.
   const lost = found.missing.filter(({ reason }) => reason !== 'left' && reason !== 'removed')
   const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
-  const advice = progress.comparison.remedy ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
+  const advice = comparison.remedy ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
   const remedy = advice && partitionText(views, init) + advice
-  progress.result = { ...found, remedy }
+  const result = { ...found, remedy }
   if (ending.expectsMean && found.notSharedWith.length > 0) {
     const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
     warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
@@ -148,8 +161,8 @@ export async function conclude(
         : "If the training loss fell, the model overfits: train for fewer steps, or stop early. Otherwise check the learning rate, and every site's labels, data and weight"
     warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
   }
-  telemetry.record({ type: 'result', ...progress.result })
-  return progress.result
+  outcome.record(result)
+  return result
 }
 
 /** Derives the result from a keeper's report, for a site that did not see how the run ended. */
@@ -158,16 +171,12 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
   const others = sites.filter(({ id }) => id !== self)
   const sharedWith = others.filter(site => !site.otherModel).map(named)
   const missing = sites.flatMap(site => (site.missing ? { ...named(site), reason: site.missing } : []))
-  if (others.length === sites.length) missing.push({ ...init.progress.roster.named(self), reason: 'late' })
+  if (others.length === sites.length) missing.push({ ...init.roster.named(self), reason: 'late' })
   const notSharedWith = others.filter(site => site.otherModel).map(named)
   return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
 
-function missingOthers(
-  member: SwarmMember,
-  { progress: { roster, history } }: ConcludeInit,
-  refusals: Refusals,
-): MissingSite[] {
+function missingOthers(member: SwarmMember, { roster, history }: ConcludeInit, refusals: Refusals): MissingSite[] {
   return roster.withData.flatMap(site => {
     const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
@@ -180,17 +189,21 @@ function missingOthers(
 /**
  * Why the model may lack this site's own data, as far as the site knows, also from the version of a model that it took.
  */
-function ownAbsence(self: string, member: SwarmMember, { progress, ending }: ConcludeInit): MissingSite[] {
-  const site = progress.roster.named(self)
+function ownAbsence(
+  self: string,
+  member: SwarmMember,
+  { roster, lateJoin, history, outcome, ending }: ConcludeInit,
+): MissingSite[] {
+  const site = roster.named(self)
   if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
-  if (progress.lateJoin.isTooLate) return [{ ...site, reason: 'late' }]
+  if (lateJoin.isTooLate) return [{ ...site, reason: 'late' }]
   if (ending.isMean && ending.isEarly) return [{ ...site, reason: 'stopped-early' }]
-  const reason = progress.history.lackOf(self)
+  const reason = history.lackOf(self)
   if (reason) return [{ ...site, reason }]
-  return progress.result?.missing.filter(({ peer }) => peer === self) ?? []
+  return outcome.result?.missing.filter(({ peer }) => peer === self) ?? []
 }
 
-function partitionText(views: Views, { progress: { roster } }: ConcludeInit): string {
+function partitionText(views: Views, { roster }: ConcludeInit): string {
   const sides = sidesOf(views).map(side => `(${namesText(side.map(peer => roster.named(peer)))})`)
   const listed = sides.length > 4 ? `${sides.length} groups` : sides.join(' and ')
   return sides.length > 1 ? `The network was split into ${listed}. ` : ''
@@ -199,7 +212,7 @@ function partitionText(views: Views, { progress: { roster } }: ConcludeInit): st
 /** Sends this site's result to all at once, and waits for theirs as long as more arrive. This is for a large swarm. */
 async function hearOthers(
   { clock }: SwarmMemberComponents,
-  { progress: { roster, reports }, waitMs }: ConcludeInit,
+  { roster, reports, waitMs }: ConcludeInit,
   signal: AbortSignal,
 ): Promise<void> {
   await reports.broadcast()
@@ -215,10 +228,9 @@ async function hearOthers(
 
 async function askOthers(
   { clock }: SwarmMemberComponents,
-  { progress, ending, shards, waitMs }: ConcludeInit,
+  { roster, reports, ending, shards, waitMs }: ConcludeInit,
   signal: AbortSignal,
 ): Promise<void> {
-  const { roster, reports } = progress
   const isCrowded = (shards ? roster.sites : ending.isMean ? ending.members : []).length > ALL_ASKED
   const unheard = roster.sites.filter(site => !site.report?.result && roster.isPresent(site))
   const asked = roster.isLarge ? unheard.slice(0, ALL_ASKED) : isCrowded ? roster.followed() : roster.sites

@@ -20,7 +20,7 @@ export async function finishLeftOut(
   signal: AbortSignal,
 ): Promise<Ending> {
   const { telemetry, clock } = components
-  const { roster, pacer } = init.progress
+  const { roster, pacer } = init
   member.life.announceFinished()
   if (init.finalMean === false) return ENDS_ALONE
   await pacer.awaitEnd(signal)

@@ -6,6 +6,7 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { Ending, EndingActions, FinishInit } from '../member/ending.ts'
 import { ENDS_ALONE, lingerMs } from '../member/ending.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import { type LingerInit, linger } from './linger.ts'
 import { ShardGroupMean, takeAll } from './shard-group-mean.ts'
 
@@ -24,7 +25,11 @@ const FURTHEST_UNCHECKED = 0.5
 /** An honest mean is at most this many times as far away as the partners of recent exchanges were. */
 const AS_PARTNERS = 1.5
 
-export interface FinishSettings extends FinishInit, LingerInit, EndingActions {}
+export interface FinishSettings
+  extends FinishInit,
+    LingerInit,
+    EndingActions,
+    Pick<RunProgress, 'history' | 'outcome' | 'finalWeight'> {}
 
 /**
  * Ends a run with the final mean. After its last step, a peer answers the others until they have finished too, and then
@@ -62,7 +67,7 @@ export async function finishTogether(
  * Whether the peers take a final mean. A straggler does not prevent it, unless each peer stops waiting at a time of its
  * own.
  */
-function isTogether(member: SwarmMember, { specification, linger, progress: { plan } }: FinishSettings): boolean {
+function isTogether(member: SwarmMember, { specification, linger, plan }: FinishSettings): boolean {
   if (member.shardGroups.every(group => group.finished().length === 0)) return false
   return (
     linger === undefined || member.stragglers() === 0 || plan.pace.mode !== 'free' || specification.tokens !== undefined
@@ -106,7 +111,7 @@ async function installMean(
   signal: AbortSignal,
 ): Promise<Partial<Ending>> {
   const { means, evaluate, state, own, before } = init
-  const limits = { furthest: own ? Infinity : FURTHEST_UNCHECKED, weight: init.progress.finalWeight() }
+  const limits = { furthest: own ? Infinity : FURTHEST_UNCHECKED, weight: init.finalWeight() }
   const { taken, failure = taken.find(({ outcome }) => outcome !== 'ok')?.outcome } = await takeAll(
     means,
     state.parameters,
@@ -124,7 +129,7 @@ async function installMean(
   await restoreModel(trainer, state)
   const after = await evaluate()
   const { lossTolerance = 0 } = trainer.description
-  const limit = member.hosting.experts && init.progress.result ? WORSE_THAN_FINISHED : WORSE
+  const limit = member.hosting.experts && init.outcome.result ? WORSE_THAN_FINISHED : WORSE
   const isWorse =
     own && before !== null && after !== null && after - before > (limit - 1) * Math.abs(before) + lossTolerance
   if (!isWorse || Math.max(...taken.map(mean => mean.distance)) <= honestDistance(member, init, await sizeOf(own))) {
@@ -144,7 +149,7 @@ async function installMean(
  */
 function honestDistance(member: SwarmMember, init: FinishSettings & { isEarly: boolean }, size: number): number {
   const { distances } = member.averaging
-  const { roster, plan, history } = init.progress
+  const { roster, plan, history } = init
   const stoppedEarly = roster.sites.some(
     ({ peer, hasParticipated }) => hasParticipated && history.lackOf(peer) === 'stopped-early',
   )

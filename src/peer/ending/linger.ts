@@ -12,11 +12,11 @@ import { awaitSwarm } from './await-swarm.ts'
  */
 const EARLY = { share: 0.1, steps: 10 }
 
-export interface LingerInit {
+export interface LingerInit
+  extends Pick<RunProgress, 'plan' | 'roster' | 'pacer' | 'reports' | 'models' | 'common' | 'ownReport'> {
   specification: RunSpecification
   /** The seconds that a peer waits for others: see `FinishInit`. */
   linger?: number
-  progress: RunProgress
   recovery: Recovery
   /** Writes a checkpoint, of this state if given. Never rejects. */
   save(state?: ModelState): Promise<void>
@@ -33,7 +33,7 @@ export async function linger(
   init: LingerInit & { ms: number; onAnnounced?(): Promise<void> },
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { plan, roster, pacer, reports, models, common } = init.progress
+  const { plan, roster, pacer, reports, models, common } = init
   const { lineage } = models
   const isInStep = (done = 0): boolean => plan.pace.sites === 'needed' && done >= 1 - EARLY.share
   // A shared model has no final mean, in which a site's own parameters could still count.
@@ -67,7 +67,7 @@ export async function linger(
     }
   }, signal)
   if (roster.isLarge && isPatient)
-    await awaitSwarm({ clock, progress: init.progress, hasAdvanced: stepWatch(() => roster.sites, plan.steps) }, signal)
+    await awaitSwarm({ ...init, clock, hasAdvanced: stepWatch(() => roster.sites, plan.steps) }, signal)
   if (!own) return false
   const before = await Promise.all(steps)
   const isEarly =
@@ -100,7 +100,7 @@ function stepWatch(sites: () => readonly Site[], steps = 0): () => boolean {
 
 /** Whether a peer is yet to finish that the pacer does not wait for. */
 function isIncomplete(member: SwarmMember, init: LingerInit): boolean {
-  const { plan, roster } = init.progress
+  const { plan, roster } = init
   if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && member.hosting.lacksHost())
   const awaitsHost = roster.sites.some(site => site.hostsLaterShard && roster.isPresent(site) && !site.hasFinished)
   return awaitsHost || (member.hosting.form === 'cut' && !plan.cut.aborted && member.hosting.lacksHost())

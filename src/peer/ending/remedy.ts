@@ -4,7 +4,7 @@ import type { SitePlan } from '../sites/site-plan.ts'
 import type { Refusals } from './refusals.ts'
 
 interface RemedyInit {
-  progress: { plan: Pick<SitePlan, 'isOwnLoop' | 'pace'> }
+  plan: Pick<SitePlan, 'isOwnLoop' | 'pace'>
   ending: { expectsMean: boolean }
   specification: { round?: number | undefined }
   /** The largest `--wait-for` of any site. */
@@ -18,7 +18,7 @@ interface RemedyInit {
  */
 export function remedyFor(
   { missing, notSharedWith, sharedWith, refusedMean, shards }: Omit<RunResult, 'remedy'>,
-  { progress: { plan }, ending, specification, quorum = 1, refusals }: RemedyInit,
+  { plan, ending, specification, quorum = 1, refusals }: RemedyInit,
 ): string | null {
   const sites = 1 + sharedWith.length + notSharedWith.length
   const option = (flag: string): string => (plan.isOwnLoop ? `${flag.replace('-', '_')}=` : `--${flag}`)

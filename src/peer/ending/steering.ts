@@ -8,9 +8,8 @@ import type { RunProgress } from '../progress/run-progress.ts'
 import { isGenuineDeparture } from '../sites/departure.ts'
 import type { CheckpointWriter } from '../training/recording/checkpoint-writer.ts'
 
-interface SteeringComponents extends SwarmMemberComponents {
+interface SteeringComponents extends SwarmMemberComponents, Pick<RunProgress, 'roster' | 'reports' | 'ownProgress'> {
   member: SwarmMember
-  progress: RunProgress
   writer: CheckpointWriter
 }
 
@@ -42,21 +41,20 @@ export class Steering implements SiteService {
   }
 
   #obey(): void {
-    const { transport, telemetry, progress, member } = this.#c
-    for (const { peer, gone } of progress.roster.sites) {
+    const { transport, telemetry, roster, ownProgress, member } = this.#c
+    for (const { peer, gone } of roster.sites) {
       if (gone || !transport.orders?.isRemoved(peer)) continue
-      progress.roster.release(peer, { reason: 'removed' })
+      roster.release(peer, { reason: 'removed' })
       member.membership.dismiss(peer)
     }
     if (this.#hasEnded || !transport.orders?.hasEnded()) return
     this.#hasEnded = true
     telemetry.record({ type: 'order', order: 'end' })
-    progress.endByOrder()
+    ownProgress.endByOrder()
   }
 
   async onDepartures(sender: PeerId, departures: readonly Departure[]): Promise<void> {
-    const { transport, progress, member } = this.#c
-    const { roster } = progress
+    const { transport, roster, reports, member } = this.#c
     if (this.#unheard.has(sender) || !roster.get(sender)) return
     this.#unheard.add(sender)
     for (const departure of departures) {
@@ -67,7 +65,7 @@ export class Steering implements SiteService {
       this.#c.writer.markDue()
       // One that still runs says so itself.
       if (!member.membership.get(peer)) member.membership.dismiss(peer)
-      progress.reports.publish()
+      reports.publish()
     }
     this.#unheard.delete(sender)
   }

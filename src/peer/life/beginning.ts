@@ -11,7 +11,7 @@ import { pauseUntilAllowed } from './steps.ts'
 /** Compares the site's checkpoint with the run that it has just joined. */
 export function restartOf({ init: { resumed }, progress }: LocalSite): Omit<ServiceStart, 'signal'> {
   // A snapshot and the start of a new training round name no hosts, or have no steps.
-  const hasRestarted = resumed?.hosts !== undefined && resumed.step > 0 && !progress.result
+  const hasRestarted = resumed?.hosts !== undefined && resumed.step > 0 && !progress.outcome.result
   const savedRollbacks = resumed?.progress?.modelVersion?.rollbacks ?? 0
   return { hasRestarted, hasRolledBack: hasRestarted && progress.history.rollbacks > savedRollbacks }
 }
@@ -43,11 +43,11 @@ export async function awaitFirstStep(site: LocalSite, signal: AbortSignal): Prom
   components.trainer.onJoined?.()
   warnIfUnheard(site)
 
-  const isWaived = quorumWaiver({ ...components, member, progress }, init)
+  const isWaived = quorumWaiver({ ...components, ...progress }, init)
   const isOver = (): boolean => site.keepers.hasFinal || isWaived()
   await awaitQuorum(components, member, { ...init, isOver, waiting: progress.waiting, roster: progress.roster }, signal)
   await hosting.awaitExperts(signal)
-  await progress.awaitFirstReports(signal)
+  await progress.ownProgress.awaitFirstReports(signal)
   // A run that has ended needs nobody, and might wait for ever.
   if (!site.runLength.isReached) await hosting.awaitHosts(signal)
   if (hosting.moving.aborted) return false

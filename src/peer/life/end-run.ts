@@ -1,4 +1,6 @@
-import { stepsOf } from '../../core/model-version.ts'
+import { type ModelVersion, stepsOf } from '../../core/model-version.ts'
+import type { RunReport, SiteScores } from '../../core/run-report.ts'
+import type { RunResult } from '../../core/telemetry.ts'
 import { conclude } from '../ending/conclude.ts'
 import { finishLeftOut } from '../ending/finish-left-out.ts'
 import type { Ending } from '../member/ending.ts'
@@ -14,41 +16,69 @@ const LEAST_RESULTS_MS = 5000
  * Ends a site's run after its last step: it arrives at the final model, measures it, and shares the result. Rejects
  * with the signal's reason.
  */
-export async function endRun(local: LocalSite, signal: AbortSignal): Promise<void> {
-  const { components, life, member, hosting, progress, recovery, scorecard, keepers, restorePoints } = local
-  const { telemetry, transport, reportStore } = components
-  const { save, setAside } = local.checkpointing
-  const init = { ...local.init, progress, recovery, save, setAside, evaluate: () => local.validation.measure(signal) }
-  // The hosts of later stages and slices train on until they hear that the sites have finished.
-  if (hosting.form === 'cut' && !member.averages) life.announceFinished()
-  const isTogether = member.averages && !keepers.hasFinal
-  const finish = (): Promise<Ending> =>
-    member.isLeftOut ? finishLeftOut(components, member, init, signal) : local.common.finish(init, signal)
-  const ending = isTogether ? await finish() : ENDS_ALONE
+export async function endRun(site: LocalSite, signal: AbortSignal): Promise<void> {
+  const { components, init, member, hosting, progress, recovery, keepers, checkpointing } = site
+  const ending = await averageWithOthers(site, signal)
   await member.averaging.stop()
   recovery.close()
-  const wantsKept = !ending.isMean && !ending.refusedMean
-  const kept = wantsKept ? await keepers.adoptFinal(recovery, signal) : undefined
-  // A mixture's peers stay until the others have fetched their experts.
-  const waitMs = Math.max(
-    LEAST_RESULTS_MS,
-    lingerMs(init),
-    hosting.form === 'mixture' ? transferTimeout(components.trainer.layout.length) : 0,
-  )
+  const kept = ending.isMean || ending.refusedMean ? undefined : await keepers.adoptFinal(recovery, signal)
+  const waitMs = resultsMs(site)
   const shards = await hosting.assemble(waitMs, signal)
+  const { scores, version } = await scoreFinalModel(site, ending, kept, signal)
+  const ended = { ...init, ...progress, ending, scores, kept, shards, waitMs }
+  const result = await conclude(components, member, ended, signal)
+  const report = await writeReport(site, result, kept, version)
+  if (!member.isLeftOut) await keepers.handOver(report, { waitMs, save: checkpointing.save }, signal)
+}
+
+/** Waits for the other sites, and leaves in the trainer the model that they end with, if the run has one. */
+function averageWithOthers(site: LocalSite, signal: AbortSignal): Promise<Ending> | Ending {
+  const { components, init, life, member, common, hosting, progress, recovery, keepers, validation } = site
+  const { save, setAside } = site.checkpointing
+  const actions = { save, setAside, evaluate: () => validation.measure(signal) }
+  // The hosts of later stages and slices train on until they hear that the sites have finished.
+  if (hosting.form === 'cut' && !member.averages) life.announceFinished()
+  if (!member.averages || keepers.hasFinal) return ENDS_ALONE
+  if (!member.isLeftOut) return common.finish(actions, signal)
+  return finishLeftOut(components, member, { ...init, ...progress, ...actions, recovery }, signal)
+}
+
+/** Returns the longest wait for the others' results. A mixture's peers stay until the others have fetched their experts. */
+function resultsMs({ components, init, hosting }: LocalSite): number {
+  const transferMs = hosting.form === 'mixture' ? transferTimeout(components.trainer.layout.length) : 0
+  return Math.max(LEAST_RESULTS_MS, lingerMs(init), transferMs)
+}
+
+/** @returns this site's scores, and the model's version if that tells whose steps it holds */
+async function scoreFinalModel(
+  { components, member, hosting, progress, scorecard, validation, restorePoints }: LocalSite,
+  ending: Ending,
+  kept: RunReport | undefined,
+  signal: AbortSignal,
+): Promise<{ scores: SiteScores; version: ModelVersion | undefined }> {
   // The other parts of a model may have taken their final mean only now.
-  if (!ending.isMean || hosting.form === 'mixture' || hosting.form === 'cut') await init.evaluate()
-  progress.onFinished()
+  if (!ending.isMean || hosting.form === 'mixture' || hosting.form === 'cut') await validation.measure(signal)
+  progress.ownProgress.onFinished()
   await scorecard.measureAfter(signal)
   const { scores } = scorecard
   const version = progress.pace.sites !== 'replaceable' && !kept ? progress.history.version : undefined
-  if (version) scores.steps = stepsOf(version, transport.id)
+  if (version) scores.steps = stepsOf(version, components.transport.id)
   // A later stage works on the others' batches, which they count.
   if (!member.hasText) scores.steps = null
   const best = await restorePoints.finalScore()
   if (best) scores.best = best
-  const result = await conclude(components, member, { ...init, ending, scores, kept, shards, waitMs }, signal)
-  const author = { self: transport.id, own: member.hasText ? scores : undefined }
+  return { scores, version }
+}
+
+/** Joins all sites' scores in the run's report, and records it. */
+async function writeReport(
+  { components, member, progress, scorecard, restorePoints }: LocalSite,
+  result: RunResult,
+  kept: RunReport | undefined,
+  version: ModelVersion | undefined,
+): Promise<RunReport> {
+  const { telemetry, transport, reportStore } = components
+  const author = { self: transport.id, own: member.hasText ? scorecard.scores : undefined }
   const report = buildReport(progress, result, author, kept ?? reportStore?.report)
   // Holders of the model have said how many of their steps it has.
   const isHolder = (id: string): boolean => progress.roster.get(id)?.report?.result?.model === result.model
@@ -60,5 +90,5 @@ export async function endRun(local: LocalSite, signal: AbortSignal): Promise<voi
   scorecard.report = mergeReports(undefined, { ...report, sites }, transport.id)
   await restorePoints.onFinal({ ...report, sites })
   telemetry.record(reportEvent(scorecard.report))
-  if (!member.isLeftOut) await keepers.handOver(scorecard.report, { waitMs, save }, signal)
+  return scorecard.report
 }

@@ -13,7 +13,7 @@ import { LifeCycle } from '../member/life-cycle.ts'
 import { combineServices, type SiteService } from '../member/services.ts'
 import { SwarmMember } from '../member/swarm-member.ts'
 import { RunLength } from '../progress/run-length.ts'
-import { RunProgress } from '../progress/run-progress.ts'
+import { openProgress, type RunProgress } from '../progress/run-progress.ts'
 import { stragglerPolicy } from '../progress/straggler-policy.ts'
 import { Recovery } from '../recovery/recovery.ts'
 import { Incidents } from '../recovery/rollback/incidents.ts'
@@ -72,29 +72,27 @@ export class LocalSite {
       member,
       site: () => ({ progress: this.progress, recovery: this.recovery }),
     })
-    this.progress = new RunProgress(
+    this.progress = openProgress(
       {
         ...components,
+        member,
         common: this.common,
         onLagging: cause => this.recovery.onLagging(cause),
         onDepartures: (...told) => void steering.onDepartures(...told),
         endingMs: () => this.scorecard.endingMs(),
       },
-      member,
       init,
-      lingerMs(init),
     )
     const { common, progress } = this
     this.runLength = new RunLength({ ...components, plan: progress.plan }, member, specification)
-    this.scorecard = new Scorecard(components, member, progress, init)
-    this.keepers = new Keepers(components, member, progress, specification)
+    this.scorecard = new Scorecard({ ...components, ...progress }, member, init)
+    this.keepers = new Keepers({ ...components, ...progress }, member, specification)
 
     const { scorecard, runLength } = this
-    const site = { ...watched, member, common, progress, scorecard, runLength }
+    const site = { ...watched, ...progress, common, scorecard, runLength }
     this.validation = new Validation(
       {
         ...site,
-        plan: progress.plan,
         first: () => scorecard.first,
         onResult: evaluation => this.#onValidation(evaluation),
         onDue: signal => this.restorePoints.onValidationDue(signal),
@@ -105,7 +103,7 @@ export class LocalSite {
     const restorePoints = (): RestorePoints => this.restorePoints
     this.checkpointing = new Checkpointing({ ...site, writer, restorePoints }, specification.checkpoint.every)
     const { setAside, background: checkpoint } = this.checkpointing
-    this.hosting = openHosting({ ...watched, member, progress, setAside, onHeardAll: () => this.#followSwarm() }, init)
+    this.hosting = openHosting({ ...watched, ...progress, setAside, onHeardAll: () => this.#followSwarm() }, init)
     this.recovery = new Recovery({ ...site, checkpoint, setAside, onRollback: () => this.services.onRollback() }, init)
     const incidents = new Incidents({ ...site, concerns: progress.comparison.concerns, scores: scorecard.scores })
     this.restorePoints = new RestorePoints(
@@ -151,7 +149,7 @@ export class LocalSite {
 
   #onStatus(peer: PeerId, status: Status): void {
     this.components.onStatus?.(peer, status)
-    this.progress.onStatus(peer, status)
+    this.progress.othersProgress.onStatus(peer, status)
     this.hosting.onStatus(peer, status)
     this.services.onStatus(peer, status)
     if (status.state === 'serving' && this.init.finalMean !== false) this.keepers.onKeeper(peer)
@@ -164,6 +162,6 @@ export class LocalSite {
 
   #onValidation(evaluation: Evaluation | undefined): void {
     this.services.onValidation(evaluation)
-    if (evaluation && this.progress.disclosure.allows('validation')) this.progress.onValidation(evaluation)
+    if (evaluation && this.progress.disclosure.allows('validation')) this.progress.ownProgress.onValidation(evaluation)
   }
 }

@@ -7,9 +7,8 @@ import type { RunLength } from '../progress/run-length.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 import type { PeerComponents } from './peer-options.ts'
 
-interface RecorderComponents extends PeerComponents {
+interface RecorderComponents extends PeerComponents, Pick<RunProgress, 'waits' | 'disclosure'> {
   member: SwarmMember
-  progress: RunProgress
   runLength: RunLength
 }
 
@@ -28,7 +27,7 @@ export class StepRecorder implements SiteService {
 
   /** Records a step. @returns its report without the time of a pause, which is not a slow step */
   record(measured: StepReport): StepReport {
-    const { member, progress, runLength, trainer, privacy, telemetry } = this.#c
+    const { member, waits, disclosure, runLength, trainer, privacy, telemetry } = this.#c
     const report = this.#hasPausedSinceStep ? { ...measured, wallMs: measured.stepMs } : measured
     this.#hasPausedSinceStep = false
     const { step } = report
@@ -39,12 +38,12 @@ export class StepRecorder implements SiteService {
     this.#meter.add(report)
     privacy?.onStep()
     const revealed = privacy && { privacy: { spent: privacy.epsilon, of: privacy.plan.epsilon } }
-    const waited = progress.waits.take()
+    const waited = waits.take()
     telemetry.record({ type: 'step', ...report, ...waited, tokens, ...runLength.followSwarm(), ...revealed })
     member.membership.update({
       step,
       tokens,
-      loss: progress.disclosure.allows('training') ? this.#meter.loss : null,
+      loss: disclosure.allows('training') ? this.#meter.loss : null,
       staleness: median(member.averaging.averager.counters.staleness),
       tokensPerSecond: (own * 1000) / this.#meter.wallMs,
     })

@@ -83,7 +83,7 @@ function onStep({ recorder, progress, member, hosting, services }: LocalSite, me
   const report = recorder.record(measured)
   const { step, loss, learningRate } = report
   progress.comparison.onStep(loss)
-  const isInModel = progress.onStep(report)
+  const isInModel = progress.ownProgress.onStep(report)
   member.onStep(step, learningRate) // This starts the exchanges that are due.
   hosting.onStep(step)
   services.onStep({ step, loss, isInModel })

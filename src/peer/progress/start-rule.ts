@@ -1,7 +1,12 @@
 import type { Clock } from '../../core/clock.ts'
-import type { SwarmMember, SwarmMemberInit } from '../member/swarm-member.ts'
+import type { SwarmMemberInit } from '../member/swarm-member.ts'
 import type { Site } from '../sites/roster.ts'
 import type { RunProgress } from './run-progress.ts'
+
+type WaiverComponents = { clock: Clock } & Pick<
+  RunProgress,
+  'member' | 'plan' | 'pace' | 'roster' | 'pacer' | 'outcome'
+>
 
 /**
  * Decides when a site need not wait for its quorum. `--wait-for` gathers the sites of a new run, or of a finished one
@@ -9,10 +14,9 @@ import type { RunProgress } from './run-progress.ts'
  * @returns a function that says whether the site may begin without its quorum
  */
 export function quorumWaiver(
-  { clock, member, progress }: { clock: Clock; member: SwarmMember; progress: RunProgress },
+  { clock, member, plan, roster, pacer, pace, outcome }: WaiverComponents,
   { resumed, isFounding, quorum = 1 }: SwarmMemberInit & { quorum?: number },
 ): () => boolean {
-  const { plan, roster, pacer, pace } = progress
   const began = clock.now()
   return () => {
     const present = member.established()
@@ -20,10 +24,10 @@ export function quorumWaiver(
     const hasTrainedAndLeft = ({ status }: Site): boolean =>
       quorum > 1 && !resumed && status?.state === 'leaving' && status.step > 0
     const gone = roster.sites.filter(site => site.gone || hasTrainedAndLeft(site)).length
-    if ((plan.cut.aborted && !progress.result) || (gone > 0 && 1 + present.length + gone >= quorum)) return true
+    if ((plan.cut.aborted && !outcome.result) || (gone > 0 && 1 + present.length + gone >= quorum)) return true
     if (!resumed || isFounding) return false
     if (resumed.step > 0 && clock.now() - began >= pacer.awayMs) return true
-    if (progress.result) return false
+    if (outcome.result) return false
     // The pacer knows better whom to wait for.
     if (resumed.step > 0 && pace.mode === 'paced' && resumed.progress?.sites.length) return true
     return present.some(peer => member.membership.get(peer)!.step > 0)

@@ -5,9 +5,11 @@ import type { EndingActions } from '../member/ending.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
 
-export interface AdoptComponents extends SwarmMemberComponents, Pick<EndingActions, 'setAside'> {
+export interface AdoptComponents
+  extends SwarmMemberComponents,
+    Pick<EndingActions, 'setAside'>,
+    Pick<RunProgress, 'common' | 'history' | 'models' | 'roster' | 'ownProgress'> {
   member: SwarmMember
-  progress: RunProgress
 }
 
 /**
@@ -15,19 +17,18 @@ export interface AdoptComponents extends SwarmMemberComponents, Pick<EndingActio
  * and its step. Call it only while the trainer and the averager are idle.
  */
 export async function adopt(
-  { trainer, member, progress }: Omit<AdoptComponents, 'setAside'>,
+  { trainer, member, history, models, roster, ownProgress, common }: Omit<AdoptComponents, 'setAside'>,
   model: Adopted,
 ): Promise<void> {
-  const { history, models, roster } = progress
   const { parameters, version } = model
   const isRollback = (version?.rollbacks ?? 0) > history.rollbacks
   const before = member.progress.step
   const done = version?.done ?? Math.max(history.done, roster.front())
-  const step = progress.moveTo({ done, step: Math.max(model.step ?? before, isRollback ? 0 : before) })
+  const step = ownProgress.moveTo({ done, step: Math.max(model.step ?? before, isRollback ? 0 : before) })
   if (parameters) await adoptModel(trainer, parameters, step)
   else if (trainer.paged) trainer.paged.step = step
   else if (step !== before) await trainer.restore({ ...(await trainer.save()), step })
-  await progress.common.onAdopted({ ...model, step })
+  await common.onAdopted({ ...model, step })
   member.moveTo(step)
   if (version) history.adopt(version, done, !parameters)
   else history.done = done

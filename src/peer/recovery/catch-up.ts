@@ -9,6 +9,7 @@ import { type ModelState, restoreModel, saveModel } from '../../run/checkpoint/m
 import { DILUTING, type Holder, hasRunAhead } from '../member/claim.ts'
 import { rulesOf } from '../member/rules.ts'
 import type { SwarmMemberInit } from '../member/swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
 import { Download } from './download.ts'
 import { objectionTo } from './vet-model.ts'
@@ -32,22 +33,24 @@ export interface CatchUpInit extends Pick<SwarmMemberInit, 'specification' | 'in
   isSlow?: boolean
 }
 
+type CatchUpComponents = AdoptComponents & Pick<RunProgress, 'pace'>
+
 /**
  * Brings a site that joins, restarts or falls behind to the prevailing model, the one that all sites should train on
  * (see `prevailing`). It compares versions with the others, fetches what is missing, and adopts it. The trainer and the
  * averager must be idle.
  */
 export class CatchUp {
-  readonly #c: AdoptComponents
+  readonly #c: CatchUpComponents
   readonly #init: CatchUpInit
   readonly #download: Download
   readonly #signal: AbortSignal
   #attempts = 0
 
-  constructor(components: AdoptComponents, init: CatchUpInit, signal: AbortSignal) {
+  constructor(components: CatchUpComponents, init: CatchUpInit, signal: AbortSignal) {
     this.#c = components
     this.#init = init
-    const { pace, common } = components.progress
+    const { pace, common } = components
     this.#download = new Download({ ...components, pace, common }, init)
     this.#signal = signal
   }
@@ -58,10 +61,10 @@ export class CatchUp {
    * @throws MurmurError `STATE_UNAVAILABLE` if the site is new and nobody sends the parameters; the signal's reason
    */
   async run(): Promise<boolean> {
-    const { progress, member } = this.#c
+    const { ownProgress, common, member } = this.#c
     await this.#download.awaitHosts(this.#signal)
-    await progress.awaitFirstReports(this.#signal)
-    if (this.#init.introducer) progress.common.requireFittingPlan()
+    await ownProgress.awaitFirstReports(this.#signal)
+    if (this.#init.introducer) common.requireFittingPlan()
     return await member.hosting.catchUp(
       async () => ((await this.#catchUp()) ? this.#download.taken : undefined),
       this.#signal,
@@ -88,14 +91,14 @@ export class CatchUp {
    * then hold still for this site.
    */
   async #findLeaders(): Promise<Holder[]> {
-    const { progress, member, clock } = this.#c
+    const { ownProgress, models, member, clock } = this.#c
     const { hasModel, introducer, resumed } = this.#init
-    const end = clock.now() + progress.patienceMs('joining')
+    const end = clock.now() + ownProgress.patienceMs('joining')
     for (let ms = LOOK_MS.first; ; ms = Math.min(LOOK_MS.most, ms + LOOK_MS.first)) {
       const sites = [...new Set([...(introducer && !resumed ? [introducer] : []), ...member.established()])]
       const keepers = member.membership.peers().flatMap(({ peer, state }) => (state === 'serving' ? peer : []))
-      await abortable(progress.models.survey(sites.length > 0 ? sites : keepers, hasModel), this.#signal)
-      const leaders = progress.models.leaders(hasModel)
+      await abortable(models.survey(sites.length > 0 ? sites : keepers, hasModel), this.#signal)
+      const leaders = models.leaders(hasModel)
       if (leaders.every(({ isStepping }) => !isStepping) || clock.now() > end) return leaders
       await clock.sleep(ms, this.#signal)
     }
@@ -103,24 +106,23 @@ export class CatchUp {
 
   /** Fetches the leaders' model, replays their updates, or only takes their step. Returns false if none is needed. */
   async #follow(leaders: readonly Holder[]): Promise<boolean> {
-    const { transport, member, progress } = this.#c
+    const { transport, member, models, history, common } = this.#c
     const { hasModel, isSlow } = this.#init
     const others = leaders.filter(({ peer }) => peer !== transport.id)
     // If the others' model is older than this site's, then after NaN its checkpoint is better than their model.
     // Adopting theirs would overwrite that checkpoint.
     const wasLeftOut = member.isLeftOut || this.#init.resumed?.progress?.isLeftOut
-    if (!hasModel && !wasLeftOut && others.length > 0 && others.every(each => progress.models.isOlder(each)))
-      return false
+    if (!hasModel && !wasLeftOut && others.length > 0 && others.every(each => models.isOlder(each))) return false
     if (!hasModel || this.#download.added.length > 0) return await this.#fetch(others, [])
-    const own = progress.history.version
+    const own = history.version
     // Early in a run, even a model that is level with the others may lack much of their work, and would dilute it.
     const wouldDilute = ({ version }: Holder): boolean =>
       own.done !== undefined && outranks(version, own) && workIn(own) < DILUTING * workIn(version)
     const isOutranked = others.length > 0 && (others.length === leaders.length || others.every(wouldDilute))
     const ahead = isOutranked ? others.map(({ peer }) => peer) : this.#aheadBySteps()
     const canMerge = others[0]?.branch === 0 && !others.some(({ version }) => hasRunAhead(transport.id, own, version))
-    if (progress.common.replay && (!isOutranked || canMerge)) {
-      const faster = await progress.common.replay(this.#signal)
+    if (common.replay && (!isOutranked || canMerge)) {
+      const faster = await common.replay(this.#signal)
       if (faster.length > 0) return await this.#fetch(others, faster)
     } else if (ahead.length > 0 && (!isSlow || outranks(others[0]!.version, own)))
       return await this.#fetch(others, ahead)
@@ -136,14 +138,14 @@ export class CatchUp {
    * unless most are ahead, because a single peer can claim any number of steps.
    */
   #aheadBySteps(): PeerId[] {
-    const { member, progress } = this.#c
+    const { member, pace, common, models } = this.#c
     const { resumed, specification } = this.#init
-    if (progress.pace.mode !== 'free' && resumed) return []
-    const isExact = !resumed || progress.common.sharesSteps
+    if (pace.mode !== 'free' && resumed) return []
+    const isExact = !resumed || common.sharesSteps
     const last = member.progress.step + (isExact ? 0 : FREE_LAG_PERIODS * rulesOf(specification).period)
     const peers = member.membership
       .peers()
-      .filter(({ peer, shards }) => !progress.models.isApart(peer) && member.hosts.some(name => shards.includes(name)))
+      .filter(({ peer, shards }) => !models.isApart(peer) && member.hosts.some(name => shards.includes(name)))
     return lowerMedian(peers.map(({ step }) => step)) > last
       ? peers.flatMap(({ peer, step }) => (step > last ? peer : []))
       : []
@@ -162,7 +164,7 @@ export class CatchUp {
    * @returns whether the model was adopted; undefined if parameters, optimizer and version were not all from one step
    */
   async #attempt(leaders: readonly Holder[], first: readonly PeerId[]): Promise<boolean | undefined> {
-    const { trainer, member, progress } = this.#c
+    const { trainer, member, history, models, common } = this.#c
     const { hasModel, resumed } = this.#init
     const claims = new Map(leaders.map(leader => [leader.peer, structuredClone(leader)]))
     const still = [...claims.values()].filter(({ isStepping }) => !isStepping)
@@ -173,8 +175,8 @@ export class CatchUp {
     )
     if (resumed && sources().length === 0) return false
     const hasOwn = hasModel && resumed !== undefined && this.#download.added.length === 0
-    const isRollback = (leaders[0]?.version.rollbacks ?? 0) > progress.history.rollbacks
-    const lost = hasOwn && leaders[0] ? progress.models.stepsLostTo(leaders[0].version, leaders) : 0
+    const isRollback = (leaders[0]?.version.rollbacks ?? 0) > history.rollbacks
+    const lost = hasOwn && leaders[0] ? models.stepsLostTo(leaders[0].version, leaders) : 0
     // Stale experts fit only their own trunk, so their loss says nothing about a newer trunk. A site with experts
     // therefore relies on what the other sites say, as a joiner does.
     const hasExperts = ['experts', 'mixture'].includes(member.hosting.form)
@@ -186,11 +188,11 @@ export class CatchUp {
       parameters = arrived.parameters
       const sender = claims.get(arrived.sources.at(-1)!)
       const fetched = { ...arrived, sender, latest: () => this.#latest([...new Set([sender ?? [], holders].flat())]) }
-      const { problem, install } = await progress.common.fetchSupplement(fetched, this.#signal)
+      const { problem, install } = await common.fetchSupplement(fetched, this.#signal)
       if (problem && ++this.#attempts < ATTEMPTS) return undefined
       if (isDoubted && !(await this.#passes(parameters, own!, holders))) return false
       if (lost > 0) await giveUp(this.#c, own!, { lost, gained: workIn(holders[0]!.version), isRollback })
-      await progress.common.adoptFetched(fetched, this.#signal)
+      await common.adoptFetched(fetched, this.#signal)
       member.others.adopt(fetched.counts, member.progress.step * trainer.description.tokensPerStep)
       if (lost > 0 || isRollback || this.#init.hasDiverged) await trainer.recover?.()
       await install?.()
@@ -203,7 +205,7 @@ export class CatchUp {
 
   /** Whether only step counters speak for these sites' model, so that its loss on this site's data has to decide. */
   #goesByLoss(holders: readonly Holder[]): boolean {
-    const { pace, models, common } = this.#c.progress
+    const { pace, models, common } = this.#c
     return pace.mode === 'free' && !common.isReplicated && !holders.some(({ peer }) => models.isApart(peer))
   }
 
@@ -211,20 +213,20 @@ export class CatchUp {
    * Checks a downloaded model. If it fails, restores this site's own, refuses the holders' model, and returns false.
    */
   async #passes(theirs: LongSource, own: ModelState, holders: readonly Holder[]): Promise<boolean> {
-    const { trainer, telemetry, member, progress } = this.#c
+    const { trainer, telemetry, member, models } = this.#c
     const hasOwnData = !this.#goesByLoss(holders)
     const needsProof = hasOwnData && own.step > 0 && member.membership.peers().length > 1
     const init = {
       own,
       hasOwnData,
       needsProof,
-      isContested: holders.some(({ peer }) => progress.models.hasGoneOnWithout(peer)),
+      isContested: holders.some(({ peer }) => models.hasGoneOnWithout(peer)),
     }
     const objection = await objectionTo(trainer, theirs, init, this.#signal).catch(messageOf)
     if (!objection) return true
     await restoreModel(trainer, own)
     this.#signal.throwIfAborted()
-    for (const holder of holders) progress.models.refuse(holder)
+    for (const holder of holders) models.refuse(holder)
     warn(
       telemetry,
       'catch-up-refused',
@@ -238,7 +240,7 @@ export class CatchUp {
    * the steps made since the download, whereas another download would be outdated again.
    */
   async #latest(holders: readonly Holder[]): Promise<Holder | undefined> {
-    const { models } = this.#c.progress
+    const { models } = this.#c
     await abortable(
       models.survey(
         holders.map(({ peer }) => peer),

@@ -1,10 +1,14 @@
+import type { SwarmMemberComponents } from '../member/swarm-member.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import type { Site } from '../sites/roster.ts'
-import type { AdoptComponents } from './adopt.ts'
 
 /** Reloads at different sites count as the same one if they are at most this many steps apart. */
 const TOGETHER_STEPS = 3
 
 const LOOK_MS = 250
+
+type ReloadComponents = Pick<SwarmMemberComponents, 'clock' | 'transport'> &
+  Pick<RunProgress, 'member' | 'plan' | 'pace' | 'roster' | 'reports' | 'pacer' | 'ownReport'>
 
 /**
  * Finds out whether all sites' training loops have loaded other weights at the same point, as when each returns to its
@@ -12,11 +16,10 @@ const LOOK_MS = 250
  * @returns whether all others have reloaded too. If not, averaging would only half apply the reload.
  */
 export async function isJointReload(
-  { progress, member, clock, transport }: AdoptComponents,
+  { plan, roster, reports, pacer, pace, ownReport, member, clock, transport }: ReloadComponents,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const { plan, roster, reports, pacer } = progress
-  const unit = progress.pace.mode === 'free' ? 'step' : 'done'
+  const unit = pace.mode === 'free' ? 'step' : 'done'
   const at = unit === 'step' ? member.progress.step : plan.done
   const margin = ({ report }: Site): number =>
     TOGETHER_STEPS / (unit === 'step' ? 1 : Math.min(plan.stepsPerRun, report?.plan.steps ?? Infinity))
@@ -29,13 +32,13 @@ export async function isJointReload(
     const isHeld = site.report?.wait?.sites.some(({ peer }) => peer === transport.id)
     return site.hasFinished || (site.report?.progress?.[unit] ?? 0) > at + (isHeld ? 0 : margin(site))
   }
-  progress.reloadedAt = at
+  ownReport.tell({ reloadedAt: at })
   for (const end = clock.now() + pacer.awayMs; clock.now() < end; await clock.sleep(LOOK_MS, signal)) {
     await Promise.all(roster.sites.filter(isAwaited).map(({ peer }) => reports.exchangeReports(peer, signal)))
     const awaited = roster.sites.filter(isAwaited)
     if (awaited.length === 0) return true
     if (awaited.some(hasPassed)) break
   }
-  progress.reloadedAt = undefined
+  ownReport.tell({ reloadedAt: undefined })
   return false
 }

@@ -10,6 +10,7 @@ import { peerLimit, requireRoom } from '../../run/specification/peer-limit.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { SwarmMemberInit } from '../member/swarm-member.ts'
 import type { LagCause } from '../progress/lag.ts'
+import type { RunProgress } from '../progress/run-progress.ts'
 import { fetchParameters } from '../transfer/result-protocol.ts'
 import { type AdoptComponents, adopt, giveUp } from './adopt.ts'
 import { CatchUp, type CatchUpInit } from './catch-up.ts'
@@ -32,7 +33,9 @@ interface EarlierModel {
   step: number
 }
 
-interface RecoveryComponents extends AdoptComponents {
+interface RecoveryComponents
+  extends AdoptComponents,
+    Pick<RunProgress, 'plan' | 'pace' | 'reports' | 'pacer' | 'earlyEnd' | 'divergences' | 'ownReport' | 'outcome'> {
   checkpoint: SingleFlight
   /** Called when the site has taken the model that the organizer went back to. */
   onRollback(): void
@@ -67,7 +70,7 @@ export class Recovery {
    * @throws see `CatchUp.run`
    */
   async join(signal: AbortSignal): Promise<void> {
-    const { member, progress } = this.#c
+    const { member, common, reports } = this.#c
     const { introducer, resumed, alone, specification } = this.#init
     const isNew = introducer !== undefined && !resumed
     // Its values of shards that it did not host in its last session are not the swarm's, even if peers do not average.
@@ -75,8 +78,8 @@ export class Recovery {
     const mayLag = isNew || (!alone && (member.averages || hostsOthers))
     const init = { ...this.#init, hasModel: !isNew && !resumed?.progress?.isLeftOut }
     member.life.enter('joining')
-    await member.open(progress.common, signal)
-    if (isNew && (await progress.reports.isFull(introducer, signal)))
+    await member.open(common, signal)
+    if (isNew && (await reports.isFull(introducer, signal)))
       requireRoom(specification, peerLimit(specification).most + 1)
     await member.hosting.onJoined(mayLag && (await new CatchUp(this.#c, init, signal).run()), signal)
     await member.averaging.averager.start()
@@ -85,18 +88,18 @@ export class Recovery {
 
   /** Catches up after a pause, as after a restart. The trainer must be idle. */
   async resume(signal: AbortSignal): Promise<void> {
-    const { member, progress } = this.#c
-    const { rollbacks } = progress.history
+    const { member, history, models, ownProgress } = this.#c
+    const { rollbacks } = history
     member.life.enter('resuming')
-    progress.models.forget()
+    models.forget()
     if (!member.isLeftOut) {
       const mayLag = member.averages && member.established().length > 0
       await member.hosting.onJoined(mayLag && (await this.#catchUp({}, signal)), signal)
       await member.averaging.replace(member.shards)
-      progress.onRejoined()
+      ownProgress.onRejoined()
     }
     member.life.enter('joined')
-    if (progress.history.rollbacks > rollbacks) this.#c.onRollback()
+    if (history.rollbacks > rollbacks) this.#c.onRollback()
   }
 
   /**
@@ -122,12 +125,11 @@ export class Recovery {
    * step. It ends with `close`.
    */
   async settle(wait: (interrupted: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const { member, progress, clock, transport } = this.#c
-    const { models, roster } = progress
+    const { member, models, roster, earlyEnd, outcome, ownProgress, clock, transport } = this.#c
     const isComing = ({ peer, state }: { peer: PeerId; state: string }): boolean =>
       state === 'joining' ? roster.get(peer)?.hasParticipated === true : state !== 'serving' && models.isApart(peer)
     // The organizer's order may have woken this site, which has heard nobody yet.
-    if (progress.earlyEnd.isOrdered && !progress.result && roster.sites.length > 0 && roster.followed().length === 0)
+    if (earlyEnd.isOrdered && !outcome.result && roster.sites.length > 0 && roster.followed().length === 0)
       await clock.sleep(2000 * this.#init.specification.heartbeat.interval, signal)
     let began: number | undefined
     await this.during(async interrupted => {
@@ -139,7 +141,7 @@ export class Recovery {
         if (isFirst) await abortable(models.survey(), signal)
         if (isFirst) await this.#awaitSilent(signal) // a site may fall silent while the survey waits for it
         const waitedMs = clock.now() - began
-        if (!member.membership.peers().some(each => isComing(each) && waitedMs <= progress.patienceMs(each.state)))
+        if (!member.membership.peers().some(each => isComing(each) && waitedMs <= ownProgress.patienceMs(each.state)))
           return
         await clock.sleep(LOOK_MS, signal)
         if (isFirst && !models.leaders().some(({ peer }) => peer === transport.id)) this.#due.abort('behind')
@@ -156,8 +158,7 @@ export class Recovery {
    * still arrive, and would then be neither awaited nor included in the ending.
    */
   async #awaitSilent(signal: AbortSignal): Promise<void> {
-    const { member, progress, clock } = this.#c
-    const { roster, pacer } = progress
+    const { member, roster, pacer, clock } = this.#c
     for (const end = clock.now() + Math.min(SILENT_MS, pacer.awayMs); clock.now() < end; ) {
       const answering = new Set(member.membership.peers().map(({ peer }) => peer))
       const due = roster.sites.filter(site => site.hasParticipated && site.hasFinished && roster.isPresent(site))
@@ -181,7 +182,7 @@ export class Recovery {
    * @returns false if the site has followed that order already, or has ended
    */
   async rollBack(earlier: EarlierModel, rollbacks: number): Promise<boolean> {
-    if (this.#c.member.life.isModelFixed || rollbacks <= (this.#order?.version ?? this.#c.progress.history).rollbacks)
+    if (this.#c.member.life.isModelFixed || rollbacks <= (this.#order?.version ?? this.#c.history).rollbacks)
       return false
     const { promise, resolve } = Promise.withResolvers<boolean>()
     this.#order?.resolve(false)
@@ -195,13 +196,13 @@ export class Recovery {
    * @throws see `fetchParameters`
    */
   async adoptFinal(peer: PeerId, model: string | undefined, signal: AbortSignal): Promise<void> {
-    const { trainer, setAside, progress } = this.#c
+    const { trainer, setAside, models } = this.#c
     const { layout } = trainer
     const source = { ...this.#c, scratch: trainer.scratch?.bind(trainer), layout, run: runId(this.#init.specification) }
-    await abortable(progress.models.survey([peer], false), signal)
+    await abortable(models.survey([peer], false), signal)
     const { parameters } = await fetchParameters(source, { peer, model }, signal)
     await this.#withOwn(own => setAside(own, 'own-model'))
-    await adopt(this.#c, { parameters, version: progress.models.get(peer)?.version, origin: {} }).finally(() =>
+    await adopt(this.#c, { parameters, version: models.get(peer)?.version, origin: {} }).finally(() =>
       release(parameters),
     )
   }
@@ -229,19 +230,18 @@ export class Recovery {
     try {
       if (!order)
         await this.#away(() => this.#catchUp({ hasModel: reason !== 'outcast', isSlow: reason === 'slow' }, signal))
-      else if (order.version.rollbacks > this.#c.progress.history.rollbacks)
-        isDone = await this.#away(() => this.#goBack(order))
+      else if (order.version.rollbacks > this.#c.history.rollbacks) isDone = await this.#away(() => this.#goBack(order))
     } finally {
       order?.resolve(isDone)
     }
   }
 
   async #goBack(earlier: EarlierModel): Promise<true> {
-    const { progress, trainer } = this.#c
+    const { models, pace, history, trainer } = this.#c
     const { version } = earlier
-    const lost = progress.models.stepsLostTo(version, [])
+    const lost = models.stepsLostTo(version, [])
     await this.#withOwn(own => giveUp(this.#c, own, { lost, gained: workIn(version), isRollback: true }))
-    const done = progress.pace.mode === 'deadline' ? progress.history.done : version.done
+    const done = pace.mode === 'deadline' ? history.done : version.done
     await adopt(this.#c, { ...earlier, version: { ...version, done }, origin: undefined })
     await trainer.recover?.()
     return true
@@ -252,7 +252,7 @@ export class Recovery {
    * @returns whether training can go on
    */
   async #recoverFromDivergence(error: MurmurError, signal: AbortSignal): Promise<boolean> {
-    const { trainer, member, progress } = this.#c
+    const { trainer, member, common, divergences } = this.#c
     const { step } = member.progress
     // A user's loop also asks for the common model when it has loaded other weights, or has corrected its setup. Only
     // an error without such a `cause` is a divergence.
@@ -263,9 +263,9 @@ export class Recovery {
       trainer.recover !== undefined &&
       this.#divergedAt.length <= DIVERGENCES.most &&
       (await this.#away(async () => {
-        const mayStay = cause === 'reload' && !progress.common.hasSeparateCopy
+        const mayStay = cause === 'reload' && !common.hasSeparateCopy
         const stays = mayStay && (member.isLeftOut || (await isJointReload(this.#c, signal)))
-        const hasRestored = !stays && !member.isLeftOut && (await progress.common.restore())
+        const hasRestored = !stays && !member.isLeftOut && (await common.restore())
         const hasFetched =
           !stays && !hasRestored && (await this.#catchUp({ hasModel: false, hasDiverged: true }, signal))
         const hasCommon = hasRestored || hasFetched
@@ -279,7 +279,7 @@ export class Recovery {
         // If recovery fails, `during` throws the error that stopped the trainer instead.
         () => false,
       ))
-    if (!cause) await progress.divergences.tell({ step, recovers }, signal)
+    if (!cause) await divergences.tell({ step, recovers }, signal)
     return recovers
   }
 
@@ -288,9 +288,8 @@ export class Recovery {
    * @returns the result of `replace`: whether the site has adopted a model
    */
   async #away(replace: () => Promise<boolean>): Promise<boolean> {
-    const { member, progress, checkpoint } = this.#c
+    const { member, models, history, plan, ownProgress, checkpoint } = this.#c
     const { life, averaging } = member
-    const { models, history, plan } = progress
     const { rollbacks } = history
     plan.begin()
     life.enter(life.hasFinished ? 'replacing-final' : 'replacing')
@@ -299,7 +298,7 @@ export class Recovery {
     models.forget()
     const hasAdopted = await replace()
     if (!member.isLeftOut) await averaging.replace(member.shards)
-    progress.onRejoined()
+    ownProgress.onRejoined()
     life.enter(life.hasFinished ? 'lingering' : 'training', hasAdopted ? { detail: 'rejoined the other sites' } : {})
     if (!hasAdopted) return false
     // `onRollback` comes first, because the checkpoint must wait until the site's local state has been rolled back too.

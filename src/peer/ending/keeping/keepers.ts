@@ -17,11 +17,12 @@ const MOST_KEEPERS = 4
 /** Milliseconds between two questions to a keeper: during the run, and while this site waits for it. */
 const ASKING_MS = { during: 2000, waiting: 250 }
 
+type KeepersComponents = SwarmMemberComponents & Pick<RunProgress, 'roster' | 'earlyEnd' | 'outcome'>
+
 /** A site's dealings with members that do not train: it leaves the final model with them, or gets it there if it missed the end. */
 export class Keepers {
-  readonly #c: SwarmMemberComponents
+  readonly #c: KeepersComponents
   readonly #member: SwarmMember
-  readonly #progress: RunProgress
   readonly #run: RunSpecification
   readonly #stopped = new AbortController()
   /** The keepers that this site has heard of, including those that seem lost, as all do to a site that has slept. */
@@ -30,10 +31,9 @@ export class Keepers {
   #offered: RunReport | undefined
   #isAsking = false
 
-  constructor(components: SwarmMemberComponents, member: SwarmMember, progress: RunProgress, run: RunSpecification) {
+  constructor(components: KeepersComponents, member: SwarmMember, run: RunSpecification) {
     this.#c = components
     this.#member = member
-    this.#progress = progress
     this.#run = run
   }
 
@@ -65,7 +65,7 @@ export class Keepers {
     await this.#ask(signal)
     if (!this.#final) return undefined
     const { peer, report } = this.#final
-    if (report.model === this.#progress.result?.model) return report
+    if (report.model === this.#c.outcome.result?.model) return report
     telemetry.record({
       type: 'state',
       state: 'fetching',
@@ -125,9 +125,9 @@ export class Keepers {
     for (await this.#ask(signal); !this.#final; await this.#ask(signal))
       await this.#c.clock.sleep(ASKING_MS.during, signal)
     signal.throwIfAborted()
-    const { roster } = this.#progress
+    const { roster } = this.#c
     for (const site of roster.sites) site.isExcused ||= !roster.isPresent(site)
-    this.#progress.earlyEnd.endNow()
+    this.#c.earlyEnd.endNow()
   }
 
   /**
@@ -135,7 +135,8 @@ export class Keepers {
    * there, or against a mean that this site took part in.
    */
   async #ask(signal: AbortSignal): Promise<void> {
-    const { roster, result } = this.#progress
+    const { roster } = this.#c
+    const { result } = this.#c.outcome
     const active = roster.sites.filter(site => roster.isPresent(site) && !site.report?.result)
     if (this.#final || 2 * active.length > roster.sites.length) return
     for (const peer of this.#known) {

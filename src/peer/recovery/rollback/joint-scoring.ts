@@ -53,11 +53,12 @@ export interface Candidate {
   isFinal?: boolean
 }
 
-interface ScoringComponents extends SwarmMemberComponents {
+interface ScoringComponents
+  extends SwarmMemberComponents,
+    Pick<RunProgress, 'plan' | 'roster' | 'history' | 'common' | 'disclosure'> {
   checkpoints: CheckpointStore
   candidates: Candidates
   member: SwarmMember
-  progress: RunProgress
   scores: SiteScores
   /** Whether the site's local state may still be that of a model which it has given up. */
   isRestoring(): boolean
@@ -101,17 +102,12 @@ export class JointScoring {
   /** Begins to answer other sites' offers. */
   async start(): Promise<void> {
     await this.#c.transport.handle(CANDIDATE_PROTOCOL.id, async (channel, signal) => {
-      const { clock, progress } = this.#c
+      const { clock, history, roster } = this.#c
       const offer = await inTime(clock, CANDIDATE_PROTOCOL, channel.peer, signal, inner =>
         receiveMessage(channel, offerSchema, inner),
       )
-      const fits = offer.run === runId(this.#run) && offer.rollbacks === progress.history.rollbacks
-      if (
-        !fits ||
-        !this.#isFree ||
-        this.#budget.pauseMs > 0 ||
-        !this.#others(progress.roster.sites).includes(channel.peer)
-      )
+      const fits = offer.run === runId(this.#run) && offer.rollbacks === history.rollbacks
+      if (!fits || !this.#isFree || this.#budget.pauseMs > 0 || !this.#others(roster.sites).includes(channel.peer))
         return
       await this.#withVector(values =>
         this.#whilePresent(channel.peer, inner => this.#answer(channel, offer, values, inner)),
@@ -138,9 +134,8 @@ export class JointScoring {
    * @returns the candidate's evaluation, if that also serves as the validation which is due
    */
   propose(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
-    const { trainer, transport, progress, telemetry, clock } = this.#c
-    if (!this.#isFree || !this.#budget.haveAllTime || progress.plan.done >= 1 || progress.common.isEmpty)
-      return undefined
+    const { trainer, transport, plan, common, telemetry, clock } = this.#c
+    if (!this.#isFree || !this.#budget.haveAllTime || plan.done >= 1 || common.isEmpty) return undefined
     const others = this.#others()
     const { isOwn, copies } = this.#c.candidates.candidateSource(others.length)
     if (others.length >= MOST_AUTHORS || (copies > 0 && 4 * trainer.layout.length * copies > this.#budget.bytes)) {
@@ -174,7 +169,7 @@ export class JointScoring {
    * parameters, and could probe the validation data with them, so a stricter rule applies.
    */
   get sharesScore(): boolean {
-    return this.#c.progress.disclosure.allows(this.#c.progress.common.isMasked ? 'validation' : 'candidates')
+    return this.#c.disclosure.allows(this.#c.common.isMasked ? 'validation' : 'candidates')
   }
 
   get #isFree(): boolean {
@@ -184,8 +179,8 @@ export class JointScoring {
   /**
    * Returns the other sites that are training this model. In a large swarm, only neighbours score a site's candidate.
    */
-  #others(among = this.#c.progress.roster.watched()): PeerId[] {
-    const { roster } = this.#c.progress
+  #others(among = this.#c.roster.watched()): PeerId[] {
+    const { roster } = this.#c
     const sites = this.#c.member.averages ? among : []
     return sites.flatMap(site => (roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? site.peer : []))
   }
@@ -214,8 +209,8 @@ export class JointScoring {
     began: number,
     known: Evaluation | undefined,
   ): Promise<void> {
-    const { member, progress, clock } = this.#c
-    const [{ step }, { version }] = [known ?? member.progress, progress.history]
+    const { member, history, clock } = this.#c
+    const [{ step }, { version }] = [known ?? member.progress, history]
     const origin = known ? {} : await this.#c.candidates.copyCandidate(parameters, {}, this.#stopped.signal)
     const model = await hashLong(parameters, clock)
     const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin }
@@ -256,14 +251,14 @@ export class JointScoring {
 
   /** Fetches and scores another site's candidate, and learns all sites' scores. */
   async #answer(channel: Channel, offer: Offer, values: LongVector, signal: AbortSignal): Promise<void> {
-    const { member, progress, clock, trainer, transport } = this.#c
-    const [{ step }, { version }, { model }] = [member.progress, progress.history, offer]
+    const { member, history, common, roster, clock, trainer, transport } = this.#c
+    const [{ step }, { version }, { model }] = [member.progress, history, offer]
     this.#passed = 0
     const origin = await this.#c.candidates.copyCandidate(values, offer, signal)
     const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'
     // A secure run scores only the common mean: the loss of parameters that one member has chosen could tell that
     // member about this site's data.
-    if (progress.common.isMasked && holds !== 'all') return
+    if (common.isMasked && holds !== 'all') return
     const moving = progressClock(clock, () => channel.bytesReceived)
     await this.#budget.spendTime(() =>
       settledDeadline(moving, PATIENCE.ms, 'fetching a candidate', signal, inner =>
@@ -275,24 +270,24 @@ export class JointScoring {
     await sendMessage(channel, { score: this.sharesScore ? own[0] : undefined, pauseMs: this.#budget.pauseMs }, signal)
     const result = await receiveMessage(channel, resultSchema, signal)
     this.#budget.onOthersPause(result.pauseMs)
-    const theirs = result.scores?.filter(({ peer }) => peer !== transport.id && progress.roster.get(peer))
+    const theirs = result.scores?.filter(({ peer }) => peer !== transport.id && roster.get(peer))
     if (theirs) await this.#c.onScored({ parameters: values, model, step, version, evaluation }, [...own, ...theirs])
   }
 
   async #score(values: LongVector, captures = false): Promise<Evaluation | undefined> {
-    const { trainer, checkpoints, progress } = this.#c
+    const { trainer, checkpoints, plan } = this.#c
     const init = { captures, whileHeld: await checkpoints.kept?.siteState?.prepareCandidate() }
     return await this.#budget.spendTime(
       () => trainer.score!(values, init, this.#trained.signal),
-      () => progress.plan.computeMs,
+      () => plan.computeMs,
     )
   }
 
   /** Returns this site's score as a list of one, or an empty list if it has no finite validation loss. */
   #ownScore(evaluation: Evaluation | undefined): SiteScore[] {
-    const { transport, progress, scores } = this.#c
+    const { transport, plan, scores } = this.#c
     if (!evaluation || !Number.isFinite(evaluation.loss)) return []
-    const weight = weightOf(this.#run, progress.plan.examples)
+    const weight = weightOf(this.#run, plan.examples)
     return [{ peer: transport.id, loss: evaluation.loss, weight, before: scores.before?.loss }]
   }
 

@@ -20,12 +20,13 @@ import { BestModel, type SiteScore, type Standing, weightOf } from './best-model
 import type { Incidents } from './incidents.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
 
-interface RestorePointsComponents extends SwarmMemberComponents {
+interface RestorePointsComponents
+  extends SwarmMemberComponents,
+    Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'history' | 'common' | 'disclosure' | 'outcome'> {
   checkpoints: CheckpointStore
   candidates: Candidates
   incidents: Incidents
   member: SwarmMember
-  progress: RunProgress
   recovery: Recovery
   scorecard: Scorecard
 }
@@ -52,7 +53,7 @@ export class RestorePoints implements SiteService {
   #stopSignal: AbortSignal | undefined
 
   constructor(components: RestorePointsComponents, run: RunSpecification) {
-    const { roster, pace, history } = components.progress
+    const { roster, pace, history } = components
     this.#c = components
     this.#run = run
     this.#reserved = { rollbacks: history.rollbacks }
@@ -74,7 +75,7 @@ export class RestorePoints implements SiteService {
 
   /** Whether the organizer has ordered a rollback that this site has yet to follow. */
   get isOrderedBack(): boolean {
-    return this.#ordered > this.#c.progress.history.rollbacks
+    return this.#ordered > this.#c.history.rollbacks
   }
 
   async start({ signal, hasRolledBack }: ServiceStart): Promise<void> {
@@ -118,22 +119,22 @@ export class RestorePoints implements SiteService {
    */
   async finalScore(): Promise<BestScore | undefined> {
     await this.stop()
-    const { scorecard, progress, member, checkpoints, transport } = this.#c
+    const { scorecard, roster, history, plan, member, checkpoints, transport } = this.#c
     const { best, latest } = scorecard
     // Which candidate a site has saved depends on its scores, so a site that withholds them does not name it.
-    const mayTell = this.#scoring.sharesScore || progress.roster.sites.length === 0
+    const mayTell = this.#scoring.sharesScore || roster.sites.length === 0
     if (!best || !mayTell || !this.#savesBest || member.isLeftOut) return undefined
     const { model, step, loss, accuracy, rollbacks } = best
     const finalAccuracy = this.#accuracyOf(latest)
     // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
     // because of what it had learned.
-    const isAbandoned = rollbacks < progress.history.rollbacks && !isTarget(transport.orders?.rollbackTarget?.(), model)
+    const isAbandoned = rollbacks < history.rollbacks && !isTarget(transport.orders?.rollbackTarget?.(), model)
     return {
       model,
       step,
       ...(loss !== null && latest ? { loss, finalLoss: latest.loss } : { loss: null, finalLoss: null }),
       ...(accuracy !== undefined && finalAccuracy !== undefined && { accuracy, finalAccuracy }),
-      weight: weightOf(this.#run, progress.plan.examples),
+      weight: weightOf(this.#run, plan.examples),
       // A user's loop ends with the final model in its own memory.
       isOffered: !isAbandoned && this.#run.model.kind !== 'external' && !checkpoints.kept?.isFinalSigned,
     }
@@ -210,18 +211,18 @@ export class RestorePoints implements SiteService {
 
   async #onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void> {
     // After a rollback, the candidate may have been scored with the local state of the model that replaced it.
-    if (candidate.version.rollbacks !== this.#c.progress.history.rollbacks) return
+    if (candidate.version.rollbacks !== this.#c.history.rollbacks) return
     this.#c.incidents.onScored(scores)
     const standing = this.#best.judge(scores)
     if (standing) await this.#saveInTime(candidate, standing).catch(this.#onFailure)
   }
 
   async #saveFinal(standing: Standing): Promise<void> {
-    const { progress, clock } = this.#c
-    const { parameters, step } = await progress.common.freeze()
+    const { common, outcome, history, clock } = this.#c
+    const { parameters, step } = await common.freeze()
     try {
-      const model = progress.result?.model ?? (await hashLong(parameters, clock))
-      const [{ version }, evaluation] = [progress.history, this.#c.scorecard.latest]
+      const model = outcome.result?.model ?? (await hashLong(parameters, clock))
+      const [{ version }, evaluation] = [history, this.#c.scorecard.latest]
       await this.#saveInTime({ parameters, model, step, version, evaluation, isFinal: true }, standing)
     } finally {
       release(parameters)

@@ -24,9 +24,10 @@ const TRUNK = 'trunk'
  */
 const ASKING = { everyMs: 500, atOnce: 8, hosts: 4 }
 
-interface AssembleComponents extends SwarmMemberComponents {
+interface AssembleComponents
+  extends SwarmMemberComponents,
+    Pick<RunProgress, 'roster' | 'reports' | 'ownReport' | 'outcome'> {
   member: SwarmMember
-  progress: RunProgress
   /** A mixture has `mixture`, and every other split model `parts`. */
   parts?: ShardVersions
   mixture?: { madeAt(expert: string): number | undefined }
@@ -43,17 +44,14 @@ export async function assemble(
   { specification, waitMs }: { specification: RunSpecification; waitMs: number },
   signal: AbortSignal,
 ): Promise<ShardResult[]> {
-  const { parts, mixture, member, progress, transport, trainer } = components
+  const { parts, mixture, member, ownReport, roster, transport, trainer } = components
   const own = await ownShards(components)
-  progress.finalShards = own
+  ownReport.tell({ finalShards: own })
   member.sendsCopies = mixture !== undefined
   member.life.announceFinished()
   const names = parts?.names ?? trainer.layout.shards.map(({ name }) => name).filter(isExpert)
   await askHosts(components, names, waitMs, signal)
-  const offers = [
-    ...offersOf(transport.id, own),
-    ...progress.roster.sites.flatMap(site => offersOf(site.peer, toldBy(site))),
-  ]
+  const offers = [...offersOf(transport.id, own), ...roster.sites.flatMap(site => offersOf(site.peer, toldBy(site)))]
   const trunk = own.find(({ name }) => name === TRUNK)
   const shards = names.map(name => choose(components, name, offers, trunk?.hash))
   if (mixture) await copyExperts({ ...components, run: runId(specification) }, shards, signal)
@@ -93,7 +91,7 @@ async function ownShards({ trainer, member, parts, mixture, clock }: AssembleCom
 }
 
 async function askHosts(
-  { member, progress: { roster, reports }, clock }: AssembleComponents,
+  { member, roster, reports, clock }: AssembleComponents,
   names: readonly string[],
   waitMs: number,
   signal: AbortSignal,
@@ -132,15 +130,15 @@ function offersOf(peer: PeerId, shards: readonly FinalShard[]): Offer[] {
  * names its own values, and the other peers those of the lowest peer id.
  */
 function choose(
-  { parts, progress, transport }: AssembleComponents,
+  { parts, roster, ownReport, outcome, transport }: AssembleComponents,
   name: string,
   offers: readonly Offer[],
   trunk: string | undefined,
 ): ShardResult {
   const isHost = ({ peer }: Offer): boolean =>
-    peer === transport.id || progress.roster.get(peer)?.status?.shards.includes(name) === true
+    peer === transport.id || roster.get(peer)?.status?.shards.includes(name) === true
   const known = parts?.known(name)
-  const own = parts && progress.finalShards!.find(shard => shard.name === name)?.hash
+  const own = parts && ownReport.told.finalShards!.find(shard => shard.name === name)?.hash
   const [best] = offers
     .filter(
       offer =>
@@ -154,11 +152,10 @@ function choose(
         (a.isCopy && b.steps - a.steps) ||
         (a.peer < b.peer ? -1 : 1),
     )
-  if (best)
-    return { name, version: best.version, steps: best.steps, hash: best.hash, host: progress.roster.named(best.peer) }
+  if (best) return { name, version: best.version, steps: best.steps, hash: best.hash, host: roster.named(best.peer) }
   // A finished run that is started again need not meet the others.
-  const earlier = progress.result?.shards ?? []
-  const isUnchanged = progress.finalShards!.every(shard => earlier.some(({ hash }) => hash === shard.hash))
+  const earlier = outcome.result?.shards ?? []
+  const isUnchanged = ownReport.told.finalShards!.every(shard => earlier.some(({ hash }) => hash === shard.hash))
   const { version = 0, steps = 0, host = null } = known ?? {}
   return (
     earlier.find(shard => isUnchanged && shard.name === name && shard.hash) ?? {
@@ -180,11 +177,11 @@ async function copyExperts(
   shards: readonly ShardResult[],
   signal: AbortSignal,
 ): Promise<void> {
-  const { trainer, progress, telemetry, clock } = components
+  const { trainer, ownReport, telemetry, clock } = components
   const state = await trainer.save()
   for (const shard of shards) {
     const { name, hash, host } = shard
-    if (!host || progress.finalShards!.some(own => own.name === name && own.hash === hash)) continue
+    if (!host || ownReport.told.finalShards!.some(own => own.name === name && own.hash === hash)) continue
     const range = trainer.layout.shards.find(each => each.name === name)!
     const values = state.parameters.subarray(range.offset, range.offset + range.length)
     const before = values.slice()

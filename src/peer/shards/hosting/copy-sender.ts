@@ -1,6 +1,7 @@
 import { withDeadline } from '../../../core/deadline.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import { heirsOf, offerShards } from '../../transfer/hand-over.ts'
 import { transferTimeout } from '../../transfer/state-protocol.ts'
 import type { SplitComponents } from './split-components.ts'
@@ -25,17 +26,19 @@ interface Sent {
   at: number
 }
 
+type SenderComponents = SplitComponents & Pick<RunProgress, 'reports'>
+
 /**
  * Has another member keep a recent copy of each stage, slice or expert that this peer alone hosts, so that the run
  * survives the loss of this peer.
  */
 export class CopySender {
-  readonly #c: SplitComponents
+  readonly #c: SenderComponents
   readonly #sent = new Map<string, Sent>()
   readonly #failures = new Map<string, number>()
   readonly #recorded = new Map<string, PeerId | null>()
 
-  constructor(components: SplitComponents) {
+  constructor(components: SenderComponents) {
     this.#c = components
   }
 
@@ -63,11 +66,11 @@ export class CopySender {
 
   /** Offers a copy to one member after another. Returns false if there are other members, and none took it. */
   async #send(name: string, signal: AbortSignal): Promise<boolean> {
-    const { clock, parts, member, progress, telemetry } = this.#c
+    const { clock, parts, member, reports, telemetry } = this.#c
     const [{ shards, length }, { steps, version }] = [parts.layouts.get(name)!, parts.own(name)!]
     const heirs = heirsOf(member.membership, name, parts.names)
     for (const holder of heirs) {
-      if (version > 0) await progress.reports.exchangeReports(holder, signal)
+      if (version > 0) await reports.exchangeReports(holder, signal)
       // If an offer fails, the next member is asked. A warning follows if none takes the copy.
       const isKept = await withDeadline(clock, transferTimeout(length), `copying ${name}`, signal, inner =>
         offerShards({ ...this.#c, reputation: member.reputation }, holder, shards, inner),

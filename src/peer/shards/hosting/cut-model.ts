@@ -11,10 +11,10 @@ export class CutModel extends SplitModel {
 
   constructor(components: HostingComponents, init: HostingInit) {
     super('cut', components, init)
-    const { progress } = components
+    const { finalWeight, pacer } = components
     const site: ShardSite = {
-      weight: () => progress.finalWeight() ?? 1,
-      awaitsSite: () => progress.pacer.expected().length > 0,
+      weight: () => finalWeight() ?? 1,
+      awaitsSite: () => pacer.expected().length > 0,
     }
     this.#shard = ShardHosting.of({ ...this.c, site })!
     this.moving = this.#shard.moving

@@ -22,8 +22,8 @@ export class PinnedExperts extends SplitModel {
 
   constructor(components: HostingComponents, init: HostingInit, experts: number) {
     super('experts', components, init)
-    const { member, progress } = components
-    const { pace, steps } = progress.plan
+    const { member, plan } = components
+    const { pace, steps } = plan
     this.experts = new ExpertHosting(this.c, experts)
     this.#trunk = member.averages && pace.mode === 'free' && steps ? new Trunk(this.c, steps) : undefined
   }
@@ -42,7 +42,7 @@ export class PinnedExperts extends SplitModel {
    * others.
    */
   override async awaitExperts(signal: AbortSignal): Promise<void> {
-    const { clock, telemetry, membership, member, progress } = this.c
+    const { clock, telemetry, membership, member, waiting } = this.c
     const { resumed, specification } = this.init
     // An extended run begins with the earlier one's step, but without its progress.
     const first = resumed && !resumed.progress ? resumed.step : 0
@@ -53,20 +53,20 @@ export class PinnedExperts extends SplitModel {
       const orphans = this.experts.orphans()
       if (orphans.length === 0) break
       const missing = orphans.join(', ')
-      progress.waiting.set({ reason: 'quorum', sites: [], more: orphans.length, waitedMs: clock.now() - began })
+      waiting.set({ reason: 'quorum', sites: [], more: orphans.length, waitedMs: clock.now() - began })
       const message = `Waiting for a host of ${missing}: start more peers, or host more here with --host`
       if (missing !== said) warn(telemetry, 'expert-missing', new Error(message))
       said = missing
       await clock.sleep(specification.heartbeat.interval * 500, signal)
     }
-    progress.waiting.set(undefined)
+    waiting.set(undefined)
   }
 
   /** Runs the steps, and interrupts them while an expert has neither host nor copy. */
   override async train(...[steps, signal]: Parameters<Hosting['train']>): Promise<void> {
-    const { clock, progress } = this.c
+    const { clock, plan } = this.c
     const reason = async (): Promise<string | undefined> =>
-      this.shardWatch.isHeld && progress.plan.done < 1 ? 'held' : undefined
+      this.shardWatch.isHeld && plan.done < 1 ? 'held' : undefined
     while (!signal.aborted && (await untilPause(clock, reason, steps, signal)))
       await nextReason(clock, reason, 'held', signal).catch(discard('waiting for an expert'))
   }

@@ -5,12 +5,16 @@ import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MISSED_STEPS, newestFirst, type ShardState, standsIn } from '../../../run/checkpoint/shard-claims.ts'
 import type { EndingActions } from '../../member/ending.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import { oversizedExperts } from '../../transfer/expert-size.ts'
 import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
 import type { ShardWatch } from './shard-watch.ts'
 import type { SplitComponents } from './split-components.ts'
 
-export interface RecoveryComponents extends SplitComponents, Pick<EndingActions, 'setAside'> {}
+export interface RecoveryComponents
+  extends SplitComponents,
+    Pick<EndingActions, 'setAside'>,
+    Pick<RunProgress, 'pace' | 'roster'> {}
 
 /** How a peer came to the run: see `PeerInit`. */
 export interface Arrival {
@@ -95,9 +99,9 @@ export class ShardRecovery {
    * it has missed. A paced site stays at its step, with the others.
    */
   async #goOnFrom(states: ReadonlyMap<string, ShardState | undefined>, trunkSteps: number): Promise<void> {
-    const { parts, member, trainer, progress } = this.#c
+    const { parts, member, trainer, pace, roster } = this.#c
     const least = Math.min(...states.values().map(state => state?.steps ?? member.progress.step))
-    const step = progress.pace.mode === 'paced' && progress.roster.followed().length > 0 ? member.progress.step : least
+    const step = pace.mode === 'paced' && roster.followed().length > 0 ? member.progress.step : least
     if (step !== member.progress.step) await trainer.restore({ ...(await trainer.save()), step })
     member.moveTo(step)
     for (const [name, state] of states) if (state) parts.hold(name, state)
@@ -172,16 +176,14 @@ export class ShardRecovery {
   }
 
   async #takeNewer(name: string, own: ShardState | undefined, signal: AbortSignal): Promise<ShardState | undefined> {
-    const { parts, member, progress, telemetry } = this.#c
+    const { parts, member, roster, telemetry } = this.#c
     const isHost = (peer: PeerId): boolean => member.membership.hosts(name).includes(peer)
     const holders = parts.holders(name).filter(held => !own || newestFirst(held, own) < 0)
     // Earlier releases do not say what they hold.
-    const untold = progress.roster.sites.filter(
-      site => progress.roster.isPresent(site) && site.report && !site.report.parts,
-    )
+    const untold = roster.sites.filter(site => roster.isPresent(site) && site.report && !site.report.parts)
     const unknown = own || parts.known(name).version > 0 ? [] : untold.map(({ peer }) => ({ peer, version: 0 }))
     for (const { peer, version } of [...holders, ...unknown]) {
-      const detail = `${name} from ${isHost(peer) ? '' : 'the copy at '}${progress.roster.named(peer).name}`
+      const detail = `${name} from ${isHost(peer) ? '' : 'the copy at '}${roster.named(peer).name}`
       telemetry.record({ type: 'state', state: 'fetching', detail })
       const steps = await this.#take(name, peer, signal)
       if (steps !== undefined) return { version, steps }

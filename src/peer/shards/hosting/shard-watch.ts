@@ -1,5 +1,6 @@
 import { isExpert } from '../../../core/expert-layout.ts'
 import { warn } from '../../../core/telemetry.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import { heirsOf } from '../../transfer/hand-over.ts'
 import type { SplitComponents } from './split-components.ts'
 
@@ -9,6 +10,8 @@ const SURVEY_HEARTBEATS = 15
 /** The number of members that are asked, in addition to the likely holders of each shard. */
 const MOST_ASKED = 32
 
+type WatchComponents = SplitComponents & Pick<RunProgress, 'plan' | 'roster' | 'reports' | 'waiting' | 'onLagging'>
+
 /**
  * Notices a stage, slice or expert that has lost its last host, finds out who has a copy, and tells the user whom the
  * run waits for.
@@ -16,23 +19,23 @@ const MOST_ASKED = 32
 export class ShardWatch {
   /** Whether training has to wait for an absent host. */
   isHeld = false
-  readonly #c: SplitComponents
+  readonly #c: WatchComponents
   readonly #said = new Map<string, string>()
   #surveyed = { subject: '', at: -Infinity }
   #heldSince: number | undefined
 
-  constructor(components: SplitComponents) {
+  constructor(components: WatchComponents) {
     this.#c = components
   }
 
   /** Watches until the signal fires, and then rejects with its reason. */
   async run(signal: AbortSignal): Promise<never> {
-    const { clock, parts, member, progress, specification } = this.#c
+    const { clock, parts, member, roster, onLagging, specification } = this.#c
     const { interval, timeout } = specification.heartbeat
     // After a restart, a host that this peer remembers may just not have been heard yet.
     const heardAt = clock.now() + 1000 * timeout
     const isGone = (name: string): boolean =>
-      clock.now() >= heardAt || progress.roster.get(parts.known(name).host!.peer)?.status !== undefined
+      clock.now() >= heardAt || roster.get(parts.known(name).host!.peer)?.status !== undefined
     try {
       for (;;) {
         await clock.sleep(500 * interval, signal)
@@ -50,7 +53,7 @@ export class ShardWatch {
           unhosted.filter(name => !isExpert(name) || (parts.proven.has(name) && !parts.isAvailable(name))),
         )
         if (parts.names.some(name => (parts.own(name)?.version ?? Infinity) < parts.known(name).version))
-          progress.onLagging('behind')
+          onLagging('behind')
       }
     } finally {
       this.tell([], [])
@@ -61,7 +64,7 @@ export class ShardWatch {
   async survey(names: readonly string[], signal: AbortSignal): Promise<void> {
     const {
       member: { membership },
-      progress,
+      reports,
       parts,
     } = this.#c
     const likely = names.flatMap(name => [
@@ -72,7 +75,7 @@ export class ShardWatch {
       .peers()
       .slice(0, MOST_ASKED)
       .map(({ peer }) => peer)
-    await Promise.all(Array.from(new Set([...likely, ...any]), peer => progress.reports.exchangeReports(peer, signal)))
+    await Promise.all(Array.from(new Set([...likely, ...any]), peer => reports.exchangeReports(peer, signal)))
   }
 
   /**
@@ -80,7 +83,7 @@ export class ShardWatch {
    * @param awaited the unhosted shards without which this peer does not train
    */
   tell(unhosted: readonly string[], awaited: readonly string[]): void {
-    const { telemetry, parts, progress, clock } = this.#c
+    const { telemetry, parts, waiting, clock } = this.#c
     for (const name of this.#said.keys()) if (!unhosted.includes(name)) this.#said.delete(name)
     for (const name of unhosted) {
       const message = this.#describe(name, awaited.includes(name))
@@ -94,19 +97,16 @@ export class ShardWatch {
     this.#heldSince = this.isHeld ? (this.#heldSince ?? clock.now()) : undefined
     const hosts = awaited.flatMap(name => parts.known(name).host ?? [])
     const sites = [...new Map(hosts.map(host => [host.peer, host])).values()]
-    progress.waiting.set(
-      sites.length > 0 ? { reason: 'away', sites, waitedMs: clock.now() - this.#heldSince! } : undefined,
-    )
+    waiting.set(sites.length > 0 ? { reason: 'away', sites, waitedMs: clock.now() - this.#heldSince! } : undefined)
   }
 
   /** Returns the shards that have lost their last host, and have steps left to make. */
   #unhosted(): string[] {
-    const { parts, member, progress } = this.#c
+    const { parts, member, roster, plan } = this.#c
     return parts.names.filter(name => {
       const { host, steps } = parts.known(name)
       if (!host || steps === 0 || parts.own(name) || member.membership.hosts(name).length > 0) return false
-      const isDone =
-        progress.roster.get(host.peer)?.hasFinished || (isExpert(name) && steps >= (progress.plan.steps ?? Infinity))
+      const isDone = roster.get(host.peer)?.hasFinished || (isExpert(name) && steps >= (plan.steps ?? Infinity))
       const status = member.membership.get(host.peer)
       return !isDone && !(status?.state === 'joining' && status.shards.includes(name))
     })
@@ -122,12 +122,12 @@ export class ShardWatch {
   }
 
   #describe(name: string, isAwaited: boolean): string {
-    const { parts, progress } = this.#c
+    const { parts, roster } = this.#c
     const host = parts.known(name).host?.name ?? 'its last host'
     const [copy] = parts.holders(name)
     const away = `${name} has no host while ${host} is away`
     const start = `start ${host} again, or another peer with --host ${name}`
-    if (copy) return `${away}. ${progress.roster.named(copy.peer).name} has a copy of step ${copy.steps}: ${start}`
+    if (copy) return `${away}. ${roster.named(copy.peer).name} has a copy of step ${copy.steps}: ${start}`
     if (parts.mayReset(name)) return `${away}. The organizer has ordered a reset: ${start}`
     if (!isAwaited) return `${away}: start ${host} again`
     return `${away}, and no member has a recent copy, so the run waits for ${host}. If it is gone for good, the organizer can give up that training with \`murmur reset ${name}\``

@@ -6,6 +6,7 @@ import { runId } from '../../../run/specification/run-id.ts'
 import type { FinishInit } from '../../member/ending.ts'
 import { type Hosting, WholeModel } from '../../member/hosting.ts'
 import type { SwarmMember, SwarmMemberInit } from '../../member/swarm-member.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import { handOver } from '../../transfer/hand-over.ts'
 import { assemble } from './assemble.ts'
 import { CopySender } from './copy-sender.ts'
@@ -17,7 +18,20 @@ import { ShardWatch } from './shard-watch.ts'
 
 export interface HostingComponents
   extends CollectionComponents,
-    Pick<RecoveryComponents, 'member' | 'progress' | 'setAside'> {
+    Pick<RecoveryComponents, 'member' | 'setAside'>,
+    Pick<
+      RunProgress,
+      | 'plan'
+      | 'pace'
+      | 'roster'
+      | 'reports'
+      | 'pacer'
+      | 'waiting'
+      | 'ownReport'
+      | 'outcome'
+      | 'onLagging'
+      | 'finalWeight'
+    > {
   /** Called once every member has had time to be heard, so that the host of a later stage can tell whether the run is over. */
   onHeardAll(): void
 }
@@ -101,9 +115,9 @@ export abstract class SplitModel extends WholeModel {
   }
 
   override onStatus(peer: PeerId, status: Status): void {
-    const { parts, reputation, member, progress } = this.c
+    const { parts, reputation, member, onLagging } = this.c
     parts.onStatus(peer, status, reputation.isProven(peer))
-    if (member.life.isReady && this.#isStale) progress.onLagging('behind')
+    if (member.life.isReady && this.#isStale) onLagging('behind')
   }
 
   /**
@@ -120,8 +134,8 @@ export abstract class SplitModel extends WholeModel {
   }
 
   override lacksHost(): boolean {
-    const { parts, membership, progress } = this.c
-    const { result, roster } = progress
+    const { parts, membership, roster, outcome } = this.c
+    const { result } = outcome
     const final = [...(result?.shards ?? []), ...roster.sites.flatMap(({ report }) => report?.finalShards ?? [])]
     const isThere = (name: string): boolean =>
       membership.hosts(name).length > 0 || final.some(shard => shard.name === name && shard.hash)

@@ -4,6 +4,7 @@ import { warn } from '../../../core/telemetry.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MISSED_STEPS } from '../../../run/checkpoint/shard-claims.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import { objectionTo } from '../../recovery/vet-model.ts'
 import { fetchShardVector } from '../../transfer/fetch-shard-vector.ts'
 import type { SplitComponents } from './split-components.ts'
@@ -16,6 +17,8 @@ const LEVEL = { share: 0.05, steps: 10 }
  */
 const RETRY = { ms: 60_000, factor: 20 }
 
+type TrunkComponents = SplitComponents & Pick<RunProgress, 'onLagging'>
+
 /**
  * Schedules the trunk, the parameters that sequence-routed experts share, where peers train freely. The trunk has steps
  * of its own: those of the furthest expert, which fits no other trunk. A host that is behind trains it at the learning
@@ -23,7 +26,7 @@ const RETRY = { ms: 60_000, factor: 20 }
  * trunk.
  */
 export class Trunk {
-  readonly #c: SplitComponents
+  readonly #c: TrunkComponents
   /** The run's number of steps. */
   readonly #steps: number
   /** For each expert: the steps by which all its hosts were last ahead of this peer. */
@@ -33,7 +36,7 @@ export class Trunk {
   /** The steps of the last trunk that this peer fetched. */
   #taken = 0
 
-  constructor(components: SplitComponents, steps: number) {
+  constructor(components: TrunkComponents, steps: number) {
     this.#c = components
     this.#steps = steps
   }
@@ -49,10 +52,10 @@ export class Trunk {
   }
 
   onStatus({ shards }: Status): void {
-    const { parts, member, progress } = this.#c
+    const { parts, member, onLagging } = this.#c
     if (!member.life.isReady || member.life.hasFinished) return
     for (const name of shards) if (parts.layouts.has(name)) this.#compare(name)
-    if (this.isDue) progress.onLagging('behind')
+    if (this.isDue) onLagging('behind')
   }
 
   /** Sets the trunk's learning rate for the next step. */

@@ -17,10 +17,9 @@ import type { Scorecard } from '../report/scorecard.ts'
 /** However few the steps, a checkpoint follows the last after this long, unless writing would take more than this share of the time. */
 const CHECKPOINTS = { ms: 300_000, share: 0.05 }
 
-interface WriterComponents extends SwarmMemberComponents {
+interface WriterComponents extends SwarmMemberComponents, Pick<RunProgress, 'common' | 'saveProgress'> {
   checkpoints: CheckpointStore
   member: SwarmMember
-  progress: RunProgress
   scorecard: Scorecard
   /** Resolves when the trainer has been given the site's own state that belongs to a rollback. */
   restoring(): Promise<void> | undefined
@@ -66,12 +65,12 @@ export class CheckpointWriter {
    * a step that the first checkpoint must not see.
    */
   async beforeSteps(): Promise<void> {
-    const { trainer, progress, checkpoints } = this.#c
+    const { trainer, common, checkpoints } = this.#c
     if (!trainer.paged?.stepsUnasked) return
     this.#first = 'postponed'
     if (trainer.paged.stepsUnasked === 'already') return
     await checkpoints.kept?.siteState?.saveFor?.(trainer.paged.step)
-    this.#first = { model: progress.common.isReplicated ? undefined : await saveModel(trainer) }
+    this.#first = { model: common.isReplicated ? undefined : await saveModel(trainer) }
   }
 
   /**
@@ -79,14 +78,15 @@ export class CheckpointWriter {
    * @param taken the state to write, if the caller has taken it. @default the current state
    */
   async save(taken?: ModelState): Promise<void> {
-    const [{ trainer, progress }, first] = [this.#c, this.#first]
+    const { trainer, common } = this.#c
+    const first = this.#first
     this.#first = undefined
     if (first === 'postponed') return this.markDue()
     const restoring = !trainer.paged && this.#c.restoring()
     if (restoring) await restoring
     const loop = !first && trainer.paged?.hold ? await trainer.paged.hold() : undefined
     try {
-      await progress.common.saveWith(() => this.#write(first?.model ?? taken, loop))
+      await common.saveWith(() => this.#write(first?.model ?? taken, loop))
     } finally {
       loop?.release()
       release(first?.model?.parameters)
@@ -133,13 +133,13 @@ export class CheckpointWriter {
   }
 
   async #withState<T>(taken: ModelState | undefined, write: (state: SiteCheckpoint) => Promise<T>): Promise<T> {
-    const { trainer, member, progress } = this.#c
+    const { trainer, member, common } = this.#c
     const before = this.#standing()
     const own = taken ?? (trainer.paged ? undefined : await trainer.save())
     // The built-in trainer goes on while the common model is copied. A rollback or resume needs the progress of the saved step.
     const { tokens, othersTokens, saved } =
       own?.step === before.step && member.progress.step > before.step ? before : this.#standing()
-    const frozen = await progress.common.freeze(own)
+    const frozen = await common.freeze(own)
     const { logs, ...state } = frozen
     // Parameters that are read in pages are checked as they are read, so only arrays are checked here.
     if (!logs && state.parameters instanceof Float32Array && !allFinite(state.parameters))
@@ -147,7 +147,7 @@ export class CheckpointWriter {
         code: 'VALUES_INVALID',
         message: `Expected the parameters of step ${state.step} to be finite`,
       })
-    const { parameters, progress: origin } = progress.common.toCheckpoint(frozen)
+    const { parameters, progress: origin } = common.toCheckpoint(frozen)
     return await write({
       ...state,
       parameters,
@@ -159,7 +159,7 @@ export class CheckpointWriter {
   }
 
   #standing(): Standing {
-    const { member, progress } = this.#c
-    return { ...member.progress, othersTokens: member.others.counts(), saved: progress.save() }
+    const { member, saveProgress } = this.#c
+    return { ...member.progress, othersTokens: member.others.counts(), saved: saveProgress() }
   }
 }

@@ -14,7 +14,7 @@ const UNKNOWN: SiteScores = { steps: null, before: null, after: null, measuredLa
  * @param earlier an earlier report, which supplies the sites that have left, if it is about the same model
  */
 export function buildReport(
-  { roster, plan, earlyEnd, deliveries }: RunProgress,
+  { roster, plan, earlyEnd, deliveries }: Pick<RunProgress, 'roster' | 'plan' | 'earlyEnd' | 'deliveries'>,
   result: RunResult,
   { self, own }: { self: string; own: SiteScores | undefined },
   earlier: RunReport | undefined,

@@ -39,6 +39,8 @@ export interface ScorecardComponents extends SwarmMemberComponents {
   reportStore?: ReportStore | undefined
 }
 
+type ScoredProgress = Pick<RunProgress, 'plan' | 'roster' | 'common' | 'comparison' | 'disclosure' | 'ownReport'>
+
 export interface ScorecardInit extends SwarmMemberInit, DisclosureInit, Pick<FinishInit, 'linger'> {}
 
 export const hashOfModel = (parameters: Float32Array): string => sha256Of(rawBytes(parameters))
@@ -54,9 +56,8 @@ export class Scorecard implements SiteService {
   best: Baseline['kept']
   /** The last validation, unless it failed. */
   latest: Evaluation | undefined
-  readonly #c: ScorecardComponents & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
+  readonly #c: ScorecardComponents & ScoredProgress & { trainer: PeerTrainer & { judgeAnswers?: JudgeAnswers } }
   readonly #member: SwarmMember
-  readonly #progress: RunProgress
   readonly #init: ScorecardInit
   /** The hash and score of the model that the trainer had before the site joined. */
   #initial: { model: string; score: Score | null } | undefined
@@ -67,24 +68,24 @@ export class Scorecard implements SiteService {
   #starting: TimedEvaluation | undefined
   #hasWarned = false
 
-  constructor(components: ScorecardComponents, member: SwarmMember, progress: RunProgress, init: ScorecardInit) {
+  constructor(components: ScorecardComponents & ScoredProgress, member: SwarmMember, init: ScorecardInit) {
     this.#c = components
     this.#member = member
-    this.#progress = progress
+    const { disclosure, ownReport } = components
     this.#init = init
     const saved = components.reportStore?.baseline
     const resumed = init.resumed && saved
     const { step } = member.progress
     const { skipped } = components.trainer.description
     this.scores = {
-      ...(skipped && progress.disclosure.allows('statistics') ? { skipped } : {}),
+      ...(skipped && disclosure.allows('statistics') ? { skipped } : {}),
       steps: Math.min(step, resumed?.steps ?? step),
       ...(resumed?.weight !== undefined && { weight: resumed.weight }),
       before: resumed?.before ?? null,
       after: null,
       measuredLate: resumed?.measuredLate ?? false,
       get withheld() {
-        return !progress.disclosure.allows('validation')
+        return !disclosure.allows('validation')
       },
       curve: resumed?.curve.filter(([at]) => at <= step) ?? [],
       ...(resumed?.overfits && { overfits: true }),
@@ -93,7 +94,7 @@ export class Scorecard implements SiteService {
     this.#notePrivacy()
     this.bestLoss = saved?.bestLoss
     this.best = saved?.kept
-    progress.start = resumed?.start
+    ownReport.tell({ start: resumed?.start })
   }
 
   /**
@@ -101,21 +102,21 @@ export class Scorecard implements SiteService {
    * get a partly trained model, and its initial parameters are usually those that the run began with.
    */
   async measureInitial(signal: AbortSignal): Promise<void> {
-    const { plan } = this.#progress
+    const { plan } = this.#c
     if (!this.#lacksBefore || plan.pace.mode === 'free' || plan.isOwnLoop || this.#member.progress.step > 0) return
     // A stage, slice or expert has no loss before its peer has joined.
     if (this.#member.hosting.versions || (this.#init.introducer && this.#init.specification.parent)) return
     const model = hashOfModel((await this.#c.trainer.save()).parameters)
     if (this.#init.introducer) this.#initial = { model, score: await this.#measure('starting', signal) }
-    else this.#progress.start = model
+    else this.#c.ownReport.tell({ start: model })
   }
 
   /** Settles the score of the starting model. Call it when the site holds the parameters that it trains from. */
   async measureBefore(signal: AbortSignal): Promise<void> {
-    const { roster, plan } = this.#progress
+    const { roster, plan } = this.#c
     const initial = this.#initial
     if (initial && roster.sites.some(({ report }) => report?.start === initial.model)) {
-      this.#progress.start = initial.model
+      this.#c.ownReport.tell({ start: initial.model })
       this.scores.before = initial.score
     }
     if (this.scores.before) return
@@ -167,7 +168,7 @@ export class Scorecard implements SiteService {
     if (!evaluation || !score) return
     this.#checkLabels(evaluation)
     const { step } = evaluation
-    if (!scores.before && !this.#scoresAnswers && this.#progress.plan.done < 1) scores.before = score
+    if (!scores.before && !this.#scoresAnswers && this.#c.plan.done < 1) scores.before = score
     scores.curve = thinned([...scores.curve.filter(([at]) => at < step), [step, score.loss]])
   }
 
@@ -179,7 +180,7 @@ export class Scorecard implements SiteService {
     const { after: _, best: __, ...baseline } = this.scores
     await this.#c.reportStore?.writeBaseline({
       ...baseline,
-      start: this.#progress.start,
+      start: this.#c.ownReport.told.start,
       bestLoss: this.bestLoss,
       kept: this.best,
       systemMessage: this.#c.trainer.systemMessage,
@@ -202,14 +203,13 @@ export class Scorecard implements SiteService {
    * one did. Before a final mean, a site also validates its own model.
    */
   endingMs(): number {
-    const { plan } = this.#progress
+    const { plan } = this.#c
     const {
       specification: { batch, evaluation },
       alone,
     } = this.#init
     const count = this.#scoresAnswers ? this.scores.before?.count : undefined
-    const own =
-      alone || this.#progress.common.isReplicated ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
+    const own = alone || this.#c.common.isReplicated ? 0 : Math.min(1, (batch * evaluation.batches) / (count ?? 1))
     const allowed = this.#c.trainer.judgeAnswers ? generationMs(plan.computeMs / plan.done || 0, this.#waitMs) : 0
     const ms = this.#starting?.ms ?? 0
     return (1 + own) * ms + Math.min(allowed, GENERATION.ofMeasuring * ms)
@@ -221,7 +221,7 @@ export class Scorecard implements SiteService {
 
   /** Returns an evaluation's foreign labels, if another site can have taught them to the model. */
   #foreignLabels({ foreignLabels: found }: Evaluation): Evaluation['foreignLabels'] {
-    const { plan, roster } = this.#progress
+    const { plan, roster } = this.#c
     return found && roster.withData.length > 0 && plan.done >= SETTLED[found.areRespelled ? 'respelled' : 'others']
       ? found
       : undefined
@@ -229,7 +229,7 @@ export class Scorecard implements SiteService {
 
   #checkLabels(evaluation: Evaluation): void {
     const found = this.#foreignLabels(evaluation)
-    this.#progress.comparison.concerns.set('answers', found !== undefined)
+    this.#c.comparison.concerns.set('answers', found !== undefined)
     if (!found || this.#hasWarned) return
     this.#hasWarned = true
     const cause = found.areRespelled
@@ -287,7 +287,7 @@ export class Scorecard implements SiteService {
     const known = earlier.find(({ id }) => id === transport.id)?.after
     if (known?.generated && Math.abs(known.loss - this.scores.after!.loss) < 1e-4) return [known]
     const { specification } = this.#init
-    const ms = generationMs(this.#progress.plan.computeMs, this.#waitMs)
+    const ms = generationMs(this.#c.plan.computeMs, this.#waitMs)
     if (ms === 0) return []
     telemetry.record({ type: 'state', state: 'lingering', detail: 'generating answers for the report' })
     return await trainer.judgeAnswers(this.#start ? [final, this.#start] : [final], { specification, ms, most }, signal)
@@ -297,7 +297,7 @@ export class Scorecard implements SiteService {
     const { loss, count, metrics: all } = evaluation
     const foreign = this.#foreignLabels(evaluation)
     const { exactMatch = null, ...others } = all
-    const ofTokens = predictsTokens(this.#init.specification) && !this.#progress.plan.isOwnLoop
+    const ofTokens = predictsTokens(this.#init.specification) && !this.#c.plan.isOwnLoop
     const metrics = Object.entries(others)
       .filter(([name, value]) => METRIC_NAME.test(name) && measured.safeParse(value).success)
       .slice(0, MOST_METRICS)

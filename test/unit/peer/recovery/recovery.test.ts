@@ -102,7 +102,7 @@ test('a remedy follows the cause, and repeats no option that was given', t => {
     const site = { peer: 'b', name: 'b' }
     const result = { model: '', finalMean: true, sharedWith: [site], notSharedWith: [], missing: [{ ...site, reason }] }
     const plan = { isOwnLoop: true, pace: { mode: 'paced', sites: 'needed' } } as const
-    return remedyFor(result, { progress: { plan }, ending: { expectsMean: true }, specification: {}, quorum })!
+    return remedyFor(result, { plan, ending: { expectsMean: true }, specification: {}, quorum })!
   }
   t.regex(remedy('late', 1), /wait_for=2/)
   for (const reason of missingReason.options) t.notRegex(remedy(reason, 2), /wait_for|total_steps/)

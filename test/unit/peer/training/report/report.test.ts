@@ -72,10 +72,21 @@ test('generation gets a tenth of the time in steps, ends while the others wait, 
       evaluate: async () => ({ loss: 1, count: 40, metrics: {} }),
     }
     const reportStore = { report: earlier && { model: hashOfModel(Float32Array.of(2)), sites: [earlier] } }
+    const progress = {
+      plan: { done: 0, computeMs },
+      ownReport: { told: {}, tell() {} },
+      comparison: { concerns: new Map() },
+    }
     const card = new Scorecard(
-      { trainer, reportStore, clock: { now: () => 0 }, transport: { id: 'a' }, telemetry: { record() {} } } as never,
+      {
+        ...progress,
+        trainer,
+        reportStore,
+        clock: { now: () => 0 },
+        transport: { id: 'a' },
+        telemetry: { record() {} },
+      } as never,
       { progress: { step: 0 }, hasText: true } as never,
-      { plan: { done: 0, computeMs }, log: {}, comparison: { concerns: new Map() } } as never,
       { specification: parseSpecification(''), linger: 60 },
     )
     const { signal } = new AbortController()

@@ -1,0 +1,95 @@
+import type { Status } from '../../network/membership/status.ts'
+import type { PeerId } from '../../network/transport.ts'
+import type { Departure, SiteReport } from '../member/site-report.ts'
+import type { OwnProgress } from './own-progress.ts'
+import type { OwnReport } from './own-report.ts'
+import type { Trackers } from './trackers.ts'
+
+export interface OthersComponents
+  extends Pick<
+    Trackers,
+    | 'roster'
+    | 'following'
+    | 'models'
+    | 'member'
+    | 'majority'
+    | 'divergences'
+    | 'history'
+    | 'comparison'
+    | 'weights'
+    | 'deliveries'
+    | 'policy'
+    | 'plan'
+    | 'pace'
+  > {
+  ownReport: Pick<OwnReport, 'publish'>
+  ownProgress: Pick<OwnProgress, 'considerStopping'>
+  /** Called with what another site says about sites that have left, unchecked. */
+  onDepartures(sender: PeerId, departures: readonly Departure[]): void
+}
+
+/** Hands the heartbeats and reports of other sites to the objects that act on them. */
+export class OthersProgress {
+  readonly #c: OthersComponents
+
+  constructor(components: OthersComponents) {
+    this.#c = components
+  }
+
+  onStatus(peer: PeerId, status: Status): void {
+    const { roster, following, models, member } = this.#c
+    const { startedAt } = roster.get(peer)?.status ?? status
+    if (roster.onStatus(peer, status)) following.update()
+    models.onStatus(peer, status, startedAt !== status.startedAt)
+    if (member.life.hasModel) this.#updateMajority(peer)
+  }
+
+  #updateMajority(heard: PeerId): void {
+    const { roster, models, majority } = this.#c
+    if (!roster.isLarge || models.hasAsked(heard)) majority?.update()
+  }
+
+  onReport(peer: PeerId, report: SiteReport): void {
+    const {
+      roster,
+      divergences,
+      member,
+      models,
+      history,
+      comparison,
+      weights,
+      deliveries,
+      onDepartures,
+      ownProgress,
+      policy,
+    } = this.#c
+    const isNewPlan = roster.get(peer)?.report?.plan.examples !== report.plan.examples
+    const known = roster.get(peer)
+    divergences.onReport(peer, report)
+    roster.onReport(peer, report)
+    member.hosting.versions?.onClaims(peer, report.parts)
+    if (isNewPlan) this.#fitPlan()
+    models.onReport(peer, report)
+    // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
+    if (known?.done && (models.get(peer)?.version.rollbacks ?? Infinity) < history.rollbacks)
+      known.done = Math.min(known.done, history.rolledBackTo)
+    comparison.onReport(peer)
+    weights.checkPlans()
+    deliveries.onReport(peer)
+    if (report.departures) onDepartures(peer, report.departures)
+    ownProgress.considerStopping()
+    if (member.life.isUnderWay && member.life.hasModel) policy.onReport?.()
+  }
+
+  /** Lengthens a run of `epochs` for the sizes that the other sites have reported. */
+  #fitPlan(): void {
+    const { plan, roster, pace, member, history, ownReport } = this.#c
+    // Once a site has finished, a longer run would leave it behind.
+    const isFixed = pace.mode === 'free' && !pace.servesSites
+    if (isFixed || member.life.hasFinished || roster.sites.some(({ hasFinished }) => hasFinished)) return
+    const { steps = 1 } = plan
+    plan.fit(roster.withData.flatMap(site => site.report?.plan.examples ?? []))
+    history.done *= steps / (plan.steps ?? 1)
+    ownReport.publish()
+  }
+}
