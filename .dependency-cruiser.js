@@ -4,6 +4,44 @@ const arrow = (name, from, to, comment) => ({ name, severity: 'error', comment, 
 /** What runs in a browser. */
 const PAGES = '^src/(browser|dashboard/page|serve/page|web/page)/'
 
+/**
+ * The floors of `src/peer`, from the bottom. A folder imports only those of lower floors, types included. Each
+ * subfolder is listed too, so that none forms a circle. The files of the root stand on top.
+ */
+const PEER_FLOORS = [
+  ['transfer'],
+  ['transfer/models', 'member'],
+  ['connection', 'disclosure', 'external', 'answering'],
+  ['sites'],
+  ['sites/versions', 'sites/comparison'],
+  ['progress'],
+  ['training/resources', 'training/report'],
+  ['training/recording', 'training/limits', 'training/cost'],
+  ['recovery'],
+  ['recovery/rollback', 'shards/hosting', 'shards/placement'],
+  ['shards/copies'],
+  ['shards', 'ending/keeping'],
+  ['ending'],
+  ['common-model'],
+  ['life', 'starting/joining'],
+  ['starting/setup'],
+  ['rounds'],
+  ['orders'],
+]
+
+const filesOf = folders => `^src/peer/(${folders.join('|')})/[^/]+$`
+
+const peerFloors = PEER_FLOORS.flatMap((floor, level) =>
+  floor.map(folder =>
+    arrow(
+      `peer-floor-of-${folder}`,
+      { path: filesOf([folder]) },
+      { path: '^src/peer/', pathNot: filesOf([folder, ...PEER_FLOORS.slice(0, level).flat()]) },
+      'Move what both need to a lower floor, or let LocalSite pass a callback down.',
+    ),
+  ),
+)
+
 export default {
   forbidden: [
     arrow('no-cycles', {}, { circular: true }, 'A cycle means two files are one.'),
@@ -46,6 +84,19 @@ export default {
       { path: '^src/peer/' },
       { path: '^src/(?!core/|compute/|pretrained/|exchange/|network/|run/|peer/)' },
       'peer composes compute, exchange and network, and imports no user interface.',
+    ),
+    ...peerFloors,
+    arrow(
+      'peer-folder-has-a-floor',
+      { path: '^src/peer/.+/', pathNot: filesOf(PEER_FLOORS.flat()) },
+      {},
+      'Add the new folder to PEER_FLOORS, and to the picture in ARCHITECTURE.md.',
+    ),
+    arrow(
+      'local-site-stays-in-the-life',
+      { path: '^src/', pathNot: '^src/peer/(peer|life/(beginning|steps|end-run))\\.ts$' },
+      { path: '^src/peer/life/local-site\\.ts$' },
+      "Only the steps of a site's life take the whole site. All other code names its collaborators.",
     ),
     arrow(
       'experiment-runs-peers',
