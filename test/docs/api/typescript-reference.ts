@@ -13,8 +13,8 @@ These are the exports of \`murmur-mesh\`. For examples, see [generating text](..
 /** An export belongs to the first section that matches its file below src/. */
 const SECTIONS: Readonly<Record<string, RegExp>> = {
   'Generating text': /^(serve|pretrained|compute\/data)\//,
-  'Running a peer': /^(peer\/(?!starting\/external)|run\/(access|specification))/,
-  'Your own training loop': /^peer\/starting\/external\//,
+  'Running a peer': /^(peer\/(?!external)|run\/(access|specification))/,
+  'Your own training loop': /^peer\/external\//,
   'Custom models': /^compute\/models\//,
   'Custom averaging': /^exchange\//,
   Networking: /^network\//,
