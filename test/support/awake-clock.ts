@@ -3,14 +3,14 @@ import { type Clock, systemClock } from '../../src/core/clock.ts'
 /** The longest that a process takes between two looks at the clock while the machine lets it run. */
 const AWAKE_MS = 100
 
-/** Real time without that in which the machine did not let this process run: it makes nobody late. */
-export function awakeClock(): Clock {
+/** Real time without that in which the machine did not let this process run: it makes nobody late. It runs up to `speed()` times as fast. */
+export function awakeClock(speed = () => 1): Clock {
   const begun = systemClock.date()
   let now = 0
   let last = systemClock.now()
   const look = () => {
     const next = systemClock.now()
-    now += Math.min(next - last, AWAKE_MS)
+    now += Math.min(speed() * (next - last), AWAKE_MS)
     last = next
     return now
   }
@@ -19,7 +19,7 @@ export function awakeClock(): Clock {
     date: () => begun + Math.floor(look()),
     async sleep(ms, signal) {
       const end = look() + ms
-      do await systemClock.sleep(Math.min(end - now, AWAKE_MS / 4), signal)
+      do await systemClock.sleep(Math.min(end - now, AWAKE_MS / 4) / speed(), signal)
       while (look() < end)
     },
     turn: () => systemClock.turn(),

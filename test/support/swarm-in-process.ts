@@ -76,9 +76,11 @@ export interface AddPeerInit extends Omit<PeerInit, 'specification' | 'hosts'> {
 /** Several peers with trainers of their own, in one thread on one memory network. */
 export class SwarmInProcess {
   readonly network: MemoryNetwork = memoryNetwork()
+  /** How much faster than real time the peers' clock runs. Raise it where a test only waits for a deadline. */
+  speed = 1
   readonly #t: ExecutionContext
   readonly #specification: RunSpecification
-  readonly #clock = awakeClock()
+  readonly #clock = awakeClock(() => this.speed)
 
   constructor(t: ExecutionContext, specification: RunSpecification) {
     this.#t = t

@@ -1,3 +1,4 @@
+// Own process: these tests wait for much of their time, so they run at once.
 import test from 'ava'
 import type { Trainer } from '../../../src/compute/trainer/trainer.ts'
 import { MurmurError } from '../../../src/core/errors.ts'
@@ -241,6 +242,7 @@ test('a peer whose source dies while it catches up continues from its own parame
   })
   await late.event('state', ({ state }) => state === 'fetching')
   swarm.network.kill('a')
+  swarm.speed = 20
   t.is((await late.event('step')).step, 4)
   t.is(late.all('warning')[0]?.reason, 'catch-up-failed')
 })
@@ -273,6 +275,7 @@ test('a peer with a quorum takes its first step when the others have joined', as
 
 test('a joiner without a source fails with STATE_UNAVAILABLE', async t => {
   const swarm = new SwarmInProcess(t, tinySpecification(text, ENDLESS))
+  swarm.speed = 20
   const joiner = await swarm.add('j', { introducer: 'nobody' })
   await t.throwsAsync(joiner.ended, { code: 'STATE_UNAVAILABLE' })
   t.deepEqual(joiner.written, [])
