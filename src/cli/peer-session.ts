@@ -14,7 +14,14 @@ import { costOf } from '../run/records/cost-totals.ts'
 import { wholeReport } from '../run/records/report-files.ts'
 import { resultLines } from '../run/records/result-text.ts'
 import { lengthFor, servesOthers } from '../run/records/run-length.ts'
-import { type PeerSummary, summarize, tokensPerSecond, trainingShare, waitingShares } from '../run/records/summary.ts'
+import {
+  type PeerSummary,
+  summarize,
+  timesAveraged,
+  tokensPerSecond,
+  trainingShare,
+  waitingShares,
+} from '../run/records/summary.ts'
 import { runFeatures } from '../run/specification/run-features.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../run/specification/sites.ts'
@@ -23,7 +30,7 @@ import type { ComputeOptions } from './compute-options.ts'
 import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
 import { checkAfterTraining } from './data/final-check.ts'
-import { formatBytes, formatCount, formatLoss, formatMetrics } from './format.ts'
+import { formatBytes, formatCount, formatLoss, formatMetrics, formatPercent } from './format.ts'
 import { PeerHealth } from './peer-health.ts'
 import type { PeerOptions } from './peer-options.ts'
 import { type PeerView, silentView } from './progress/peer-view.ts'
@@ -232,6 +239,7 @@ function outcome(summary: PeerSummary) {
     privacy: lastStep?.privacy ?? null,
     exchanges,
     answered,
+    timesAveraged: timesAveraged(summary) ?? null,
     bytesSent,
     tokensPerSecond: tokensPerSecond(summary) ?? null,
     trainingShare: trainingShare(summary) ?? null,
@@ -274,6 +282,7 @@ async function outcomeText(
       finalMean && finalMeanText(finalMean),
       exchanges.tried > 0 &&
         `${exchanges.ok} of ${exchanges.tried} exchanges succeeded, ${formatBytes(bytesSent)} sent`,
+      averagedText(timesAveraged(summary)),
       time.text,
       cost && costText(cost, dataUnit(specification)),
       ...(summary.result ? resultLines(summary.result) : []),
@@ -285,6 +294,13 @@ async function outcomeText(
       .filter(Boolean)
       .join('\n')
   }
+}
+
+function averagedText(times: number | undefined): string | undefined {
+  if (times === undefined) return undefined
+  if (times < 0.995) return `only ${formatPercent(times)} of the model was averaged during training`
+  const count = Math.round(times)
+  return `the whole model was averaged ${count === 1 ? 'once' : `${count} times`} during training`
 }
 
 /** Says which model the commands will take from the directory, where best/ is clearly better than the final one. */

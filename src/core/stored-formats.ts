@@ -34,7 +34,7 @@ export const FORMAT_VERSIONS = {
   service: 1,
   site: 1,
   source: 1,
-  specification: 7,
+  specification: 8,
   tensors: 2,
   terms: 1,
   'text-kind': 1,

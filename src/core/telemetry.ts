@@ -153,6 +153,11 @@ export interface ExchangeEvent extends Routed {
   weight: number
   /** Root mean square of (partner's - own) parameters over the shard. */
   distance: number
+  /**
+   * The share of the shard that a successful exchange has averaged. Under `fragments` it is divided among the neighbours,
+   * which are averaged with together. Set only under `pairwise`, `sparta`, `easgd` and `fragments`.
+   */
+  covered?: number | undefined
   /** This site's outer learning rate, as a mean over the parameters that it has changed. Set only under `sparse`. */
   outerRate?: number | undefined
   /** Bytes of this exchange sent by this peer, headers included. */

@@ -1,7 +1,7 @@
 import type { ExchangeEvent } from '../core/telemetry.ts'
 
 /** What an exchange came to, as far as it got. */
-export type ExchangeReport = Pick<ExchangeEvent, 'weight' | 'staleness' | 'distance'>
+export type ExchangeReport = Pick<ExchangeEvent, 'weight' | 'staleness' | 'distance' | 'covered'>
 
 type Known = 'role' | 'id' | 'partner' | 'shard' | 'outcome' | 'ms'
 

@@ -21,7 +21,7 @@ export const FIELDS: Record<string, Classified> = {
   'exchange/calls/protocol': { protocol: 'type reason' },
   'exchange/exactly-once/offer': { protocol: 'type version run id shard length codec', decisions: 'reason' },
   'exchange/fragments/link': {
-    protocol: 'type run id index shard start',
+    protocol: 'type run damps id index shard start sequence',
     timing: 'time echo',
     decisions: 'outcome weight',
   },

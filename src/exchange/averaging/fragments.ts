@@ -21,12 +21,16 @@ const options = settings(
       .default(5)
       .register(keyDocumentation, {
         description:
-          'Time between two publications of `length` values of the same shard. A new run gets `auto`: whole shards, as often as CPU and bandwidth allow.',
+          'Time between two publications of the same shard. A new run gets `auto`: as often as CPU and bandwidth allow.',
         unit: 'local steps',
       }),
     length: count(LONGEST).default(32_768).register(keyDocumentation, {
       description: 'Maximum number of values in a fragment.',
       unit: 'values',
+    }),
+    sliced: z.boolean().optional().register(keyDocumentation, {
+      description:
+        'Whether a publication holds only the next `length` values of its shard, so that averaging the whole model takes many periods. New runs and experiments publish whole shards. A run that began with release 0.8.0 or earlier is sliced if its `every` is a number.',
     }),
     weight: z.number().gt(0).max(1).default(0.25).register(keyDocumentation, {
       description:
@@ -47,11 +51,12 @@ const ANSWER_SECONDS = 15
  * w (theirs - own) for each neighbour, with both values as they were published. Nobody commits, so the sum over the swarm is preserved
  * only as far as two neighbours take the same pair of publications.
  */
-export const fragments = algorithm(options, ({ every, length, weight, aggregation, staleness }) => {
-  const policy = stalenessPolicy(staleness)
+export const fragments = algorithm(options, ({ every, length, sliced, weight, aggregation, staleness }) => {
+  const policy = staleness.policy === 'none' ? undefined : stalenessPolicy(staleness)
+  const isSliced = sliced ?? every !== 'auto'
   return components =>
     asynchronousAverager(components, { every, timeout: ANSWER_SECONDS }, context => {
       const trust = aggregation === 'clipping' ? new PartnerTrust(components.contribution) : undefined
-      return new FragmentExchanges(components, context, { length, weight, policy, trust })
+      return new FragmentExchanges(components, context, { length, isSliced, weight, policy, trust })
     })
 })

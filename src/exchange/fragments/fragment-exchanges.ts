@@ -1,14 +1,23 @@
 import { Condition } from '../../core/condition.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Shard } from '../../core/layout.ts'
+import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext, ExchangeProtocol, ExchangeResult, OpenExchange } from '../averaging/asynchronous.ts'
 import { int8 } from '../compression/int8.ts'
 import { failureOf } from '../failure.ts'
+import { Damping } from './damping.ts'
 import { Inbox } from './inbox.ts'
-import { isVerdictOutcome, LINK_PROTOCOL, type Link, type Verdict } from './link.ts'
+import {
+  type DampingMessage,
+  isVerdictOutcome,
+  LINK_PROTOCOL,
+  type Link,
+  type LinkMessage,
+  type Verdict,
+} from './link.ts'
 import { MAX_FRAGMENT_BYTES, type PublicationHeader } from './message.ts'
-import { type Mixed, Mixer, type MixingSettings, type Received } from './mixer.ts'
+import { type Agreed, type Mixed, Mixer, type MixingSettings } from './mixer.ts'
 import { Neighbourhood } from './neighbourhood.ts'
 import { type OwnPublication, Publisher } from './publisher.ts'
 import { type Range, rangeLength, rangesOf } from './range.ts'
@@ -16,8 +25,12 @@ import { RangeExchange } from './range-exchange.ts'
 import { Recorder } from './recorder.ts'
 
 interface Settings extends MixingSettings {
-  /** The most values in a fragment, and with a fixed period also in a publication. */
+  /** The most values in a fragment. */
   length: number
+  /** Whether a publication holds only `length` values of its shard. */
+  isSliced: boolean
+  /** Absent if every publication counts in full, however late. */
+  policy: StalenessPolicy | undefined
 }
 
 /** An exchange waits so many milliseconds for links that are being opened, so that it does not leave out their neighbours. */
@@ -35,6 +48,7 @@ export class FragmentExchanges implements ExchangeProtocol {
   readonly #neighbours: Neighbourhood
   readonly #publisher: Publisher
   readonly #inbox: Inbox
+  readonly #damping: Damping | undefined
   readonly #mixer: Mixer
   readonly #recorder: Recorder
   readonly #linksChanged: Condition
@@ -49,13 +63,14 @@ export class FragmentExchanges implements ExchangeProtocol {
   #hasExchanged = false
 
   constructor(components: AveragerComponents, context: ExchangeContext, settings: Settings) {
-    const longest = { shard: context.longest, range: rangeLength(context.longest, mostValues(context, settings)) }
+    const longest = { shard: context.longest, range: rangeLength(context.longest, mostValues(settings)) }
     const fragmentBytes = Math.min(MAX_FRAGMENT_BYTES, int8.encodedLength(settings.length))
     this.#c = components
     this.#context = context
     this.#settings = settings
     this.#linksChanged = new Condition(components.clock)
     this.#publisher = new Publisher(components, fragmentBytes, longest)
+    this.#damping = settings.policy && new Damping(settings.policy, context)
     this.#mixer = new Mixer(components, context, settings, longest.range)
     this.#recorder = new Recorder(components, context.counters, link => this.#inbox.takeBytes(link))
     this.#inbox = new Inbox({
@@ -69,10 +84,9 @@ export class FragmentExchanges implements ExchangeProtocol {
         if (outcome === 'invalid') link.close(new MurmurError({ code: 'MESSAGE_INVALID', message: 'Not a fragment' }))
       },
     })
-    this.#neighbours = new Neighbourhood(components, {
+    this.#neighbours = new Neighbourhood(components, this.#damping !== undefined, {
       onFragment: (link, data) => this.#inbox.receive(link, data),
-      onMessage: (link, message) =>
-        message.type === 'receipt' ? this.#publisher.onReceipt(link, message) : this.#onVerdict(link, message),
+      onMessage: (link, message) => this.#onMessage(link, message),
       onChange: () => this.#onLinksChanged(),
       onUnreachable: (peer, outcome, ms) =>
         this.#recorder.unreachable(peer, { id: 0, shard: components.shards[0]!.name, ms }, outcome),
@@ -86,7 +100,7 @@ export class FragmentExchanges implements ExchangeProtocol {
     for (const shard of shards) {
       const values = this.#publisher.values.subarray(0, shard.length)
       await parameters.snapshot(shard.offset, values)
-      const ranges = rangesOf(parameters, shard, values, mostValues(this.#context, this.#settings))
+      const ranges = rangesOf(parameters, shard, values, mostValues(this.#settings))
       for (const { view, start } of ranges)
         this.#settings.trust?.begin(view, values.subarray(start, start + view.length))
       this.#ranges.set(shard.name, ranges)
@@ -142,11 +156,11 @@ export class FragmentExchanges implements ExchangeProtocol {
       links.map(({ peer }) => peer),
     )
     signal.throwIfAborted()
-    const mix = (batch: readonly Received[]) => this.#mix(range, own, batch)
+    const mix = (batch: readonly Agreed[]) => this.#mix(range, own, batch)
     const isOvertaken = (): boolean =>
       this.#requested.values().some(({ shard, heard, sequence }) => shard === range.shard && heard > sequence)
     const exchange = new RangeExchange(
-      { clock, context: this.#context, inbox: this.#inbox, mix, isOvertaken },
+      { clock, context: this.#context, inbox: this.#inbox, damping: this.#damping, mix, isOvertaken },
       range,
       own,
       links,
@@ -220,6 +234,19 @@ export class FragmentExchanges implements ExchangeProtocol {
     this.#context.wake()
   }
 
+  #onMessage(link: Link, message: LinkMessage): void {
+    if (message.type === 'receipt') this.#publisher.onReceipt(link, message)
+    else if (message.type === 'damping') this.#onDamping(link, message)
+    else this.#onVerdict(link, message)
+  }
+
+  #onDamping(link: Link, message: DampingMessage): void {
+    const range = this.#find(message)
+    if (!range) return
+    range.damping.set(link.peer, message)
+    this.#exchanges.get(range)?.onNews()
+  }
+
   #onVerdict(link: Link, verdict: Verdict): void {
     const range = this.#find(verdict)
     if (!range || !link.mayReport(this.#publisher.count)) return
@@ -238,13 +265,16 @@ export class FragmentExchanges implements ExchangeProtocol {
 
   #onClosed(link: Link): void {
     this.#inbox.forget(link)
-    for (const ranges of this.#ranges.values()) for (const { granted } of ranges) granted.delete(link.peer)
+    for (const { granted, damping } of [...this.#ranges.values()].flat()) {
+      granted.delete(link.peer)
+      damping.delete(link.peer)
+    }
     for (const exchange of this.#exchanges.values()) exchange.onNews()
     this.#publisher.onClosed()
     this.#linksChanged.notifyAll()
   }
 
-  #mix(range: Range, own: OwnPublication, batch: readonly Received[]): Promise<readonly Mixed[]> {
+  #mix(range: Range, own: OwnPublication, batch: readonly Agreed[]): Promise<readonly Mixed[]> {
     const [{ clock, partners, reputation }, submitted] = [this.#c, Promise.withResolvers<readonly Mixed[]>()]
     // A neighbour may have turned out to hold another version of the model since the exchange began.
     const level = batch.filter(({ link }) => partners(range.shard).includes(link.peer))
@@ -252,7 +282,7 @@ export class FragmentExchanges implements ExchangeProtocol {
       this.#mixing.delete(mixing)
       for (const mixed of results) {
         if (mixed.outcome === 'ok') reputation.delivered(mixed.received.link.peer)
-        this.#recorder.mixed(mixed, clock.now() - own.header.readAt)
+        this.#recorder.mixed(mixed, clock.now() - own.header.readAt, range.share / own.header.degree)
       }
     })
     this.#mixing.add(mixing)
@@ -280,7 +310,7 @@ export class FragmentExchanges implements ExchangeProtocol {
   }
 }
 
-const mostValues = ({ isPaced }: ExchangeContext, { length }: Settings): number => (isPaced ? Infinity : length)
+const mostValues = ({ isSliced, length }: Settings): number => (isSliced ? length : Infinity)
 
 /**
  * Tells a neighbour what became of its publication, by this peer's own judgement. If each repeated the other's weight,

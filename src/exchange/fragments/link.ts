@@ -5,7 +5,13 @@ import { declareProtocol } from '../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 
-const ping = z.object({ type: z.literal('ping'), run: z.string().max(128), time: z.number() })
+const ping = z.object({
+  type: z.literal('ping'),
+  run: z.string().max(128),
+  time: z.number(),
+  /** Says that the sender has a staleness policy, and sends and takes `damping`. Release 0.8.0 does neither. */
+  damps: z.literal(true).optional(),
+})
 const pong = z.object({ type: z.literal('pong'), echo: z.number(), time: z.number() })
 
 /** Says that the last fragment of a window has arrived. */
@@ -27,10 +33,21 @@ const verdict = z.object({
   weight: z.number().min(0).max(1),
 })
 
+/** Says what weight the staleness policy gives a publication, before that is mixed. A weight of 0 refuses it. */
+const damping = z.object({
+  type: z.literal('damping'),
+  shard: z.string().max(128),
+  start: z.int().min(0),
+  sequence: z.int().min(1),
+  weight: z.number().min(0).max(1),
+})
+
 export type Receipt = z.infer<typeof receipt>
 export type Verdict = z.infer<typeof verdict>
+export type DampingMessage = z.infer<typeof damping>
+export type LinkMessage = Receipt | Verdict | DampingMessage
 
-const message = z.discriminatedUnion('type', [ping, pong, receipt, verdict])
+const message = z.discriminatedUnion('type', [ping, pong, receipt, verdict, damping])
 
 /**
  * Two neighbours under `fragments` hold one stream, on which both send the same messages. Each begins with a ping, once it has
@@ -51,12 +68,15 @@ const PING_MS = 10_000
 /** A neighbour that leaves so many messages unread loses its link. */
 const MOST_UNSENT = 256
 
+/** What each of this peer's pings says about it. */
+export type Greeting = Pick<z.infer<typeof ping>, 'run' | 'damps'>
+
 interface LinkListener {
   onReady(): void
-  onMessage(message: Receipt | Verdict): void
+  onMessage(message: LinkMessage): void
 }
 
-/** The stream to a neighbour. It carries receipts and verdicts, and compares the two clocks, which gives a publication its age. */
+/** The stream to a neighbour. It carries receipts, damping and verdicts, and compares the two clocks, which gives a publication its age. */
 export class Link {
   readonly peer: PeerId
   readonly openedAt: number
@@ -64,9 +84,11 @@ export class Link {
   isReady = false
   /** The time of the neighbour's first ping, on its clock. What it read before may be of a model that it has since replaced. */
   since = Infinity
+  /** Whether the neighbour agrees on the weight of a stale exchange: see `Damping`. */
+  damps = false
   readonly #channel: Channel
   readonly #clock: Clock
-  readonly #run: string
+  readonly #greeting: Greeting
   readonly #closed = new AbortController()
   /** This peer's clock minus the neighbour's lies in this interval. */
   #offset = { least: 0, most: 0 }
@@ -76,12 +98,12 @@ export class Link {
   #unsent = 0
   #reports = 0
 
-  constructor(channel: Channel, clock: Clock, run: string) {
+  constructor(channel: Channel, clock: Clock, greeting: Greeting) {
     this.peer = channel.peer
     this.openedAt = clock.now()
     this.#channel = channel
     this.#clock = clock
-    this.#run = run
+    this.#greeting = greeting
   }
 
   /** Reads the neighbour's messages until the link ends. @throws the error that ended it */
@@ -110,7 +132,7 @@ export class Link {
     }
     this.#pingedAt = time
     this.#awaitsPong = true
-    this.send({ type: 'ping', run: this.#run, time })
+    this.send({ type: 'ping', ...this.#greeting, time })
   }
 
   /** Translates a past time on the neighbour's clock to this peer's. The error is at most half of a round trip. */
@@ -146,8 +168,10 @@ export class Link {
     this.#channel.abort(reason)
   }
 
-  #onPing({ run, time }: z.infer<typeof ping>): void {
-    if (run !== this.#run) throw new MurmurError({ code: 'RUN_MISMATCH', message: `Peer ${this.peer} has another run` })
+  #onPing({ run, time, damps }: z.infer<typeof ping>): void {
+    if (run !== this.#greeting.run)
+      throw new MurmurError({ code: 'RUN_MISMATCH', message: `Peer ${this.peer} has another run` })
+    this.damps = damps === true
     const now = this.#clock.now()
     if (!this.isReady) this.#offset = { least: now - time, most: now - time }
     this.since = Math.min(this.since, time)

@@ -1,7 +1,6 @@
 import { Semaphore } from '../../core/semaphore.ts'
 import { addScaled } from '../../core/vector.ts'
 import type { PartnerTrust } from '../aggregation/partner-trust.ts'
-import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext } from '../averaging/asynchronous.ts'
 import { boundsLength } from '../compression/codec.ts'
@@ -19,7 +18,6 @@ import type { Range } from './range.ts'
 export interface MixingSettings {
   /** The largest share of the way that one neighbour moves this peer. */
   weight: number
-  policy: StalenessPolicy
   /** Bounds what a neighbour can do. @default each counts in full */
   trust: PartnerTrust | undefined
 }
@@ -29,8 +27,14 @@ export interface Received extends Publication {
   link: Link
 }
 
+/** A publication that is ready to be mixed. */
+export interface Agreed extends Received {
+  /** The weight that both sides give the exchange for its staleness. A weight of 0 refuses it. */
+  damping: number
+}
+
 export interface Mixed extends ExchangeReport {
-  received: Received
+  received: Agreed
   outcome: ExchangeOutcome
   /** The weight that this peer's defence gave the publication, whatever the neighbour's own has granted. */
   trusted: number
@@ -76,7 +80,7 @@ export class Mixer {
   mix(
     range: Range,
     own: OwnPublication,
-    batch: readonly Received[],
+    batch: readonly Agreed[],
     onSubmitted: (mixed: readonly Mixed[]) => void,
   ): Promise<readonly Mixed[]> {
     return this.#turns.run(async () => {
@@ -108,11 +112,10 @@ export class Mixer {
    * @throws the reason for which the publication is refused
    */
   async #add(range: Range, own: OwnPublication, mixed: Mixed, buffers: Buffers): Promise<number> {
-    const [{ policy, trust }, { received }] = [this.#settings, mixed]
+    const [{ trust }, { received }] = [this.#settings, mixed]
     const [{ link, header }, { half, bounds }] = [received, buffers]
     mixed.staleness = this.#context.stepsSince(link.localTime(header.readAt))
-    const allowed = policy(mixed.staleness)
-    if (allowed === undefined) throw new ExchangeRefused('too-stale')
+    if (received.damping === 0) throw new ExchangeRefused('too-stale')
     decode(received, half, bounds)
     addScaled(bounds, buffers.ownBounds, 1)
     const { distance, size } = await correctReceived(link.peer, half, buffers.own, bounds, this.#c.clock)
@@ -124,7 +127,7 @@ export class Mixer {
     // A site that the others clip would else follow them in full, and lose what only it knows.
     const clipped = Math.min(mixed.trusted, range.granted.get(link.peer) ?? 1)
     if (clipped === 0) throw new ExchangeRefused('too-far')
-    mixed.weight = Math.min(allowed, clipped)
+    mixed.weight = Math.min(received.damping, clipped)
     const share = this.#shareOf(own, received, mixed.weight, clipped)
     addScaled(buffers.sum, half, 2 * share)
     this.#addMoments(range, own, received, share)
@@ -134,9 +137,14 @@ export class Mixer {
   /** How much of the way to a neighbour this peer goes: Metropolis weights, which both compute alike, scaled by the sites' weights. */
   #shareOf({ header: own }: Publication, { header }: Publication, agreed: number, clipped: number): number {
     const base = Math.min(this.#settings.weight, 1 / (1 + Math.max(own.degree, header.degree)))
-    const weighted = 2 * agreed * shareOf(own.weight, header.weight, this.#c.contribution?.furthest ?? 1 / 2)
-    // A claimed weight lifts neither the bound of the defence, nor the sum of all neighbours' shares beyond 1.
-    return Math.min(1 / own.degree, base * (clipped < 1 ? Math.min(weighted, clipped) : weighted))
+    const furthest = this.#c.contribution?.furthest ?? 1 / 2
+    const wanted = 2 * agreed * shareOf(own.weight, header.weight, furthest)
+    const theirs = 2 * agreed * shareOf(header.weight, own.weight, furthest)
+    // A site's neighbours together must not move it more than all the way. Where that bound holds one side back, the
+    // other moves less by the same factor, which preserves the weighted sum.
+    const weighted = wanted / Math.max(1, base * wanted * own.degree, base * theirs * header.degree)
+    // A claimed weight does not lift the bound of the defence.
+    return base * (clipped < 1 ? Math.min(weighted, clipped) : weighted)
   }
 
   #addMoments(range: Range, own: OwnPublication, received: Received, share: number): void {

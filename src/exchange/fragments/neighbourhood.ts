@@ -7,7 +7,7 @@ import { type ExchangeFailure, warn } from '../../core/telemetry.ts'
 import type { Channel, PeerId, TopicValidator } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { failureOf } from '../failure.ts'
-import { LINK_PROTOCOL, Link, type Receipt, type Verdict } from './link.ts'
+import { type Greeting, LINK_PROTOCOL, Link, type LinkMessage } from './link.ts'
 import { fragmentTopic, MOST_NEIGHBOURS } from './message.ts'
 
 /**
@@ -28,7 +28,7 @@ const MOST_REMEMBERED = 4096
 export interface NeighbourListener {
   /** Gets what a neighbour has published. */
   onFragment(link: Link, data: Uint8Array): ReturnType<TopicValidator>
-  onMessage(link: Link, message: Receipt | Verdict): void
+  onMessage(link: Link, message: LinkMessage): void
   /** Called when a link has become ready, or an attempt to open one has failed. */
   onChange(): void
   onUnreachable(peer: PeerId, outcome: ExchangeFailure, ms: number): void
@@ -41,6 +41,7 @@ export interface NeighbourListener {
  */
 export class Neighbourhood {
   readonly #c: AveragerComponents
+  readonly #greeting: Greeting
   readonly #listener: NeighbourListener
   readonly #links = new Map<PeerId, { link: Link; isOwn: boolean }>()
   readonly #opening = new Set<PeerId>()
@@ -50,8 +51,10 @@ export class Neighbourhood {
   readonly #stopped = new AbortController()
   #hasWarned = false
 
-  constructor(components: AveragerComponents, listener: NeighbourListener) {
+  /** @param damps whether the run has a staleness policy */
+  constructor(components: AveragerComponents, damps: boolean, listener: NeighbourListener) {
     this.#c = components
+    this.#greeting = { run: components.run, ...(damps && { damps }) }
     this.#listener = listener
   }
 
@@ -137,9 +140,22 @@ export class Neighbourhood {
     this.#listener.onUnreachable(peer, failureOf(error), ms)
     if (!isErrorCode(error, 'PROTOCOL_MISMATCH')) return
     remember(this.#mismatches, peer, 1 + (this.#mismatches.get(peer) ?? 0), MOST_REMEMBERED)
-    if (this.#hasWarned || this.#mismatches.get(peer)! < MISMATCHES) return
+    if (this.#mismatches.get(peer)! >= MISMATCHES) this.#askToUpgrade(peer, 'cannot average with this one')
+  }
+
+  #onReady(link: Link): void {
+    if (this.#greeting.damps && !link.damps)
+      this.#askToUpgrade(
+        link.peer,
+        'applies `averaging.staleness` on one side only, so that the slower site loses part of its share',
+      )
+    this.#listener.onChange()
+  }
+
+  #askToUpgrade(peer: PeerId, fault: string): void {
+    if (this.#hasWarned) return
     this.#hasWarned = true
-    const message = `Peer ${peer} runs an earlier release, whose \`fragments\` cannot average with this one: upgrade it, and repeat its command`
+    const message = `Peer ${peer} runs an earlier release, whose \`fragments\` ${fault}: upgrade it, and repeat its command`
     warn(this.#c.telemetry, 'protocol-mismatch', message)
   }
 
@@ -149,7 +165,7 @@ export class Neighbourhood {
     const former = this.#links.get(peer)
     const yields = former !== undefined && former.isOwn !== isOwn && isOwn !== transport.id < peer
     if (yields || this.#stopped.signal.aborted) return channel.abort(ended('has another link'))
-    const link = new Link(channel, clock, run)
+    const link = new Link(channel, clock, this.#greeting)
     this.#links.set(peer, { link, isOwn })
     former?.link.close(ended('has a new link'))
     const topic = fragmentTopic(run, peer)
@@ -158,7 +174,7 @@ export class Neighbourhood {
         from === peer && this.#links.get(peer)?.link === link ? this.#listener.onFragment(link, data) : 'ignore',
       )
       await link.listen({
-        onReady: () => this.#listener.onChange(),
+        onReady: () => this.#onReady(link),
         onMessage: message => this.#listener.onMessage(link, message),
       })
     } catch (error) {

@@ -2,9 +2,10 @@ import type { Clock } from '../../core/clock.ts'
 import { Condition } from '../../core/condition.ts'
 import type { ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext, ExchangeResult } from '../averaging/asynchronous.ts'
+import type { Damping } from './damping.ts'
 import type { Inbox } from './inbox.ts'
 import type { Link } from './link.ts'
-import type { Mixed, Received } from './mixer.ts'
+import type { Agreed, Mixed, Received } from './mixer.ts'
 import type { OwnPublication } from './publisher.ts'
 import type { Range } from './range.ts'
 
@@ -12,10 +13,12 @@ interface RangeExchangeComponents {
   clock: Clock
   context: Pick<ExchangeContext, 'timeout' | 'stepMs'>
   inbox: Inbox
+  /** Absent without a staleness policy, since there is then no weight to wait for. */
+  damping: Damping | undefined
   /** Whether a neighbour has begun the shard's next exchange, and so waits for this peer. */
   isOvertaken(): boolean
   /** Resolves as soon as every later snapshot holds the change. Never rejects. */
-  mix(batch: readonly Received[]): Promise<readonly Mixed[]>
+  mix(batch: readonly Agreed[]): Promise<readonly Mixed[]>
 }
 
 /**
@@ -75,10 +78,11 @@ export class RangeExchange {
   }
 
   /**
-   * Looks for publications to mix. Call it when a neighbour has begun or completed a publication of the shard, or is
-   * gone.
+   * Looks for publications to mix. Call it when a neighbour has begun or completed a publication of the shard, has
+   * weighed this peer's, or is gone.
    */
   onNews(): void {
+    for (const received of this.#waiting()) this.#c.damping?.weigh(received)
     if (this.#arrived().length > 0) this.#firstAt ??= this.#c.clock.now()
     if (!this.#isCollecting || this.#c.isOvertaken()) this.mixArrived()
     this.#changed.notifyAll()
@@ -102,6 +106,7 @@ export class RangeExchange {
   async close(): Promise<void> {
     // A second publication of the same exchange would pair with the next one of this peer, and every later one would lag likewise.
     for (const link of this.#taken) if (this.#fits(link)) this.#c.inbox.remove(link, this.#range)
+    for (const received of this.#waiting()) this.#c.damping?.forget(received)
     await Promise.all(this.#batches)
   }
 
@@ -116,12 +121,24 @@ export class RangeExchange {
 
   #isOver(): boolean {
     const hasAnswered = (link: Link): boolean =>
-      !link.isReady || this.#c.inbox.peek(link, this.#range)?.header.sequence === this.#own.header.sequence
+      !link.isReady || this.#agreed(link)?.header.sequence === this.#own.header.sequence
     return this.#failure !== undefined || this.#c.isOvertaken() || this.unheard.every(hasAnswered)
   }
 
-  #arrived(): Received[] {
-    return this.unheard.flatMap(link => (link.isReady && this.#fits(link)) || [])
+  #arrived(): Agreed[] {
+    return this.unheard.flatMap(link => (link.isReady && this.#agreed(link)) || [])
+  }
+
+  /** The publications of this exchange that are here. That includes a neighbour's second one, since it waits to hear its weight. */
+  #waiting(): Received[] {
+    return this.#links.flatMap(link => this.#fits(link) ?? [])
+  }
+
+  /** A neighbour's waiting publication, once both sides have weighed the exchange. */
+  #agreed(link: Link): Agreed | undefined {
+    const received = this.#fits(link)
+    const damping = received && this.#c.damping ? this.#c.damping.agreed(received, this.#range.damping) : 1
+    return received && damping !== undefined ? { ...received, damping } : undefined
   }
 
   /**

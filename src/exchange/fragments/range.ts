@@ -4,11 +4,12 @@ import type { PeerId } from '../../network/transport.ts'
 import { PrecisionChoice } from '../pairing/precision-choice.ts'
 import { type MomentRange, momentRange } from '../pairing/site-moments.ts'
 import { shardView, type View } from '../pairing/view.ts'
+import type { NeighbourDamping } from './damping.ts'
 
 /** The most ranges of a shard. Each has state of its own, so a tiny `length` gives longer ranges rather than more. */
 const MOST_RANGES = 1024
 
-/** The parameters that are published together: a whole shard under `every: auto`, and else `length` values of one. */
+/** The parameters that are published together: a whole shard, or `length` values of one if it is `sliced`. */
 export interface Range {
   readonly shard: string
   /** The index of the first value in the shard. */
@@ -19,6 +20,9 @@ export interface Range {
   readonly precision: PrecisionChoice
   /** The weight that each neighbour's defence gave this peer's latest publication. */
   readonly granted: Map<PeerId, number>
+  readonly damping: NeighbourDamping
+  /** The range's length as a share of its shard's. */
+  readonly share: number
   /** The sequence number of this peer's latest publication, and the highest that a neighbour has used. */
   sequence: number
   heard: number
@@ -42,6 +46,8 @@ export function rangesOf(parameters: ParameterHost, shard: Shard, values: Float3
       moments: momentRange(offset, length),
       precision: new PrecisionChoice(values.subarray(start, start + length)),
       granted: new Map(),
+      damping: new Map(),
+      share: length / shard.length,
       sequence: 0,
       heard: 0,
       latest: -1,

@@ -39,8 +39,17 @@ export class Recorder {
     this.#c.telemetry.record(exchangeEvent({ ...subject, ...sent, outcome, bytesSent }))
   }
 
-  mixed({ received: { link, id, header }, outcome, weight, staleness, distance }: Mixed, ms: number): void {
-    this.#received(link, { id, shard: header.shard, ms }, { outcome, weight, staleness, distance })
+  /** @param covered what the publication counts for if it was mixed: see `ExchangeEvent.covered` */
+  mixed(
+    { received: { link, id, header }, outcome, weight, staleness, distance }: Mixed,
+    ms: number,
+    covered: number,
+  ): void {
+    this.#received(
+      link,
+      { id, shard: header.shard, ms },
+      { outcome, weight, staleness, distance, ...(outcome === 'ok' && { covered }) },
+    )
   }
 
   /** Records that a neighbour's publication never became usable. */

@@ -45,6 +45,7 @@ export function coordinateViews(
       return {
         shard: name,
         length: coordinates.length,
+        covered: coordinates.length / length,
         draw,
         async snapshot(into) {
           const stamp = await parameters.snapshot(offset, whole)

@@ -101,6 +101,7 @@ export class Initiator {
     const correction = attempt.correction!
     const applied = await this.#components.swap.apply(attempt.partner, view, correction, weight)
     exchange.report.weight = weight
+    exchange.report.covered = view.covered
     exchange.report.staleness = applied.step - correction.step
     return 'ok'
   }

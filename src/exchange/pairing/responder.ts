@@ -134,6 +134,7 @@ export class Responder {
     if (answer.type !== 'committed') throw new ExchangeRefused('too-stale')
     await applied
     report.weight = answer.weight
+    report.covered = view.covered
   }
 
   async #swap(

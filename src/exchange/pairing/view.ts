@@ -10,6 +10,8 @@ export interface View {
   readonly shard: string
   /** Number of values. */
   readonly length: number
+  /** The share of the shard's parameters that the view holds. Absent for a vector beside them. */
+  readonly covered?: number
   /** The number of the random draw that picks the shard's coordinates. Absent if all are averaged. */
   readonly draw?: number
   /** The codec on which both sides have agreed in place of int8: see `AdaptivePair`. */
@@ -31,6 +33,7 @@ export function shardView(parameters: ParameterHost, { name, offset, length }: S
   return {
     shard: name,
     length,
+    covered: 1,
     snapshot: into => parameters.snapshot(offset, into),
     peek: read => parameters.peek?.(offset, length, read),
     apply: (delta, scale, withSlope) => parameters.apply(offset, delta, scale, withSlope),

@@ -1,12 +1,14 @@
 import { merged } from '../../core/settings/merge.ts'
 import { checkSpecification } from '../../run/specification/check.ts'
 import { PAPER_DEFAULTS } from '../../run/specification/default-table.ts'
+import { WHOLE_SHARDS } from '../../run/specification/fragment-defaults.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
 import { settingAt, unsetEntries, withoutChoices } from '../../run/specification/unset-keys.ts'
 import { coveringPartitions } from '../cells/site-data.ts'
 
 /**
- * Checks and completes the `run` of a cell. Unless it says otherwise, the peers cover the data once, and an algorithm follows its paper.
+ * Checks and completes the `run` of a cell. Unless it says otherwise, the peers cover the data once, an algorithm follows its paper,
+ * and `fragments` publishes whole shards.
  * @param peers undefined where the experiment divides no data
  */
 export function checkRun(stated: unknown, peers: number | undefined): ReturnType<typeof checkSpecification> {
@@ -17,6 +19,7 @@ export function checkRun(stated: unknown, peers: number | undefined): ReturnType
   // Other defaults depend on the partitions, so the run is completed again.
   if (peers !== undefined && isUnset('data.partitions'))
     return checkRun(merged(stated, { data: { partitions: coveringPartitions(run, peers) } }), peers)
-  const choices = { unset: unsetEntries(run, PAPER_DEFAULTS.map(({ key }) => key).filter(isUnset)), averaging: [] }
+  const keys = [...PAPER_DEFAULTS, WHOLE_SHARDS].map(({ key }) => key)
+  const choices = { unset: unsetEntries(run, keys.filter(isUnset)), averaging: [] }
   return { specification: withoutChoices(resolveDefaults({ ...run, choices }, { start: {} })) }
 }

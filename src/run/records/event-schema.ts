@@ -85,6 +85,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     staleness: real,
     weight: real,
     distance: real,
+    covered: real.optional(),
     outerRate: real.optional(),
     bytesSent: count,
     bytesReceived: count,

@@ -52,8 +52,10 @@ export function mergeEvents(earlier: Recorded, later: Recorded): Recorded {
       const joules = ((earlier as typeof later).energy?.joules ?? 0) + (later.energy?.joules ?? 0)
       return { ...sums(later, 'tokens', 'bytes', 'cpuSeconds'), energy: later.energy && { ...later.energy, joules } }
     }
-    case 'exchange':
-      return sums(later, 'bytesSent', 'bytesReceived')
+    case 'exchange': {
+      const covered = later.covered && mean((earlier as typeof later).covered, later.covered)
+      return { ...sums(later, 'bytesSent', 'bytesReceived'), ...(covered && { covered }) }
+    }
     case 'calls':
       return sums(later, 'bytesSent', 'bytesReceived', 'failed')
     case 'answer':

@@ -1,4 +1,5 @@
 import type { SiteDelivery } from '../../core/delivery.ts'
+import { isExpert } from '../../core/expert-layout.ts'
 import {
   ALL_PEERS,
   type CallsEvent,
@@ -51,6 +52,8 @@ export interface PeerSummary extends ExchangeTotals {
   readonly cost?: CostTotals
   /** Root mean square difference of the two peers' parameters in the latest exchange. */
   readonly distance: number | undefined
+  /** How often each shard was averaged, under the algorithms that set `ExchangeEvent.covered`. */
+  readonly averaged?: Readonly<Record<string, number>> | undefined
   readonly membership: MembershipSummary
   /** The peer's copies of experts that other peers train; undefined if it had none. */
   readonly copies: CopySummary | undefined
@@ -321,7 +324,13 @@ function afterCalls(before: CallSummary = { served: 0, ok: 0, failed: 0, ms: 0 }
 
 function afterExchange(state: PeerSummary, event: ExchangeEvent): Partial<PeerSummary> {
   const known = event.outcome === 'ok' && event.partner !== ALL_PEERS
-  return { ...addExchange(state, event), distance: known ? event.distance : state.distance }
+  const covered = known && state.shards.includes(event.shard) && event.covered
+  const times = covered && (state.averaged?.[event.shard] ?? 0) + covered * countOf(event)
+  return {
+    ...addExchange(state, event),
+    distance: known ? event.distance : state.distance,
+    ...(times && { averaged: { ...state.averaged, [event.shard]: times } }),
+  }
 }
 
 function afterMembership(before: MembershipSummary, event: MembershipEvent): MembershipSummary {
@@ -342,6 +351,16 @@ function afterWarning(before: WarningSummary, event: WarningEvent): WarningSumma
     last: event,
     reasons: { ...before.reasons, [reason]: (before.reasons[reason] ?? 0) + countOf(event) },
   }
+}
+
+/**
+ * Returns how often the peer has averaged all that it hosts, which is as often as its least averaged shard. Exchanges that
+ * cover part of a shard count for that part. The final mean is not counted.
+ */
+export function timesAveraged({ shards, averaged }: PeerSummary): number | undefined {
+  if (!averaged) return undefined
+  // An expert's only host has nobody to average it with.
+  return Math.min(...shards.flatMap(shard => averaged[shard] ?? (isExpert(shard) ? [] : 0)))
 }
 
 /** Returns the share of the wall time after warm-up that steps took, in [0, 1]; undefined during warm-up. */

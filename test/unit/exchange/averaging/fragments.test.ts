@@ -89,13 +89,23 @@ for (const [title, settings] of Object.entries({ 'whole shards': { every: 'auto'
     await swarm.stop()
   })
 
-test('with a fixed period, an exchange moves only `length` values, by at most `weight`', async t => {
-  const swarm = await swarmOf({ peers: 2, initial, factory: fragments({ length: 100, aggregation: 'mean' }) })
-  await swarm.exchange()
-  t.true(isNear(swarm.hosts[1]!.values.subarray(0, 100), 1.75))
-  t.true(isNear(swarm.hosts[1]!.values.subarray(100), 2, 1e-9))
-  await swarm.stop()
-})
+for (const [settings, moved] of [
+  [{ every: 5, sliced: false }, 1000],
+  [{ every: 'auto' }, 1000],
+  [{ every: 'auto', sliced: true }, 100],
+  // The released runs with a fixed period.
+  [{ every: 5 }, 100],
+] as const)
+  test(`with ${JSON.stringify(settings)}, an exchange moves ${moved} values by \`weight\`, and says so`, async t => {
+    const factory = fragments({ ...settings, length: 100, aggregation: 'mean' })
+    const swarm = await swarmOf({ peers: 3, initial, factory })
+    await swarm.exchange()
+    t.true(isNear(swarm.hosts[0]!.values.subarray(0, moved), 1.75))
+    t.true(isNear(swarm.hosts[0]!.values.subarray(moved), 1, 1e-9))
+    const covered = swarm.events(0).flatMap(({ covered }) => covered ?? [])
+    t.deepEqual(covered, [moved / 2000, moved / 2000])
+    await swarm.stop()
+  })
 
 test('changes that int8 would round away are averaged', async t => {
   const swarm = await swarmOf({ peers: 2, initial: (_, length) => initial(0, length), factory: whole() })
@@ -136,11 +146,71 @@ test('staleness is the age of a shard, whatever the step counters and clocks of 
       swarm.events(1).findLast(({ role }) => role === 'initiator'),
       { outcome, staleness: steps },
     )
+    t.true(isNear(swarm.hosts[0]!.values, outcome === 'ok' ? 1.5 : 1), 'a refusal holds for both sides')
     t.like(swarm.totals(1).exchanges, { tried: 1, ok: Number(outcome === 'ok') })
     t.deepEqual(swarm.totals(0).answered.failed, outcome === 'ok' ? {} : { 'too-stale': 1 })
     t.true(isNear(swarm.hosts[1]!.values, outcome === 'ok' ? 1.5 : 2))
     await swarm.stop()
   }
+})
+
+/** The first site makes ten steps while a shard travels, and the second one in two such times. Neither learns. */
+async function fastAndSlow(factory: AveragerFactory) {
+  const wrap: SwarmInit['wrap'] = transport => delayed(() => swarm.clock, 1000)!(transport, 0)
+  const swarm = await swarmOf({ peers: 2, initial, factory, wrap })
+  for (let step = 1; step <= 200; step++) {
+    await swarm.clock.advance(100)
+    swarm.peers[0]!.averager.onStep(step)
+    if (step % 20 === 0) swarm.peers[1]!.averager.onStep(step / 20)
+  }
+  await swarm.clock.advance(5000)
+  await swarm.stop()
+  const weights = (peer: number) => swarm.events(peer).flatMap(({ weight }) => weight || [])
+  return { ...swarm, weights, mean: (swarm.hosts[0]!.values[0]! + swarm.hosts[1]!.values[0]!) / 2 }
+}
+
+for (const staleness of [{ policy: 'polynomial' }, { policy: 'hinge', bound: 2 }] as const)
+  test(`${staleness.policy}: a fast and a slow site damp each other alike, so both keep their share`, async t => {
+    const { weights, mean } = await fastAndSlow(whole({ staleness }))
+    t.true(weights(0).filter(weight => weight < 0.6).length > 3, `${weights(0)}`)
+    t.deepEqual(weights(1), weights(0))
+    t.true(Math.abs(mean - 1.5) < 1e-3, `${mean}`)
+  })
+
+test('a neighbour of release 0.8.0, which does not agree on staleness, is averaged with and named', async t => {
+  // Without a policy, a peer sends the messages of that release.
+  const factory: AveragerFactory = components =>
+    whole(components.transport.id === 'peer-000' ? { staleness: { policy: 'polynomial' } } : {})(components)
+  const { weights, peers } = await fastAndSlow(factory)
+  t.true(weights(0).length > 3 && weights(1).length > 3)
+  t.like(
+    peers[0]!.events.filter(({ type }) => type === 'warning'),
+    [{ reason: 'protocol-mismatch' }, undefined],
+  )
+})
+
+test('sites of unequal weight and degree preserve their weighted sum', async t => {
+  // The first site is the hub of four others, which have no other neighbour.
+  const weights = [1, 8, 8, 4, 1]
+  const factory: AveragerFactory = components => {
+    const i = Number(components.transport.id.at(-1))
+    const partners = (shard: string) => components.partners(shard).filter(peer => i === 0 || peer === 'peer-000')
+    const usual = {
+      furthest: 0.9,
+      period: () => 1,
+      hasEqualSteps: false,
+      isCoordinated: true,
+      moments: 'none',
+    } as const
+    return whole()({ ...components, partners, contribution: { ...usual, weight: () => weights[i]! } })
+  }
+  const swarm = await swarmOf({ peers: 5, initial, factory })
+  const sum = () => swarm.hosts.reduce((total, { values }, i) => total + weights[i]! * values[0]!, 0)
+  const before = sum()
+  await swarm.exchange()
+  t.true(swarm.hosts[0]!.values[0]! > 2)
+  t.true(Math.abs(sum() - before) < 1e-3, `${sum()} of ${before}`)
+  await swarm.stop()
 })
 
 /** Two sites with Adam's moments, of which the first moment is 1 and -1, and the second 4 and 16. */

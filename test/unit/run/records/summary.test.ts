@@ -1,6 +1,7 @@
 import test from 'ava'
 import type { Recorded } from '../../../../src/core/telemetry.ts'
 import { addToCurve, emptyCurve } from '../../../../src/run/records/curve.ts'
+import { mergeEvents } from '../../../../src/run/records/merge-events.ts'
 import { millisecondsLeft, shareDone } from '../../../../src/run/records/run-length.ts'
 import {
   countStaleness,
@@ -12,6 +13,7 @@ import {
   type PeerSummary,
   recentTokensPerSecond,
   summarize,
+  timesAveraged,
   tokensPerSecond,
   trainingShare,
 } from '../../../../src/run/records/summary.ts'
@@ -166,4 +168,18 @@ test('a curve of bounded size keeps the mean and the span of a long series', t =
   t.true(curve.means.every((mean, i) => i === 0 || mean > curve.means[i - 1]!))
   const kept = curve.means.reduce((sum, mean) => sum + mean * curve.stride, 0) + curve.sum
   t.is(kept, (length * (length - 1)) / 2)
+})
+
+test('the model was averaged as often as its least averaged shard, also after the log was compacted', t => {
+  const ready: Recorded = { ...stamp, type: 'state', state: 'training', shards: ['shard-0', 'shard-1', 'expert-0'] }
+  const [whole, quarter, half] = [
+    exchangeEvent({ covered: 1 }),
+    exchangeEvent({ shard: 'shard-1', covered: 0.25 }),
+    exchangeEvent({ shard: 'shard-1', covered: 0.5 }),
+  ]
+  const times = (...events: Recorded[]) => timesAveraged(summaryOf([ready, ...events]))
+  t.is(times(exchangeEvent()), undefined)
+  t.is(times(whole, whole), 0)
+  t.is(times(whole, quarter, half, { ...half, outcome: 'too-stale' }), 0.75)
+  t.is(times(whole, mergeEvents(quarter, half)), 0.75)
 })

@@ -1,6 +1,8 @@
 import test from 'ava'
+import { checkRun } from '../../../../src/experiment/specification/check-run.ts'
 import { checkSpecification } from '../../../../src/run/specification/check.ts'
 import type { Facts } from '../../../../src/run/specification/default-rule.ts'
+import { EDITIONS, withEdition } from '../../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { runId } from '../../../../src/run/specification/run-id.ts'
@@ -40,6 +42,25 @@ test('only a new run gets fragments that follow the link', t => {
   t.like(begun(yaml, { trained: [stored] }).averaging, { every: 5 })
   t.like(begun(storedYaml(stored)).averaging, { every: 5 })
   t.like(begun('averaging: {algorithm: fragments, every: 5}').averaging, { every: 5 })
+})
+
+test('a fixed period of fragments means whole shards, except in the runs of 0.8.0', t => {
+  const yaml = 'averaging: {algorithm: fragments, every: 5}'
+  const slicedOf = (run: RunSpecification): unknown =>
+    settingAt(resolveDefaults(run, { start: {} }), 'averaging.sliced')
+  const automatic = storedYaml(begun('averaging: {algorithm: fragments}'))
+  t.regex(storedYaml(begun(yaml)), /sliced: false.*^version: 8/ms)
+  t.notRegex(automatic, /sliced/)
+  t.is(
+    slicedOf(parseSpecification(automatic, { overrides: [{ key: 'averaging.every', value: '5', from: '--set' }] })),
+    false,
+  )
+  t.is(slicedOf(parseSpecification('averaging: {algorithm: fragments, every: 5, sliced: true}')), true)
+  t.is(slicedOf(withEdition(parseSpecification(yaml), EDITIONS.first)), undefined)
+  t.is(slicedOf(parseSpecification(storedYaml(parseSpecification(yaml)))), undefined)
+  t.like(checkRun({ averaging: { algorithm: 'fragments' } }, 2), {
+    specification: { averaging: { every: 5, sliced: false } },
+  })
 })
 
 test('sites that keep in step and hold the whole model pool their second moment', t => {
