@@ -1,5 +1,6 @@
-import { networkInterfaces } from 'node:os'
 import { MurmurError } from '../core/errors.ts'
+import { defaultRouteAddress } from '../network/default-route.ts'
+import { outwardAddresses } from '../network/interfaces.ts'
 import { readSecret } from './secrets.ts'
 
 /** Access to a command's HTTP server from elsewhere: its token, and its address for other machines. */
@@ -23,13 +24,12 @@ export function ownToken(variable: string): string | undefined {
 }
 
 /**
- * Returns a server's URL for other machines, with this machine's first external IPv4 address. Returns undefined if
+ * Returns a server's URL for other machines, with the IPv4 address that most of them reach. Returns undefined if
  * there is none, or if the server does not listen on all interfaces.
  * @param url the server's URL on this machine
  */
-export function remoteUrl(host: string, url: string): string | undefined {
+export async function remoteUrl(host: string, url: string): Promise<string | undefined> {
   if (host !== '0.0.0.0' && host !== '::') return undefined
-  const addresses = Object.values(networkInterfaces()).flatMap(each => each ?? [])
-  const found = addresses.find(({ family, internal }) => family === 'IPv4' && !internal)
-  return found && url.replace('localhost', found.address)
+  const [address] = outwardAddresses(await defaultRouteAddress())
+  return address && url.replace('localhost', address)
 }

@@ -15,7 +15,9 @@ export function noteReach(
 ): void {
   const reach = printed && reachOf(printed)
   if (reach === 'machine') {
-    output.warn(`this ${what} works on this machine only (loopback): check --listen and the network connection`)
+    output.warn(
+      `this ${what} works on this machine only (loopback): check --listen and the network connection, or pass this machine's address with --announce`,
+    )
   } else if (reach === 'network') {
     output.line(`This ${what} works within its private network only. For other networks, ${REMEDIES[what]}.`)
   } else if (printed?.split(',').every(address => address.startsWith('/ip6/') || reachOf(address) !== 'internet')) {

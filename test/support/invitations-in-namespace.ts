@@ -3,7 +3,7 @@
  * addresses, and prints what their invitations say and do.
  */
 import { execFileSync } from 'node:child_process'
-import { networkInterfaces } from 'node:os'
+import os, { networkInterfaces } from 'node:os'
 import { SYSTEM_PROGRAMS } from '../../src/cli/chaos/namespace-sites.ts'
 import { createBootstrapNode } from '../../src/network/libp2p/bootstrap-node.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../src/network/libp2p/transport.ts'
@@ -59,6 +59,7 @@ async function introducer(invitation: Invitation): Promise<string> {
 }
 
 ip('link set lo up')
+ip('address add 10.255.255.254/32 dev lo')
 await addInterface('docker0', '172.17.0.1/16')
 await addInterface('wg0', '10.8.0.2/24')
 await addInterface('eth0', '3fff::11/64 nodad') // for documentation, but public to libp2p
@@ -75,10 +76,26 @@ const direct = (await introducer(open.invitation)) === open.transport.id
 const relayed = (await introducer(founder.invitation)) === founder.transport.id
 await founder.transport.stop()
 const afterFounder = (await introducer(founder.invitation)) === survivor.transport.id
+await addInterface('wlan1', '192.168.7.2/24')
+ip('route add default via 192.168.7.1')
+const routed = await member({ listen: ['/ip4/0.0.0.0/tcp/4002'] })
+const dialledItself = await routed.transport
+  .dial(`/ip4/172.17.0.1/tcp/4002/p2p/${home.transport.id}`, signal)
+  .catch(error => error.message)
+const announced = routed.transport.addresses().map(address => address.split('/')[2])
+os.networkInterfaces = () => {
+  throw new Error('uv_interface_addresses returned Unknown system error 97')
+}
+const hidden = await member({ listen: ['/ip4/0.0.0.0/tcp/0'], mdns: true })
 const addresses = {
+  routed: routed.invitation.address,
+  hidden: hidden.invitation.address,
   node: bootstrap[0],
   open: open.invitation.address,
   home: home.invitation.address,
   founder: founder.invitation.address,
 }
-process.stdout.write(JSON.stringify({ addresses, joined: { direct, relayed, afterFounder } }), () => process.exit(0))
+process.stdout.write(
+  JSON.stringify({ addresses, announced, dialledItself, joined: { direct, relayed, afterFounder } }),
+  () => process.exit(0),
+)

@@ -23,6 +23,8 @@ export interface ChaosOutcome {
   recoverSeconds: { p50: number; p95: number }
   /** Failed exchanges by reason, counted by those who began them. */
   exchangesLost: Record<string, number>
+  /** Connections that a peer lost after its clock was right again, and that no other fault explains. */
+  disconnectionsAfterClockJumps: number
 }
 
 const OF_UNDISTURBED = "of the undisturbed run's tokens for the same processor time"
@@ -36,6 +38,7 @@ export function outcomeText(outcome: ChaosOutcome, resources?: ResourceTrend): s
     ['goodput', goodput === undefined ? undefined : `${formatPercent(goodput)} ${OF_UNDISTURBED}`],
     ['recovery', `${recoverSeconds.p50.toFixed(1)} s median, ${recoverSeconds.p95.toFixed(1)} s for 95%`],
     ['lost exchanges', lost.join(', ') || 'none'],
+    ['after clock jumps', `${outcome.disconnectionsAfterClockJumps} connections lost`],
     ['each process', resources && resourcesText(resources)],
   ]).join('\n')
 }

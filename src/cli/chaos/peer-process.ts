@@ -28,6 +28,10 @@ export class PeerProcess {
   readonly invitations = Promise.withResolvers<readonly string[]>()
   readonly usage: Usage[] = []
   readonly exchanges: Record<string, number> = {}
+  /** The peers to which the process has lost its connection, by their ids. */
+  readonly disconnections: { peer: string; at: number }[] = []
+  /** The process's peer id, once it is on the network. */
+  id: string | undefined
   /** When the process last ended a step, and (in the next field) an exchange with another peer. */
   steppedAt = Number.NEGATIVE_INFINITY
   exchangedAt = Number.NEGATIVE_INFINITY
@@ -50,7 +54,8 @@ export class PeerProcess {
       else this.usage.push({ ...notice, at: clock.now() - this.#began })
     }
     const companion = { url: COMPANION, onMessage }
-    this.#child = spawnMurmur(args, line => this.#onLine(line as Line), { companion, launcher })
+    const debug = { area: 'murmur:connection', onLine: (line: string) => this.#onConnectionLog(line) }
+    this.#child = spawnMurmur(args, line => this.#onLine(line as Line), { companion, debug, launcher })
     this.ended = this.#child.ended
     // Nobody may be waiting for the invitations. Whoever is still gets the rejection.
     this.invitations.promise.catch(() => {})
@@ -97,6 +102,12 @@ export class PeerProcess {
       this.#steps += 1
       this.steppedAt = this.#clock.now()
     }
+  }
+
+  #onConnectionLog(line: string): void {
+    this.id ??= /starting as (\w+)/.exec(line)?.[1]
+    const peer = /(\w+) disconnected/.exec(line)?.[1]
+    if (peer) this.disconnections.push({ peer, at: this.#clock.now() })
   }
 
   #onExchange({ outcome, role }: Extract<Recorded, { type: 'exchange' }>): void {

@@ -48,6 +48,7 @@ export interface ChaosInit {
 interface Disturbed extends Achievement {
   survival: Survival
   exchangesLost: Record<string, number>
+  disconnectionsAfterClockJumps: number
   resources: ResourceTrend | undefined
 }
 
@@ -57,7 +58,7 @@ export async function runChaos(context: CommandContext, init: ChaosInit): Promis
   interrupt.describeStop('ending all processes')
   const surroundings = surround(context, init)
   const disturbed = await runDisturbed(context, init, surroundings)
-  const { survival, exchangesLost, resources } = disturbed
+  const { survival, exchangesLost, disconnectionsAfterClockJumps, resources } = disturbed
   if (output.json && resources) output.result({ type: 'resources', ...resources }, () => '')
   const { tokens } = disturbed
   const undisturbed =
@@ -74,6 +75,7 @@ export async function runChaos(context: CommandContext, init: ChaosInit): Promis
     }),
     recoverSeconds: { p50: quantile(recoveries, 0.5), p95: quantile(recoveries, 0.95) },
     exchangesLost,
+    disconnectionsAfterClockJumps,
   }
   output.result(outcome, () => outcomeText(outcome, resources))
   if (problems.length === 0) return
@@ -128,7 +130,8 @@ async function runDisturbed(context: CommandContext, init: ChaosInit, surroundin
     if (models.length === 1) output.line(`All peers ended with model ${models[0]!.slice(0, 16)}`)
     if (models.length > 1) survival.problems.push(`the peers ended with ${models.length} different models`)
     const resources = resourceTrend(swarm.processes.map(({ usage }) => usage))
-    return { ...achieved, survival, exchangesLost: lostExchanges(swarm), resources }
+    const disconnectionsAfterClockJumps = survival.clockJumps.disconnections(swarm.processes)
+    return { ...achieved, survival, exchangesLost: lostExchanges(swarm), disconnectionsAfterClockJumps, resources }
   } finally {
     await swarm.close()
   }

@@ -4,6 +4,7 @@ import { isErrorCode } from '../../core/errors.ts'
 import type { Fault } from '../../experiment/faults/fault-schedule.ts'
 import type { ChildEnd } from '../swarm/child.ts'
 import type { ChaosPeer, ChaosSwarm } from './chaos-swarm.ts'
+import { ClockJumps } from './clock-jumps.ts'
 import type { Injector } from './injector.ts'
 
 interface Components {
@@ -32,6 +33,7 @@ export class Survival {
   readonly problems: string[] = []
   /** Seconds from the end of each fault until its peer trained again. */
   readonly recoveries: number[] = []
+  readonly clockJumps = new ClockJumps()
   readonly #c: Components
   /** Places of peers that a fault concerns, or that recover from one. */
   readonly #aimed = new Set<number>()
@@ -72,7 +74,9 @@ export class Survival {
     this.events += 1
     this.#aimed.add(peer.place)
     this.#c.onFault(fault, peer)
+    const onOver = this.clockJumps.onFault(fault.kind, peer.process, this.#c.clock)
     const survivor = await this.#c.injector.inject(fault, peer, signal)
+    onOver()
     if (survivor !== peer) this.replaced += 1
     if (await this.#recovers(survivor, fault, signal)) this.#aimed.delete(peer.place)
   }

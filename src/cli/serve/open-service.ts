@@ -34,5 +34,5 @@ export async function openService(
   signal.addEventListener('abort', () => void server.stop(), { once: true }) // a peer that trains has more to finish
   const { probed, ...served } = await server.start()
   probes?.add(probed)
-  return { ...served, remoteUrl: remoteUrl(init.host, served.url), model: models.keys().next().value! }
+  return { ...served, remoteUrl: await remoteUrl(init.host, served.url), model: models.keys().next().value! }
 }

@@ -37,6 +37,8 @@ interface Companion {
 
 interface SpawnInit {
   companion?: Companion
+  /** Switches on an area of the debug log, such as `murmur:connection`, and gets its lines. */
+  debug?: { area: string; onLine(line: string): void }
   /** A command that is put in front of Node's, and replaces itself with that process. */
   launcher?: readonly string[]
 }
@@ -48,13 +50,14 @@ interface SpawnInit {
 export function spawnMurmur(
   args: readonly string[],
   onLine: (line: unknown) => void,
-  { companion, launcher = [] }: SpawnInit = {},
+  { companion, debug, launcher = [] }: SpawnInit = {},
 ): Child {
   const loading = companion ? ['--import', companion.url.href] : []
   const [program, ...rest] = [...launcher, process.execPath, ...loading, MURMUR, ...args, '--json']
   const child = spawn(program!, rest, {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     windowsHide: true,
+    ...(debug && { env: { ...process.env, DEBUG: debug.area, DEBUG_COLORS: 'no' } }),
     // The child gets its own process group, so that a Ctrl-C reaches it once, through its parent. If the parent dies,
     // the child's stdout closes.
     detached: true,
@@ -66,7 +69,8 @@ export function spawnMurmur(
   })
   let lastLine = ''
   createInterface({ input: child.stderr! }).on('line', line => {
-    lastLine = line
+    if (debug && line.includes(`${debug.area} `)) debug.onLine(line)
+    else lastLine = line
   })
   const send = (message: object): void => {
     // Sending fails only if the process is ending, which `ended` reports.

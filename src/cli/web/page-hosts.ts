@@ -1,7 +1,6 @@
-import { createSocket } from 'node:dgram'
-import { once } from 'node:events'
-import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../../http/access.ts'
+import { defaultRouteAddress } from '../../network/default-route.ts'
+import { outwardAddresses } from '../../network/interfaces.ts'
 
 /** Names and addresses at which browsers find a page. */
 export interface PageHosts {
@@ -23,34 +22,6 @@ export async function pageHosts(host: string, announced: readonly string[]): Pro
   if (isLoopback(host)) return { near: 'localhost', far: [] }
   const isAny = host === '0.0.0.0' || host === '::'
   const names = announced.flatMap(address => /^\/(?:ip4|ip6|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? [])
-  const far = names.length > 0 ? names : isAny ? await ownAddresses() : [host]
+  const far = names.length > 0 ? names : isAny ? outwardAddresses(await defaultRouteAddress()) : [host]
   return { ...(isAny && { near: 'localhost' }), far: [...new Set(far)] }
-}
-
-/**
- * Returns this machine's IPv4 addresses, first the one by which it reaches others. Some may be for containers alone.
- */
-async function ownAddresses(): Promise<string[]> {
-  const all = Object.values(networkInterfaces()).flatMap(each => each ?? [])
-  const own = all.filter(({ family, internal }) => family === 'IPv4' && !internal).map(({ address }) => address)
-  const first = await outgoingAddress()
-  return own.toSorted((a, b) => Number(b === first) - Number(a === first))
-}
-
-/**
- * Returns the address of this machine's route to the internet, or undefined without a network. Nothing is sent: the
- * system only chooses a route.
- */
-async function outgoingAddress(): Promise<string | undefined> {
-  const socket = createSocket('udp4')
-  try {
-    const connected = once(socket, 'connect')
-    socket.connect(9, '192.0.2.1') // reserved for documentation (RFC 5737)
-    await connected
-    return socket.address().address
-  } catch {
-    return undefined
-  } finally {
-    socket.close()
-  }
 }

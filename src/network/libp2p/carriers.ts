@@ -2,14 +2,19 @@ import { circuitRelayServer } from '@libp2p/circuit-relay-v2'
 import type { Libp2pEvents, TypedEventTarget } from '@libp2p/interface'
 import { mdns } from '@libp2p/mdns'
 import { noise } from '@libp2p/noise'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Libp2pOptions } from 'libp2p'
 import type { Registry } from 'prom-client'
+import { defaultRouteAddress } from '../default-route.ts'
+import { standInForHiddenInterfaces } from '../interfaces.ts'
+import { confinedTo } from './addresses.ts'
 import { frontServer } from './front-server.ts'
 import { stunService } from './ice/stun-service.ts'
 import { InterfaceAddresses } from './interface-addresses.ts'
 import { MAX_PENDING } from './open-connections.ts'
 import { Places } from './places.ts'
 import { type AcceptSocket, sharedTcp } from './shared-tcp.ts'
+import { holdReservations } from './wall-clock.ts'
 import { webSocketDialer } from './web-socket-dialer.ts'
 import { WebSocketGate } from './web-socket-gate.ts'
 
@@ -32,6 +37,7 @@ export interface RelayLimits {
 }
 
 export interface CarriersInit {
+  listen: readonly Multiaddr[]
   mdns: boolean
   /** Where libp2p's metrics go. */
   metrics?: Registry
@@ -54,6 +60,7 @@ export interface Carriers extends Pick<Libp2pOptions, 'peerDiscovery' | 'metrics
   connectionEncrypters: NonNullable<Libp2pOptions['connectionEncrypters']>
   services: NonNullable<Libp2pOptions['services']>
   announceFilter?: InterfaceAddresses['announceFilter']
+  leadsBack?: InterfaceAddresses['leadsBack']
 }
 
 /** Incoming relay streams of one connection: each is a peer that reaches another through this node. */
@@ -67,11 +74,15 @@ export async function carriers(init: CarriersInit): Promise<Carriers> {
   // These places limit unfinished handshakes. One host may take half of them, for a swarm that starts on one machine.
   // An honest handshake is over long before it is the oldest, so silent connections shut nobody out.
   const pending = new Places({ total: MAX_PENDING, ofHost: MAX_PENDING / 2 })
-  const { service, announceFilter } = new InterfaceAddresses()
+  const listensOnAll = init.listen.length > 0 && confinedTo(init.listen) === undefined
+  const route = listensOnAll ? await defaultRouteAddress() : undefined
+  standInForHiddenInterfaces(route)
+  const { service, announceFilter, leadsBack } = new InterfaceAddresses(init.listen, route)
   const { acceptTls: tls = socket => socket.destroy(), hasFront = false } = init
   const front = hasFront || init.relayServer ? new WebSocketGate([]) : undefined
   return {
     announceFilter,
+    leadsBack,
     transports: [sharedTcp({ tls, http: front && frontServer(front, hasFront) }, pending), webSocketDialer],
     connectionEncrypters: [noise()],
     peerDiscovery: init.mdns ? [mdns({ serviceTag: '_murmuration._udp.local' })] : [],
@@ -97,9 +108,9 @@ function relayFor({ reservations = 128, bytes = 4 * 2 ** 30, durationMs = 24 * 3
   })
   return (components: Parameters<typeof create>[0] & { events: TypedEventTarget<Libp2pEvents> }) => {
     const relay = create(components)
-    // libp2p holds a reservation for two hours, also when its peer has left, so short visits would take all of them.
+    holdReservations(relay)
+    // libp2p holds a reservation also when its peer has left, so short visits would take all of them.
     components.events.addEventListener('peer:disconnect', ({ detail: peer }) => {
-      relay.reservations.get(peer)?.signal.clear()
       relay.reservations.delete(peer)
     })
     return relay

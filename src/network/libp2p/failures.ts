@@ -30,6 +30,9 @@ export function listenFailure(addresses: readonly string[], error: unknown): unk
 
 export const OTHER_PEER = 'another peer answered'
 
+const OWN_PORT =
+  "on this machine, that address is this peer's own: ask for an invitation with another one, which --announce sets"
+
 const NEW_IDENTITY =
   'if it is a relay that has lost its key, restore its --identity file, or restart the founder and join with its new invitation'
 
@@ -60,6 +63,8 @@ function dialReason(error: unknown): string {
   if (name === 'UnexpectedPeerError' || /match|expected peer|Payload identity/i.test(text)) {
     return OTHER_PEER
   }
+  // The only addresses that a node denies are those of its own port.
+  if (name === 'DialDeniedError') return OWN_PORT
   if (name === 'NoValidAddressesError' || /no valid addresses/i.test(text)) return 'its address is unknown'
   if (/NO_RESERVATION/.test(text)) return 'it is not connected to that relay'
   if (/ECONNREFUSED/.test(text)) return 'connection refused'

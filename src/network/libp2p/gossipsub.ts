@@ -3,12 +3,14 @@ import type { Connection, PeerId } from '@libp2p/interface'
 import { MAX_CARRIED_BYTES } from '../transport.ts'
 import { queueOutboundGossip } from './gossip-queue.ts'
 import { skipDirectRecipients } from './gossip-recipients.ts'
+import { expireAfterClockStep } from './wall-clock.ts'
 
 /** gossipsub with this project's changes, which wrap its private methods. */
 export function adaptedGossipsub(init: Partial<GossipsubOpts>): (components: GossipSubComponents) => GossipSub {
   return components => {
     const pubsub = gossipsub(init)(components)
     dropUnwanted(pubsub)
+    expireAfterClockStep(pubsub)
     queueOutboundGossip(pubsub)
     openStreamsIndependently(pubsub)
     skipDirectRecipients(pubsub, components.peerId.toString())

@@ -20,10 +20,10 @@ import { MAX_FRAME_BYTES } from './gossip-queue.ts'
 import { adaptedGossipsub } from './gossipsub.ts'
 import { pacedYamux } from './muxer.ts'
 import { MAX_INBOUND, MAX_PENDING } from './open-connections.ts'
+import { ignoreOtherClocks, PING_TIMEOUT } from './wall-clock.ts'
 
 export interface NodeInit extends CarriersInit {
   privateKey: PrivateKey
-  listen: readonly Multiaddr[]
   announce: readonly Multiaddr[]
   /** Decides about inbound connections once the peer has proven its id. @default admits all */
   admission?: AdmissionGate
@@ -48,9 +48,10 @@ const STRANGER = -60
 
 /**
  * Milliseconds for which an address is remembered. libp2p counts from the first time it hears of one, however often it does so later, and forgets
- * it after an hour: peers that lose their connection then could not find each other again.
+ * it after an hour: peers that lose their connection then could not find each other again. Any other limit would end when the date is
+ * corrected. `PastPeers` bounds the memory.
  */
-const ADDRESS_MS = 30 * 24 * 3600 * 1000
+const ADDRESS_MS = Infinity
 
 /**
  * The deadline of identify. It is as long as the monitor lets a connection stall, whereas libp2p's default is five
@@ -82,14 +83,15 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
   if (init.relayClient) listen.push('/p2p-circuit')
   const pages = init.webSockets?.addresses.map(String) ?? []
   const announce = init.announce.map(String)
-  const { transports, services, announceFilter, ...platform } = await carriers(init)
+  const { transports, services, announceFilter, leadsBack, ...platform } = await carriers(init)
   const isRefused = (peer: PeerId, { remoteAddr }: MultiaddrConnection): boolean =>
     init.admission?.admits({ kind: 'connection', peer: peer.toString(), address: remoteAddr.toString() }) === false
-  return await createLibp2p({
+  const node = await createLibp2p({
     ...platform,
     start: false,
     connectionGater: {
-      denyDialMultiaddr: () => false, // in browsers libp2p refuses private addresses and those without TLS
+      // Without a rule, libp2p refuses private addresses and those without TLS in browsers.
+      denyDialMultiaddr: address => leadsBack?.(address) ?? false,
       denyInboundEncryptedConnection: isRefused,
       // With ICE, the peer ids decide which side counts as the dialler.
       denyOutboundEncryptedConnection: (peer, connection) =>
@@ -114,8 +116,7 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       addressSorter: (a, b) =>
         Math.sign(byDialOrder(a.multiaddr, b.multiaddr) || Number(b.isCertified) - Number(a.isCertified)) as -1 | 0 | 1,
     },
-    // The monitor drops a connection at the first late ping; a busy machine answers late.
-    connectionMonitor: { pingTimeout: { minTimeout: 30_000 } },
+    connectionMonitor: { pingTimeout: PING_TIMEOUT },
     services: {
       identify: identify({ runOnLimitedConnection: true, timeout: IDENTIFY_MS }),
       // A relay gives a peer its address after the two have met: the relay has to hear of it, or it can introduce that peer to nobody.
@@ -145,4 +146,6 @@ export async function createNode(init: NodeInit): Promise<MurmurNode> {
       ...services,
     },
   })
+  ignoreOtherClocks(node.peerStore)
+  return node
 }

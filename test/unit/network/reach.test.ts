@@ -1,6 +1,6 @@
 import test from 'ava'
 import { noteReach } from '../../../src/cli/reach-note.ts'
-import { type Interfaces, interfaceRank } from '../../../src/network/interfaces.ts'
+import { type Interfaces, interfaceRank, isHostOnly, outwardAddresses } from '../../../src/network/interfaces.ts'
 import { reachOf } from '../../../src/network/reach.ts'
 import { ownInvitations } from '../../../src/peer/connection/own-invitations.ts'
 
@@ -30,6 +30,17 @@ test('physical interfaces precede VPNs and container bridges, and IPv4 precedes 
     best.toReversed().sort((a, b) => interfaceRank(a, own) - interfaceRank(b, own)),
     best,
   )
+})
+
+test("the default route's address comes first, and those of containers and the loopback interface lead nowhere", t => {
+  const names = { lo: '127.0.0.1 10.255.255.254', docker0: '172.17.0.1', eth0: '10.1.0.2', eth1: '10.2.0.9 10.2.0.2' }
+  const own = machine({ ...names, virbr0: '192.168.122.1' })
+  t.deepEqual(outwardAddresses('10.2.0.2', own), ['10.2.0.2', '10.2.0.9', '10.1.0.2', '192.168.122.1', '172.17.0.1'])
+  t.deepEqual(outwardAddresses('10.2.0.2', {}), ['10.2.0.2'])
+  const hostOnly = (route?: string) =>
+    ['10.255.255.254', '172.17.0.1', '192.168.122.1', '10.1.0.2'].filter(ip => isHostOnly(ip, own, route))
+  t.deepEqual(hostOnly(), ['10.255.255.254', '172.17.0.1'])
+  t.deepEqual(hostOnly('10.255.255.254'), ['172.17.0.1'], 'a host that routers reach by its loopback address')
 })
 
 test('the first invitation is the one that most others can use', async t => {
