@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -50,9 +50,11 @@ class WatchedOptimizer:
         self.after_update: Callable[[Optimizer], None] | None = None
         """Called with an optimizer, without its wrappers, that has updated its state."""
         self.average: Average | None = None
-        self._unwatch_scalers: Callable[[], None] = lambda: None
+        self.has_scaler = False
+        self.has_overflowed = False
+        """Whether GradScaler has left out an update. `Skips` resets it after each step."""
+        self._calls = 0
         self._scale: float | None = None
-        self._updates = 0
         self._withheld: dict[nn.Parameter, torch.Tensor] = {}
         self._is_in_zero = False
         self.updated = updated = {value for each in layers for value in updated_by(each[-1]) | _partitioned(each)}
@@ -74,14 +76,12 @@ class WatchedOptimizer:
         for each in layers:
             self._inspect(each)
         self._hooks = [register_optimizer_step_pre_hook(self._before), register_optimizer_step_post_hook(self._on_step)]
+        self._unwatch_scalers = watch_scalers(self._scaling)
 
     @property
     def learning_rate(self) -> float:
         rate = self.optimizers[0].param_groups[0].get("lr")
         return math.nan if rate is None else float(rate)
-
-    def average_with(self, average: Average) -> None:
-        self.average, self._unwatch_scalers = average, watch_scalers(self._scaling)
 
     def take_step(self) -> bool:
         """Whether the model has been updated since the last call."""
@@ -179,23 +179,27 @@ class WatchedOptimizer:
 
     @contextmanager
     def _scaling(self, optimizer: Optimizer) -> Iterator[None]:
-        """After an overflow, steps the optimizer all the same, without gradients, as the other sites then do."""
-        if not self._adopt(layers := _layers(optimizer)):
+        """Notes an overflow. Under all-reduce it then steps the optimizer without gradients, as the other sites do."""
+        layers: list[Optimizer] = []
+        with suppress(MurmurError):  # a scaler also takes objects that only look like an optimizer
+            layers = _layers(optimizer)
+        if not (layers and self._adopt(layers)):
             yield
             return
-        updates, self._scale = self._updates, 1.0
+        self.has_scaler = True
+        calls, self._scale = self._calls, 1.0
         try:
             yield
             # Opacus also leaves out steps by itself, and must not add noise to an overflow.
-            if self._updates == updates and not any(hasattr(each, "noise_multiplier") for each in layers):
-                self._scale = math.inf
-                optimizer.step()
+            if self._calls == calls and not any(hasattr(each, "noise_multiplier") for each in layers):
+                self.has_overflowed, self._scale = True, math.inf
+                if self.average:
+                    optimizer.step()
         finally:
             self._scale = None
 
     def _complete(self, average: Average, updated: set[nn.Parameter], scale: float | None) -> None:
         """A hook cannot stop the step, but optimizers pass over parameters without a gradient."""
-        self._updates += 1
         if not average(updated, scale):
             self._withheld = {each: each.grad for each in updated if each.grad is not None}
             for each in updated:
@@ -232,7 +236,10 @@ class WatchedOptimizer:
             self.after_step()
         if self.after_update and stepping in self.optimizers and not _overflows(stepping):
             self.after_update(stepping)
-        self._has_stepped |= stepping in self.optimizers
+        if stepping in self.optimizers:
+            self._has_stepped = True
+            self._calls += 1
+            self.has_overflowed |= _overflows(stepping)
         while self._withheld and stepping in self.optimizers:
             parameter, gradient = self._withheld.popitem()
             parameter.grad = gradient.zero_()

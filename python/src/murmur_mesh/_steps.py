@@ -16,6 +16,7 @@ from ._errors import MurmurError, warn
 from ._optimizer_state import updated_by
 from ._pooling import Pooling
 from ._session import Session
+from ._skips import Skips
 from ._sums import Sums
 from ._termination import update
 from ._training import Training
@@ -51,6 +52,8 @@ class Steps:
         self._pooling = Pooling(training.trained)
         self._gradient_norm = math.nan
         self._sums = Sums(training, turns, connection, self._clipping)
+        self._skips = self._optimizer and Skips(self._optimizer, training.site)
+        self._is_skipped = False
         self._was_finite = True
         self._reported_at = self._returned_at = time.perf_counter()
         if watched := self._optimizer:
@@ -58,7 +61,7 @@ class Steps:
             watched.after_step = partial(training.reloads.note, "optimizer")
             watched.after_update = self._after_update
             if turns.known["ready"].get("gradients"):
-                watched.average_with(self._average)
+                watched.average = self._average
 
     def add_batch(self, loss: float, tokens: int) -> None:
         self._accumulated.add(loss, tokens)
@@ -71,6 +74,18 @@ class Steps:
         norms = self._turns.known.get("scaling", {}).get("norms", {})
         optimizers = self._optimizer.optimizers if self._optimizer else []
         return self._clipping.clip(parameters, max_norm, norm_type, norms, optimizers)
+
+    def is_complete(self) -> bool:
+        """Whether the latest batch has ended a step: the optimizer has made an update, or the loop has skipped it."""
+        if not (self._optimizer and self._skips):
+            return True
+        if self._optimizer.take_step():
+            self._is_skipped = self._optimizer.has_overflowed and not self._optimizer.average
+            return True
+        usual = next((batches for batches, _ in self.steps_by_batches.most_common(1)), None)
+        own = self._accumulated
+        self._is_skipped = self._skips.is_found(batches=own.count, usual=usual, loss=own.losses)
+        return self._is_skipped
 
     def start_timing(self) -> None:
         """The loop has control again, so what follows counts as its next step."""
@@ -132,6 +147,7 @@ class Steps:
         training, step_seconds = self._training, time.perf_counter() - self._returned_at
         own, self._accumulated = self._accumulated, _Accumulated()
         self.steps_by_batches[own.count] += 1
+        is_skipped, self._is_skipped = self._is_skipped, False
         training.declared.count_step()
         if training.batches:
             training.batches.mark(self._connection.steps + 1)
@@ -154,7 +170,8 @@ class Steps:
             "loss": losses / batches if training.privacy.records_loss and batches else math.nan,
             "learningRate": self._optimizer.learning_rate if self._optimizer else math.nan,
             "gradientNorm": self._gradient_norm,
-            "readings": training.vitals.take(self._connection.steps + 1),
+            "readings": [] if is_skipped else training.vitals.take(self._connection.steps + 1),
+            "skipped": is_skipped,
             "stepMs": 1000 * step_seconds,
             "wallMs": 1000 * (now - self._reported_at),
         }
@@ -164,9 +181,11 @@ class Steps:
         update.end()
         self._connection.wait(Session.may_continue)
         training.declared.move_to(self._connection.steps)
+        if self._skips:
+            self._skips.count(is_skipped=is_skipped)
 
     def count_skipped_steps(self, missing: int) -> None:
-        """GradScaler skips steps that overflow. Such a loop has seen all its batches, so it has not ended early."""
+        """Counts skipped updates that `Skips` could not tell. A loop that has seen all its batches is complete."""
         ((batches, _),) = self.steps_by_batches.most_common(1)
         made = self.steps_by_batches.total()
         if missing <= min(self.calls // batches - made, MOST_SKIPPED * (made + missing)):

@@ -31,12 +31,13 @@ from ._turns import Turns
 
 # The whole model is looked over in the first calls of `step`, and then after so many.
 FIRST_CHECKS, CHECK_EVERY = 4, 32
-# Updates that a loop may miss at its start. GradScaler skips some, until it has found its scale.
+# Batches that a loop may report before its first update, while it steps another model's optimizer.
 MOST_IDLE = 128
 MOST_ACCUMULATED = 4096
 NEVER_STEPS = (
     "The loop does not train the model that it gave to the swarm: that has not changed in {} batches. "
-    "Pass start or join the model and optimizer that the loop uses, and call optimizer.step() and then swarm.step()"
+    "Pass start or join the model and optimizer that the loop uses, and call optimizer.step() and then swarm.step(), "
+    "the latter also for a batch that the loop skips"
 )
 ENDS_EARLY = (
     "The batches ended at step {} of total_steps={}. An iterator such as enumerate(loader) is read only once: pass "
@@ -163,6 +164,7 @@ class Swarm:
         """Reports a batch of `tokens` tokens or images, and adds what partners have sent to the model.
 
         A call without an optimizer step since the last one is gradient accumulation, and is only counted.
+        An update that was due and skipped, as after an overflow, counts as a step.
         """
         if self._overrun:
             self._training.reshard()
@@ -180,7 +182,7 @@ class Swarm:
         if self._steps.calls <= FIRST_CHECKS or self._steps.calls % CHECK_EVERY == 0:
             self._training.reshard()
             self._training.frozen.check()
-        if self._optimizer and not self._optimizer.take_step():
+        if self._optimizer and not self._steps.is_complete():
             trains_another = (
                 self._optimizer.has_seen_another and not self._connection.has_trained and self._steps.calls >= MOST_IDLE
             )

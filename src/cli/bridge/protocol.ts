@@ -72,6 +72,7 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
     learningRate: real,
     gradientNorm: real,
     readings: readingsSchema.optional().catch(undefined),
+    skipped: z.boolean().optional(),
     model: count.optional(),
     stepMs: z.number().min(0),
     wallMs: z.number().gt(0),
