@@ -56,6 +56,11 @@ export class FragmentExchanges implements ExchangeProtocol {
   /** The ranges that a neighbour has published more recently than this peer, in the order in which it heard of them. */
   readonly #requested = new Set<Range>()
   readonly #exchanges = new Map<Range, RangeExchange>()
+  /**
+   * Each range's exchange before the latest, if that lacks a neighbour's publication. A neighbour on a slow uplink has
+   * mixed this peer's long before its own arrives, and its steps would be lost if this peer did not do the same.
+   */
+  readonly #overtaken = new Map<Range, RangeExchange>()
   readonly #mixing = new Set<Promise<void>>()
   readonly #refused = new AbortController()
   /** The time that the latest publication took. */
@@ -111,6 +116,7 @@ export class FragmentExchanges implements ExchangeProtocol {
   refuse(): void {
     this.#refused.abort(new MurmurError({ code: 'CANCELLED', message: 'this peer is stopping' }))
     this.#exchanges.clear()
+    this.#overtaken.clear()
     this.#neighbours.leave()
   }
 
@@ -142,9 +148,7 @@ export class FragmentExchanges implements ExchangeProtocol {
 
   async #exchange(range: Range): Promise<ExchangeResult | OpenExchange> {
     const [{ clock, partners, isHeld }, { signal }] = [this.#c, this.#refused]
-    const former = this.#exchanges.get(range)
-    this.#exchanges.delete(range)
-    await former?.close()
+    await this.#retire(range)
     if (isHeld?.()) return { outcome: 'no-partner' }
     // Neighbours with faster links may ask for more than this peer can afford. Its link then rests for half of the time.
     if (this.#requested.has(range) && this.#context.isOverdrawn()) await clock.sleep(this.#travelMs, signal)
@@ -186,6 +190,23 @@ export class FragmentExchanges implements ExchangeProtocol {
       return result
     }
     return { result: collecting.then(finish) }
+  }
+
+  /** Makes way for the range's next exchange, and resolves when the range may be read. */
+  async #retire(range: Range): Promise<void> {
+    const latest = this.#exchanges.get(range)
+    this.#exchanges.delete(range)
+    this.#overtaken.get(range)?.close()
+    this.#overtaken.delete(range)
+    if (latest?.unheard.some(({ isReady }) => isReady) && !this.#c.isHeld?.()) this.#overtaken.set(range, latest)
+    else latest?.close()
+    await latest?.settle()
+  }
+
+  /** Lets a shard's exchanges look for publications. An overtaken one goes first, since the latest would also take those of its number. */
+  #notify(shard: string): void {
+    for (const exchanges of [this.#overtaken, this.#exchanges])
+      for (const [range, exchange] of exchanges) if (range.shard === shard) exchange.onNews()
   }
 
   #threadMs(): number {
@@ -230,7 +251,7 @@ export class FragmentExchanges implements ExchangeProtocol {
 
   #onNews(range: Range): void {
     if (this.#isRequested(range)) this.#requested.add(range)
-    for (const [{ shard }, exchange] of this.#exchanges) if (shard === range.shard) exchange.onNews()
+    this.#notify(range.shard)
     this.#context.wake()
   }
 
@@ -244,7 +265,7 @@ export class FragmentExchanges implements ExchangeProtocol {
     const range = this.#find(message)
     if (!range) return
     range.damping.set(link.peer, message)
-    this.#exchanges.get(range)?.onNews()
+    this.#notify(range.shard)
   }
 
   #onVerdict(link: Link, verdict: Verdict): void {

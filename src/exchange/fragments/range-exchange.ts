@@ -24,7 +24,7 @@ interface RangeExchangeComponents {
 /**
  * Mixes at most one publication of each neighbour with one of this peer's own, so a neighbour that publishes more often gains no
  * influence. It waits a little for all of them, because a trainer takes only one change of this range at each step. What comes later
- * is still mixed, until `close`.
+ * is still mixed, also during the range's next exchange, until `close`.
  */
 export class RangeExchange {
   readonly #c: RangeExchangeComponents
@@ -100,14 +100,17 @@ export class RangeExchange {
   }
 
   /**
-   * Ends the exchange, and resolves when every later snapshot holds all that was mixed. Call it before the range is
-   * read again.
+   * Resolves when every later snapshot holds all that was mixed. Call it before the range is read again.
    */
-  async close(): Promise<void> {
+  async settle(): Promise<void> {
     // A second publication of the same exchange would pair with the next one of this peer, and every later one would lag likewise.
     for (const link of this.#taken) if (this.#fits(link)) this.#c.inbox.remove(link, this.#range)
-    for (const received of this.#waiting()) this.#c.damping?.forget(received)
     await Promise.all(this.#batches)
+  }
+
+  /** Leaves the publications that still wait to a later exchange. */
+  close(): void {
+    for (const received of this.#waiting()) this.#c.damping?.forget(received)
   }
 
   /** The time at which the wait for neighbours ends. Once one has answered, the others get as long again, or a step. */
