@@ -208,6 +208,8 @@ function csv(rows: readonly (readonly Value[])[]): string {
 
 function field(value: Value): string {
   if (value === undefined || (typeof value === 'number' && !Number.isFinite(value))) return ''
-  const written = String(value)
-  return /[",\n\r]/.test(written) ? `"${written.replaceAll('"', '""')}"` : written
+  // A spreadsheet computes a cell that begins with one of these signs, also in quotes. An apostrophe keeps it text.
+  const written = typeof value === 'string' && /^\s*[=+\-@]|^[\t\r]/.test(value) ? `'${value}` : String(value)
+  // Where semicolons or tabs divide cells, the text behind an unquoted one would begin a cell.
+  return /[",;\t\n\r]/.test(written) ? `"${written.replaceAll('"', '""')}"` : written
 }

@@ -225,6 +225,16 @@ test('every sample is a row of records.csv, and cells.json holds everything', t 
   t.is(files.get('summary.csv')!.trimEnd().split('\n').length, 1 + syntheticArms.length)
 })
 
+test('no text in CSV begins as a formula, also where semicolons divide cells', t => {
+  const cellOf = (arm: string): string => {
+    const records = whole.records.map(record => ({ ...record, arm, seed: -1 }))
+    return renderReport({ specification, records }).get('records.csv')!.split('\n')[1]!
+  }
+  for (const arm of ['=1+1', '+1', '-1', '@SUM(1)', ' =1']) t.true(`,${cellOf(arm)}`.includes(`,'${arm},`), cellOf(arm))
+  t.true(cellOf('a;=1').includes('"a;=1"'))
+  t.regex(cellOf('a'), /,-1,/)
+})
+
 test('escapes commas, quotes and newlines in CSV', t => {
   const records = [failed(whole.records[0]!)].map(record => ({ ...record, reason: 'a, "b"\nc' }))
   t.true(renderReport({ specification, records }).get('records.csv')!.includes(',"a, ""b""\nc",'))
