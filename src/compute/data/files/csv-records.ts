@@ -91,7 +91,7 @@ function recordOf(
   if (names.slice(cells.length).some(Boolean) || cells.slice(names.length).some(cell => cell !== '')) {
     throw invalidData(
       place,
-      `found ${plural(cells.length, 'cell')} where ${isNamed ? 'data.columns' : 'the header'} has ${names.length}: put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
+      `found ${plural(cells.length, 'cell')} where ${isNamed ? 'data.columns' : 'the header'} has ${names.length}: ${isNamed ? 'name every column, and ' : ''}put a cell that contains ${JSON.stringify(delimiter)} or a line break in double quotes`,
     )
   }
   // pandas writes its row numbers first, without a name.
@@ -125,11 +125,13 @@ function holdsRows(cell: string, delimiter: string, columns: number): boolean {
   )
 }
 
-const delimitersOf = (path: string): string => (/\.tsv(\.|$)/i.test(path) ? '\t,;|' : ',;\t|')
+const isTsv = (path: string): boolean => /\.tsv(\.|$)/i.test(path)
+
+const delimitersOf = (path: string): string => (isTsv(path) ? '\t,;|' : ',;\t|')
 
 /**
- * Builds a header from `data.columns`, or returns undefined if the table has its own. The delimiter is the one that
- * gives most rows a cell for each name.
+ * Builds a header from `data.columns`, or returns undefined if the table has its own. Unless the rows show their
+ * delimiter, it is the one that gives most of them a cell for each name.
  * @throws MurmurError `DATA_INVALID`
  */
 function namedHeader({ path, head, named }: CsvInit): Header | undefined {
@@ -145,9 +147,13 @@ function namedHeader({ path, head, named }: CsvInit): Header | undefined {
     .join('\n')
   const tables = Array.from(stated ?? delimitersOf(path), delimiter => {
     const rows = firstRows(text, delimiter)
-    return { delimiter, first: rows[0] ?? [], fitting: rows.filter(row => row.length === names.length).length }
+    const fits = (row: string[]): boolean =>
+      row.length >= names.length && row.slice(names.length).every(cell => !cell.trim())
+    return { delimiter, rows, first: rows[0] ?? [], fitting: rows.filter(fits).length }
   })
   if (tables.some(({ first }) => named.isHeader(first.map(cell => cell.trim())))) return undefined
+  const shown = tables.find(table => showsDelimiter(table, path, names.length))
+  if (shown) return { names, delimiter: shown.delimiter, above, isPadded: false, isNamed: true }
   const ranked = tables.toSorted((a, b) => b.fitting - a.fitting || b.first.length - a.first.length)
   const [best, second] = names.length > 1 ? ranked : tables.slice(0, 1)
   const { delimiter, fitting } = best!
@@ -156,6 +162,22 @@ function namedHeader({ path, head, named }: CsvInit): Header | undefined {
     throw ambiguousData({ path }, `its cells may be divided by ${one} or by ${other}: add a header line, which tells`)
   }
   return { names, delimiter, above, isPadded: false, isNamed: true }
+}
+
+/**
+ * Whether rows are divided by a delimiter, although it may give them more cells than there are names. Another delimiter
+ * can fit the names by chance, as a decimal comma in a further column does, and would then train on the wrong text.
+ */
+function showsDelimiter(
+  { delimiter, rows }: { delimiter: string; rows: string[][] },
+  path: string,
+  names: number,
+): boolean {
+  if (delimiter === '\t' && isTsv(path)) return rows.some(row => row.length > 1)
+  const width = rows[0]?.length ?? 0
+  if (names < 2 || width <= names || rows.some(row => row.length !== width)) return false
+  const hasDecimalComma = (row: string[]): boolean => row.some(cell => /^\s*[-+]?[\d.]+,\d+\s*%?$/.test(cell))
+  return delimiter === '\t' || (delimiter === ';' && rows.every(hasDecimalComma))
 }
 
 function firstRows(text: string, delimiter: string): string[][] {

@@ -10,6 +10,7 @@ import { filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { AS_RECORDS, invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
 import { headsOf, NestedFields, nestedNames, withNestedNames } from './nested-fields.ts'
+import { extractionAdvice, nestedLists } from './nested-lists.ts'
 import type { NamedColumns, RawRecord } from './raw-record.ts'
 import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
@@ -260,9 +261,23 @@ export function unknownFields(record: RawRecord, file: DataFile, settings: ReadS
   if (names.includes('columns') && names.includes('data'))
     return invalidData(record.place, `found column names and rows in separate lists. ${AS_RECORDS}`)
   const found = names.length > 0 ? `the fields ${listSome(names, 8)}` : 'no fields'
+  const lists = file.format === 'json' ? nestedLists(record.value) : []
+  // Items that only have a text may as well be the turns of a conversation.
+  const examples = lists.find(({ first }) => {
+    const schema = schemaFor(Object.keys(first), settings)
+    return schema && !schema.columns.text
+  })
+  if (examples)
+    return invalidData(
+      record.place,
+      `its records lie in the nested list ${listSome([examples.key])}: ${extractionAdvice(examples.key)}`,
+    )
   const more = nested.length > 0 ? `. Its nested fields are ${listSome(nested, 8)}` : ''
+  const list = lists[0]
+    ? `. If the records are those in ${listSome([lists[0].key])}, first ${extractionAdvice(lists[0].key)}`
+    : ''
   return invalidData(
     record.place,
-    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}${more}${headerAdvice(file, settings)}`,
+    `found ${found}; expected ${expectedFields(fields)}${fields ? '' : ', or read plain text with --set data.format=text'}${more}${list}${headerAdvice(file, settings)}`,
   )
 }

@@ -3,4 +3,4 @@ export const readsBefore = (version: number, { reader = Infinity }: { reader?: n
   reader < version
 
 /** Names the rules in the key of cached tokens. Raise the number when the same file would give other tokens. */
-export const rulesOf = ({ reader = 6 }: { reader?: number | undefined }): number => reader
+export const rulesOf = ({ reader = 7 }: { reader?: number | undefined }): number => reader

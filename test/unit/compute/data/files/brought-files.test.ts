@@ -6,6 +6,7 @@ import { decodedCorpus } from '../../../../../src/compute/data/decoded-corpus.ts
 import { readExamples } from '../../../../../src/compute/data/examples/read-examples.ts'
 import type { ReadSettings } from '../../../../../src/compute/data/files/data-file.ts'
 import { fieldSettings } from '../../../../../src/compute/data/files/record-schema.ts'
+import { tooLongJson } from '../../../../../src/compute/data/files/too-long-json.ts'
 import { readDocuments } from '../../../../../src/compute/data/read-documents.ts'
 import { findTextFiles, findTrainingFiles } from '../../../../../src/compute/data/text-input.ts'
 import { withNumbers } from '../../../../../src/compute/data/written-numbers.ts'
@@ -252,6 +253,34 @@ test('a list of messages is a conversation', async t => {
   ] as const)
     await t.throwsAsync(read(fileWith('a.jsonl', text)), { message })
   await t.throwsAsync(read(lines(...chats), { reader: 5 }), { message: /found the fields role, content/ })
+})
+
+test('records in a nested list are refused with the command that takes them out', async t => {
+  const pairs = [{ prompt: 'q', completion: 'a' }]
+  const command = `jq -c '.. | objects | ."items" | arrays[]' FILE > records.jsonl`
+  const refusal = async (value: unknown, settings?: ReadSettings) =>
+    (await t.throwsAsync(read(fileWith('a.json', JSON.stringify(value)), settings))).message
+  for (const value of [
+    { ok: true, result: { items: pairs } },
+    { meta: [{ page: 1 }], items: pairs },
+    { data: [{ title: 't', sections: [{ items: pairs }] }] },
+  ]) {
+    const message = await refusal(value)
+    t.true(message.endsWith(command), message)
+    t.notRegex(message, /data\.fields/)
+  }
+  const unknown = { result: { items: [{ ask: 'q', reply: 'a' }] } }
+  t.true(
+    (await refusal(unknown)).endsWith(
+      `If the records are those in items, first write one record a line, without the fields around the list, with ${command}`,
+    ),
+  )
+  t.regex(
+    await refusal(unknown, { fields: { prompt: 'ask', completion: 'reply' } }),
+    /its records lie in the nested list items/,
+  )
+  t.true(tooLongJson(JSON.stringify(unknown), { path: 'a.json' }, () => false).message.endsWith(command))
+  t.regex(await refusal({ a: { "'; rm": pairs } }), /\."KEY"/)
 })
 
 test('data.fields takes nested names', async t => {

@@ -42,6 +42,30 @@ test('a table without a header is refused with the setting, and one that does no
   await t.throwsAsync(read(fileWith('a.csv', '1,5;low\n7,5;high\n')), { message: /divided by "," or by ";"/ })
 })
 
+test('a decimal comma in a further column is not taken for the delimiter', async t => {
+  for (const [name, delimiter] of [
+    ['a.tsv', '\t'],
+    ['a.txt', '\t'],
+    ['a.csv', '\t'],
+    ['a.csv', ';'],
+  ] as const) {
+    const path = fileWith(name, 'Where?|Here|0,87\nWhen?|Now|0,55\n'.replaceAll('|', delimiter))
+    await t.throwsAsync(read(path), { message: /line 1: found 3 cells where data.columns has 2: name every column/ })
+    t.deepEqual(await read(path, { columns: [...columns, 'score'] }), ['Where?|Here|0,87', 'When?|Now|0,55'])
+  }
+  // Only some rows of this one have the further column.
+  await t.throwsAsync(read(fileWith('a.tsv', 'Where?\tHere, now\nWhen?\tNow\t0,55\n')), { message: /line 2: found 3/ })
+})
+
+test('rows may end in their delimiter, and a .tsv without tabs may have another one', async t => {
+  for (const [name, text] of [
+    ['a.tsv', 'Where?\tHere\t\nWhen?\tSoon, today\t\n'],
+    ['a.csv', 'Where?;Here;\nWhen?;Soon, today;\n'],
+    ['a.tsv', 'Where?,Here\nWhen?,"Soon, today"\n'],
+  ] as const)
+    t.deepEqual(await read(fileWith(name, text)), ['Where?|Here', 'When?|Soon, today'], text)
+})
+
 test("a founder's columns are its own, and no part of the run", async t => {
   const paths = [fileWith('a.csv', 'Hi,ham\n')]
   const given = parseSpecification(JSON.stringify({ data: { paths, columns } }))
