@@ -1,14 +1,18 @@
 import { MurmurError } from './errors.ts'
 
 /**
- * A valid peer name: at most 64 letters, digits, `.`, `_`, `-` and inner spaces. Received names are untrusted input.
+ * A valid peer name: at most 64 letters, combining marks, digits, `.`, `_`, `-` and inner spaces. Received names are
+ * untrusted input, so marks may neither begin a name nor pile up over the lines around it.
  */
-export const PEER_NAME = /^(?! )[\p{L}\p{N}._ -]{1,64}(?<! )$/u
+export const PEER_NAME = /^(?![ \p{M}])(?!.*\p{M}{5})[\p{L}\p{M}\p{N}._ -]{1,64}(?<! )$/u
+
+/** Returns a name as peers up to release 0.8.0 accept it. They refuse a whole message for a combining mark. */
+export const withoutMarks = (name: string): string => name.replaceAll(/\p{M}/gu, '').trim()
 
 /** Derives a peer's name from a host name, without the domain. */
 export function peerNameOf(host: string): string {
   const [first = ''] = host.split('.')
-  const name = first.replaceAll(/[^\p{L}\p{N}_-]/gu, '-').slice(0, 64)
+  const name = first.replaceAll(/[^\p{L}\p{M}\p{N}_-]/gu, '-').slice(0, 64)
   return PEER_NAME.test(name) ? name : 'peer'
 }
 

@@ -1,6 +1,6 @@
 import * as z from 'zod'
 import { MAX_SHARDS } from '../../core/layout.ts'
-import { PEER_NAME } from '../../core/peer-name.ts'
+import { PEER_NAME, withoutMarks } from '../../core/peer-name.ts'
 import { declareTopic } from '../../core/protocols.ts'
 import type { NetworkPath } from '../transport.ts'
 
@@ -142,9 +142,10 @@ export function allowedSilence({ intervalMs = 0 }: Pick<Status, 'intervalMs'>, t
 }
 
 /**
- * The interval, the suspect and the quorum travel as last addresses, which released peers skip because they cannot
- * parse them.
+ * The interval, the suspect, the quorum and a name with combining marks travel as last addresses, which released peers
+ * skip because they cannot parse them.
  */
+const NAME = /^\/name\/(.+)$/
 const INTERVAL = /^\/interval\/(\d+)$/
 const SUSPECT = /^\/suspect\/(\d{1,15})\/(.+)$/
 const QUORUM = /^\/quorum\/(\d{1,6})$/
@@ -153,7 +154,10 @@ const QUORUM = /^\/quorum\/(\d{1,6})$/
 const PAUSED = ' (paused)'
 
 function toWire({ intervalMs, quorum, suspect, ...status }: Status): Status {
+  const { name } = status
+  if (name !== undefined) status.name = withoutMarks(name)
   const extras = [
+    status.name === name ? [] : `/name/${name}`,
     suspect ? `/suspect/${suspect.sequence}/${suspect.peer}` : [],
     quorum ? `/quorum/${quorum}` : [],
     intervalMs ? `/interval/${intervalMs}` : [],
@@ -171,6 +175,8 @@ function fromWire(wire: WireStatus): Status {
   const [, sequence, peer] = SUSPECT.exec(status.addresses.at(-1) ?? '') ?? []
   if (peer)
     status = { ...status, suspect: { peer, sequence: Number(sequence) }, addresses: status.addresses.slice(0, -1) }
+  const name = NAME.exec(status.addresses.at(-1) ?? '')?.[1]
+  if (name && PEER_NAME.test(name)) status = { ...status, name, addresses: status.addresses.slice(0, -1) }
   if (status.state !== 'joining' || !status.backend.endsWith(PAUSED)) return status
   return { ...status, state: 'paused', backend: status.backend.slice(0, -PAUSED.length) }
 }

@@ -88,3 +88,11 @@ test('no bytes make it throw', t => {
     t.notThrows(() => decodeStatus(data))
   }
 })
+
+test('a name with combining marks arrives whole, and without them at a peer of 0.8.0', t => {
+  const named = { ...status, name: 'दिल्ली 2', intervalMs: 5000, quorum: 3 }
+  t.deepEqual(decodeStatus(encodeStatus(named)), named)
+  const wire = JSON.parse(new TextDecoder().decode(encodeStatus(named)))
+  t.like(wire, { name: 'दलल 2', addresses: [...status.addresses, '/name/दिल्ली 2', '/quorum/3', '/interval/5000'] })
+  t.like(decodeStatus(encode({ ...status, name: 'a', addresses: ['/name/a (b)'] })), { name: 'a' })
+})
