@@ -1,5 +1,5 @@
 import { flushCompileCache } from 'node:module'
-import { parentPort, Worker, workerData } from 'node:worker_threads'
+import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads'
 import { messageOf } from './errors.ts'
 
 /** One end of the channel between a thread and the one that started it. */
@@ -25,10 +25,12 @@ export interface ThreadEnd {
 
 /**
  * Writes the compile cache now. Node saves compiled modules only on a clean exit, so peers that start beside this one,
- * or after it was killed, would compile them again. Each side has loaded its code by the time it gets its first
- * message.
+ * or after it was killed, would compile them again. Each side has loaded its code by the time it gets its second
+ * message, as the first may ask it to load more.
  */
-const saveCompiled = (): void => flushCompileCache()
+function saveCompiled(port: Worker | MessagePort): void {
+  port.once('message', () => port.once('message', () => flushCompileCache()))
+}
 
 /**
  * Whether threads can share memory. The browser's version of this module sets it to false in pages that are not
@@ -50,7 +52,7 @@ export function startThread<Sent, Received>(_name: string, caller: string, data:
   return {
     ended,
     postMessage: message => worker.postMessage(message),
-    onMessage: listener => worker.on('message', listener).once('message', saveCompiled),
+    onMessage: listener => saveCompiled(worker.on('message', listener)),
     keepingAlive(promise) {
       worker.ref()
       return promise.finally(() => worker.unref())
@@ -67,7 +69,7 @@ export function runThread<Data, Sent, Received>(
   if (!port) return
   const own: ThreadPort<Sent, Received> = {
     postMessage: message => port.postMessage(message),
-    onMessage: listener => port.on('message', listener).once('message', saveCompiled),
+    onMessage: listener => saveCompiled(port.on('message', listener)),
   }
   void task(own, workerData as Data)
 }

@@ -18,7 +18,6 @@ const ENTRIES = [
   'compute/trainer/worker',
   'compute/engine/halves/worker',
   'compute/decoder/worker',
-  'compute/lending/worker',
   'experiment/cells/worker',
 ]
 

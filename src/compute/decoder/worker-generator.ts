@@ -1,18 +1,17 @@
-import { MessageChannel, type Worker } from 'node:worker_threads'
-import { errorFromData } from '../../core/errors.ts'
+import { abortable } from '../../core/abortable.ts'
 import { pushed } from '../../core/pushed.ts'
 import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
 import { reservedTokens } from './decoder.ts'
-import { endThread, openThread, threadEnded } from './thread.ts'
-import type { DecoderPiece, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
+import { type ModelThread, openThread } from './thread.ts'
+import type { DecoderPiece, OpenDecoder } from './worker-protocol.ts'
 
 /** A `CachedGenerator` in a thread of its own, so that the caller's thread stays free for the network. */
 export class WorkerGenerator implements TokenGenerator {
   readonly context: number
-  readonly #worker: Worker
+  readonly #thread: ModelThread
 
-  private constructor(worker: Worker, context: number) {
-    this.#worker = worker
+  private constructor(thread: ModelThread, context: number) {
+    this.#thread = thread
     this.context = context
   }
 
@@ -31,17 +30,24 @@ export class WorkerGenerator implements TokenGenerator {
     context: number,
     signal?: AbortSignal,
   ): Promise<WorkerGenerator> {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    const entry = new URL(`./worker.${extension}`, import.meta.url)
-    return new WorkerGenerator(await openThread(entry, parts, signal), context)
+    return new WorkerGenerator(await openThread(parts, signal), context)
   }
 
   get isOpen(): boolean {
-    return this.#worker.threadId !== -1
+    return this.#thread.calls.isOpen
   }
 
   async *generate(init: GenerationInit, signal: AbortSignal): AsyncGenerator<GeneratedToken> {
-    yield* this.#ask<GeneratedToken>({ generate: init }, signal)
+    const left = new AbortController()
+    const start = (output: ReadableStreamDefaultController<GeneratedToken>): void => {
+      // The thread goes on for a moment after the reader has left, and nothing may be pushed then.
+      const onToken = (token: GeneratedToken) => left.signal.aborted || output.enqueue(token)
+      this.#thread.calls.call('generate', init, onToken, left.signal).then(
+        () => left.signal.aborted || output.close(),
+        error => output.error(error),
+      )
+    }
+    yield* pushed({ start, leave: () => left.abort() }, signal)
   }
 
   async review(
@@ -50,41 +56,15 @@ export class WorkerGenerator implements TokenGenerator {
     signal: AbortSignal,
     adapter?: string,
   ): Promise<readonly ReviewedToken[]> {
-    const question = { review: tokens, first, adapter }
-    for await (const all of this.#ask<readonly ReviewedToken[]>(question, signal)) return all
-    throw threadEnded()
+    signal.throwIfAborted()
+    return await abortable(this.#thread.calls.call('review', tokens, first, signal, adapter), signal)
   }
 
   forget(): void {
-    this.#worker.postMessage('forget' satisfies DecoderRequest)
+    void this.#thread.calls.call('forget')
   }
 
   async close(): Promise<void> {
-    await endThread(this.#worker)
-  }
-
-  async *#ask<T>(question: DecoderQuestion, signal: AbortSignal): AsyncGenerator<T> {
-    // A thread that has ended would drop the request, and the port would never close.
-    if (!this.isOpen) throw threadEnded()
-    const { port1: own, port2: port } = new MessageChannel()
-    let isOver = false
-    const start = (output: ReadableStreamDefaultController<T>) => {
-      own.on('message', (reply: DecoderReply<T>) => {
-        if (isOver) return // a closed port still delivers what it had received
-        isOver = !reply || 'error' in reply
-        if (!reply) output.close()
-        else if ('error' in reply) output.error(errorFromData(reply.error))
-        else output.enqueue(reply.item)
-      })
-      own.on('close', () => {
-        if (!isOver) output.error(threadEnded())
-      })
-      this.#worker.postMessage({ ...question, port } satisfies DecoderRequest, [port])
-    }
-    const leave = () => {
-      isOver = true
-      own.close()
-    }
-    yield* pushed<T>({ start, leave }, signal)
+    await this.#thread.close()
   }
 }

@@ -1,7 +1,7 @@
-import type { MessagePort } from 'node:worker_threads'
-import type { ErrorData } from '../../core/errors.ts'
-import type { GenerationInit } from '../generate/token-generator.ts'
+import type { LentBlocks } from '../../core/lent-blocks.ts'
+import type { GeneratedToken, GenerationInit } from '../generate/token-generator.ts'
 import type { BlockSessionInit } from './block-session.ts'
+import type { CachedGenerator } from './cached-generator.ts'
 import type { DecoderInit } from './decoder.ts'
 
 export interface OpenDecoder {
@@ -9,10 +9,6 @@ export interface OpenDecoder {
   /** Size of the tokenizer's vocabulary. */
   symbols: number
 }
-
-export type DecoderQuestion =
-  | { generate: GenerationInit }
-  | { review: readonly number[]; first: number; adapter: string | undefined }
 
 /** A message that gives a thread some consecutive blocks of a model. */
 export interface BlocksPiece {
@@ -23,18 +19,16 @@ export interface BlocksPiece {
  * A message that gives a decoder's thread a piece of its model. The decoder comes first, then the blocks that precede
  * the decoder's own, in their order.
  */
-export type DecoderPiece =
+export type DecoderPiece<Elsewhere = LentBlocks> =
   | { open: OpenDecoder }
   | BlocksPiece
-  /** Blocks that are computed elsewhere, and called through this port. */
-  | { elsewhere: MessagePort }
+  /** Blocks that are computed elsewhere, which the thread calls through the main one. */
+  | { elsewhere: Elsewhere }
 
-export type DecoderRequest =
-  | DecoderPiece
-  /** A request whose answers go to the port. The caller cancels it by closing the port. */
-  | (DecoderQuestion & { port: MessagePort })
-  | 'forget'
-  | 'close'
-
-/** A message of an answer. An item is a generated token, or all reviewed tokens. Null marks the end. */
-export type DecoderReply<T> = { item: T } | { error: ErrorData } | null
+/** What a model's thread serves. One without a decoder only runs its blocks. */
+export interface DecoderCalls extends LentBlocks, Pick<CachedGenerator, 'review' | 'forget' | 'close'> {
+  take(piece: DecoderPiece<number>): Promise<void>
+  /** Frees the float weights of the last piece, to which `take` refers until it has returned. */
+  collectGarbage(): void
+  generate(init: GenerationInit, onToken: (token: GeneratedToken) => void, signal: AbortSignal): Promise<void>
+}

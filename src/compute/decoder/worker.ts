@@ -1,61 +1,40 @@
-import { type MessagePort, parentPort } from 'node:worker_threads'
 import { systemClock } from '../../core/clock.ts'
-import { errorToData } from '../../core/errors.ts'
-import { RemoteBlocks } from '../lending/block-calls.ts'
+import { collectGarbage } from '../../core/collect-garbage.ts'
+import type { BlockStep } from '../../core/lent-blocks.ts'
+import { runThread } from '../../core/thread.ts'
+import { type CallPort, ThreadCalls } from '../../core/thread-calls.ts'
 import { BlockRow } from '../lending/block-row.ts'
 import { BlockSession } from './block-session.ts'
 import { CachedGenerator } from './cached-generator.ts'
 import { Decoder } from './decoder.ts'
 import { PairedPasses } from './paired-passes.ts'
-import { takePiece, withWholeMemory } from './thread.ts'
-import type { DecoderPiece, DecoderQuestion, DecoderReply, DecoderRequest, OpenDecoder } from './worker-protocol.ts'
+import type { DecoderCalls } from './worker-protocol.ts'
 
-/** Entry point of a decoder's thread. It runs nothing else, because onnxruntime blocks it in every pass. */
-const parent = parentPort
-/** The blocks before those of the decoder. */
-const row = new BlockRow()
-let opening: Promise<CachedGenerator> | undefined
-
-parent?.on('message', async (request: DecoderRequest) => {
-  if (request === 'close') {
-    parent.close()
-    await (await opening)?.close()
-  } else if (request === 'forget') (await opening)?.forget()
-  else if ('open' in request || 'blocks' in request || 'elsewhere' in request) takePiece(take(request))
-  else {
-    const generator = await opening!
-    void answer(request.port, signal => answersTo(request, generator, signal))
-  }
+/** Entry point of the thread of a decoder, or of the blocks that this peer lends to another machine. */
+runThread(async (port: CallPort) => {
+  const main = new ThreadCalls<{ run(index: number, step: BlockStep): Float32Array }>(port, {
+    code: 'BACKEND_UNAVAILABLE',
+  })
+  /** The blocks before those of the decoder. */
+  const row = new BlockRow()
+  const blocksAt = (index: number) => ({ run: (step: BlockStep) => main.call('run', index, step) })
+  let generator: CachedGenerator | undefined
+  main.serve<DecoderCalls>({
+    async take(piece) {
+      if ('blocks' in piece) row.add(await BlockSession.open(piece.blocks))
+      else if ('elsewhere' in piece) row.add(blocksAt(piece.elsewhere))
+      else {
+        const decoder = await Decoder.open({ ...piece.open.decoder, before: row })
+        generator = new CachedGenerator(decoder, piece.open.symbols, new PairedPasses(decoder, systemClock))
+      }
+    },
+    collectGarbage,
+    run: step => row.run(step),
+    async generate(init, onToken, signal) {
+      for await (const token of generator!.generate(init, signal)) onToken(token)
+    },
+    review: (...question) => generator!.review(...question),
+    forget: () => generator?.forget(),
+    close: async () => await generator?.close(),
+  })
 })
-
-async function* answersTo(request: DecoderQuestion, generator: CachedGenerator, signal: AbortSignal) {
-  if ('generate' in request) yield* generator.generate(request.generate, signal)
-  else yield await generator.review(request.review, request.first, signal, request.adapter)
-}
-
-async function take(part: DecoderPiece): Promise<void> {
-  if ('blocks' in part) row.add(await BlockSession.open(withWholeMemory(part.blocks)))
-  else if ('elsewhere' in part) row.add(new RemoteBlocks(part.elsewhere))
-  else {
-    opening = open(part.open)
-    await opening
-  }
-}
-
-async function open({ decoder, symbols }: OpenDecoder): Promise<CachedGenerator> {
-  const opened = await Decoder.open({ ...withWholeMemory(decoder), before: row })
-  return new CachedGenerator(opened, symbols, new PairedPasses(opened, systemClock))
-}
-
-async function answer<T>(port: MessagePort, items: (signal: AbortSignal) => AsyncIterable<T>): Promise<void> {
-  const reply = (message: DecoderReply<T>) => port.postMessage(message)
-  const left = new AbortController()
-  port.on('close', () => left.abort())
-  try {
-    for await (const item of items(left.signal)) reply({ item })
-    reply(null)
-  } catch (error) {
-    reply({ error: errorToData(error, 'BACKEND_UNAVAILABLE') })
-  }
-  port.close()
-}

@@ -1,6 +1,7 @@
-import { errorFromData } from '../../core/errors.ts'
-import { startThread, type Thread } from '../../core/thread.ts'
-import type { GrammarReply, GrammarRequest, Vocabulary } from './worker-protocol.ts'
+import { isErrorCode } from '../../core/errors.ts'
+import { startThread } from '../../core/thread.ts'
+import { type CalledThread, ThreadCalls } from '../../core/thread-calls.ts'
+import type { GrammarCalls, GrammarRequest, Vocabulary } from './worker-protocol.ts'
 
 /** XGrammar in a thread of its own, since compiling blocks and can only be stopped with the thread. Takes one request at a time. */
 export class GrammarThread {
@@ -10,16 +11,16 @@ export class GrammarThread {
    * memory in an unknown state.
    */
   isReusable = true
-  readonly #thread: Thread<GrammarRequest, GrammarReply>
-  #reply: PromiseWithResolvers<GrammarReply> | undefined
+  readonly #thread: CalledThread
+  readonly #calls: ThreadCalls<GrammarCalls>
 
   constructor(vocabulary: Vocabulary) {
     this.vocabulary = vocabulary
     this.#thread = startThread('grammar', import.meta.url, vocabulary)
-    this.#thread.onMessage(reply => this.#reply?.resolve(reply))
-    void this.#thread.ended.then(({ how, cause }) =>
-      this.#reply?.reject(new Error(`The grammar thread ${how}`, { cause })),
-    )
+    this.#calls = new ThreadCalls(this.#thread, {
+      code: 'BACKEND_UNAVAILABLE',
+      endError: ({ how, cause }) => new Error(`The grammar thread ${how}`, { cause }),
+    })
   }
 
   /**
@@ -28,11 +29,11 @@ export class GrammarThread {
    */
   async ask(request: GrammarRequest): Promise<void> {
     this.isReusable = false
-    this.#reply = Promise.withResolvers()
-    this.#thread.postMessage(request)
-    const { error } = await this.#thread.keepingAlive(this.#reply.promise)
-    this.isReusable = !error || error.code === 'USAGE'
-    if (error) throw errorFromData(error)
+    await this.#thread.keepingAlive(this.#calls.call('advance', request)).catch(error => {
+      this.isReusable = isErrorCode(error, 'USAGE')
+      throw error
+    })
+    this.isReusable = true
   }
 
   close(): Promise<void> {

@@ -1,4 +1,3 @@
-import type { ErrorData } from '../../core/errors.ts'
 import type { Constraint } from './constraint.ts'
 
 /** What a grammar thread starts with. */
@@ -11,6 +10,6 @@ export interface Vocabulary {
 /** Starts an answer, or advances it by a token. Either way the thread publishes the next mask before it replies. */
 export type GrammarRequest = { constraint: Constraint; mask: SharedArrayBuffer } | { token: number }
 
-export interface GrammarReply {
-  error?: ErrorData
+export interface GrammarCalls {
+  advance(request: GrammarRequest): Promise<void>
 }

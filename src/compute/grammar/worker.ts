@@ -1,10 +1,10 @@
 import type { CompiledGrammar, GrammarCompiler, GrammarMatcher } from '@mlc-ai/web-xgrammar'
-import { errorToData } from '../../core/errors.ts'
 import { runThread } from '../../core/thread.ts'
+import { type CallPort, ThreadCalls } from '../../core/thread-calls.ts'
 import { TokenMask } from '../generate/token-mask.ts'
 import { answerGrammar } from './answer-grammar.ts'
 import type { Constraint } from './constraint.ts'
-import type { GrammarReply, GrammarRequest, Vocabulary } from './worker-protocol.ts'
+import type { GrammarCalls, GrammarRequest, Vocabulary } from './worker-protocol.ts'
 import { loadXGrammar } from './xgrammar.ts'
 
 const CACHED_GRAMMARS = 16
@@ -13,13 +13,11 @@ const CACHED_GRAMMARS = 16
 const cache = new Map<string, CompiledGrammar>()
 
 /** Entry point of a grammar thread, which follows one answer at a time. */
-runThread<Vocabulary, GrammarReply, GrammarRequest>(async (port, { pieces, ends }) => {
+runThread(async (port: CallPort, { pieces, ends }: Vocabulary) => {
   const xgrammar = await loadXGrammar()
   // XGrammar needs an end token, and some models have none. This one is beyond the vocabulary, so it is never sampled.
-  const [all, stops] = [
-    [...pieces, 'end'],
-    [...ends, pieces.length],
-  ]
+  const all = [...pieces, 'end']
+  const stops = [...ends, pieces.length]
   const tokenizer = await xgrammar.TokenizerInfo.createTokenizerInfo(all, 'byte_level', false, all.length, stops)
   const compiler = await xgrammar.GrammarCompiler.createGrammarCompiler(tokenizer, false)
   let matcher: GrammarMatcher | undefined
@@ -37,12 +35,7 @@ runThread<Vocabulary, GrammarReply, GrammarRequest>(async (port, { pieces, ends 
     mask.publish(allowed)
   }
 
-  port.onMessage(request =>
-    advance(request).then(
-      () => port.postMessage({}),
-      error => port.postMessage({ error: errorToData(error, 'BACKEND_UNAVAILABLE') }),
-    ),
-  )
+  new ThreadCalls(port, { code: 'BACKEND_UNAVAILABLE' }).serve<GrammarCalls>({ advance })
 })
 
 async function compile(compiler: GrammarCompiler, constraint: Constraint): Promise<CompiledGrammar> {

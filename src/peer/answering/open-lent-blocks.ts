@@ -1,6 +1,6 @@
 import type { DecoderInit } from '../../compute/decoder/decoder.ts'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
-import { WorkerBlocks } from '../../compute/lending/worker-blocks.ts'
+import { openWorkerBlocks, type WorkerBlocks } from '../../compute/lending/worker-blocks.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { BlockRange } from '../../core/lent-blocks.ts'
 import { requireFreeMemory } from '../../core/require-free-memory.ts'
@@ -40,10 +40,7 @@ export async function openLentBlocks(
   const own = network.blocks.slice(range.first, range.first + range.count)
   requireFreeMemory(path, neededMemory(network, weights, { blocks: own, hasEnds: false }), REMEDY)
   const model = await modelHash(divisible.path, signal)
-  const blocks = await WorkerBlocks.open(
-    blockPieces(divisible, range, { weights, threads, sequences, context }),
-    signal,
-  )
+  const blocks = await openWorkerBlocks(blockPieces(divisible, range, { weights, threads, sequences, context }), signal)
   return { offer: { model, ...range, width: network.width, sequences, context }, blocks }
 }
 

@@ -1,5 +1,4 @@
 import type { DecoderPiece } from '../../compute/decoder/worker-protocol.ts'
-import { portTo } from '../../compute/lending/block-calls.ts'
 import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
 import { blockPieces, decoderPiece, type PiecesInit, type ReadModel, spareOf } from './block-pieces.ts'
 
@@ -19,6 +18,6 @@ export async function* decoderPieces(
   if (!lent) return yield* blockPieces(model, all, init, spare)
   const { first, count } = lent.range
   yield* blockPieces(model, { first: 0, count: first }, init, spare)
-  yield { elsewhere: portTo(lent) }
+  yield { elsewhere: lent }
   yield* blockPieces(model, { first: first + count, count: all.count - first - count }, init, spare)
 }

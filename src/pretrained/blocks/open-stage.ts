@@ -6,7 +6,7 @@ import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { WorkerGenerator } from '../../compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../../compute/generate/token-generator.ts'
 import { firstStageDecoder, PytorchBlocks } from '../../compute/lending/pytorch-blocks.ts'
-import { WorkerBlocks } from '../../compute/lending/worker-blocks.ts'
+import { openWorkerBlocks } from '../../compute/lending/worker-blocks.ts'
 import { requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
@@ -43,7 +43,7 @@ export async function openStageBlocks(
   const loaded = await loadStage(model, init)
   if (loaded) return { blocks: new PytorchBlocks(loaded.worker), context }
   const { read, sizes } = builtInStage(model, init)
-  const blocks = await WorkerBlocks.open(blockPieces(read, model.own.range, sizes), init.signal)
+  const blocks = await openWorkerBlocks(blockPieces(read, model.own.range, sizes), init.signal)
   return { blocks, context: sizes.context }
 }
 

@@ -1,11 +1,16 @@
 import { runThread } from '../../../core/thread.ts'
+import { type CallPort, ThreadCalls } from '../../../core/thread-calls.ts'
 import { openSession } from '../open-session.ts'
-import type { Bindings } from '../session.ts'
-import type { ThreadSessionData } from './thread-session.ts'
+import type { Session } from '../session.ts'
+import type { SessionCalls } from './thread-session.ts'
 
-// The thread of `openThreadSession`. It answers once when its graph is compiled, and then once for each run. A failure ends it.
-runThread<ThreadSessionData, Bindings, Bindings>(async (port, { graph, bound, init }) => {
-  const session = await openSession(graph, bound, init)
-  port.onMessage(async feeds => port.postMessage(await session.run(feeds)))
-  port.postMessage({})
+/** Entry point of the thread of `openThreadSession`. */
+runThread(async (port: CallPort) => {
+  let session: Session
+  new ThreadCalls(port, { code: 'BACKEND_UNAVAILABLE' }).serve<SessionCalls>({
+    async open(...args) {
+      session = await openSession(...args)
+    },
+    run: feeds => session.run(feeds),
+  })
 })

@@ -1,17 +1,19 @@
 import test from 'ava'
 import { defaultContext } from '../../../../src/compute/decoder/network.ts'
 import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
-import { withWholeMemory } from '../../../../src/compute/decoder/thread.ts'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { sha256Of } from '../../../../src/core/sha256.ts'
+import { pack, unpack } from '../../../../src/core/thread-values.ts'
 
 // Zeros that are never written take no physical memory.
 
 test('weights beyond 4 GiB reach a thread whole', t => {
   const layout = layoutParameters([{ name: 'weight', part: 'head', shape: [2 ** 30 + 5] }])
   const parameters = sharedFloats(layout.length).fill(7, -1)
-  t.is(withWholeMemory(structuredClone({ memory: { layout, parameters } })).memory.parameters.at(-1), 7)
+  const { packed } = pack([{ memory: { layout, parameters } }], undefined)
+  const [{ memory }] = unpack(structuredClone(packed), undefined) as [{ memory: { parameters: Float32Array } }]
+  t.is(memory.parameters.at(-1), 7)
 })
 
 test('weights of 2 GiB have the hash that sha256sum gives', t => {

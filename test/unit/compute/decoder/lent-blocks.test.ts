@@ -5,9 +5,8 @@ import { networkOf } from '../../../../src/compute/decoder/network-of.ts'
 import { openGenerator } from '../../../../src/compute/decoder/open-generator.ts'
 import { WorkerGenerator } from '../../../../src/compute/decoder/worker-generator.ts'
 import type { TokenGenerator } from '../../../../src/compute/generate/token-generator.ts'
-import { portTo } from '../../../../src/compute/lending/block-calls.ts'
 import { BlockRow } from '../../../../src/compute/lending/block-row.ts'
-import { WorkerBlocks } from '../../../../src/compute/lending/worker-blocks.ts'
+import { openWorkerBlocks } from '../../../../src/compute/lending/worker-blocks.ts'
 import type { ModelConfig } from '../../../../src/compute/models/registry.ts'
 import { randomLanguageModel } from '../../../support/random-language-model.ts'
 
@@ -41,10 +40,10 @@ for (const [kind, settings] of Object.entries(models)) {
     const part = (i: number) => ({
       blocks: { ...options, memory, network: networkOfBlock(i), result: 'states' } as const,
     })
-    const blocks = await WorkerBlocks.open([part(1), part(2)], never)
+    const blocks = await openWorkerBlocks([part(1), part(2)], never)
     const whole = await openGenerator(writing, options)
     const decoder = { ...options, memory, network: { ...network, blocks: [] } }
-    const parts = [{ open: { decoder, symbols: VOCABULARY } }, part(0), { elsewhere: portTo(blocks) }]
+    const parts = [{ open: { decoder, symbols: VOCABULARY } }, part(0), { elsewhere: blocks }]
     const split = await WorkerGenerator.openPieces(parts, CONTEXT)
     const write = async (generator: TokenGenerator, seed: number) => {
       const request = { prompt: [...TOKENS.subarray(0, 5 + seed)], count: 10, seed }
