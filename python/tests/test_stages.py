@@ -1,11 +1,13 @@
 """Stages of any architecture. experiments/pytorch/staged_architectures.py tries all that transformers has."""
 
+from unittest.mock import Mock
+
 import pytest
 import torch
 
 from murmur_mesh._worker import Refusal
 from murmur_mesh._worker.architecture import linear_layers, skeleton
-from murmur_mesh._worker.cut import stage_skeleton
+from murmur_mesh._worker.cut import stage_skeleton, trace_cut
 from murmur_mesh._worker.dataflow import trace_blocks
 from murmur_mesh._worker.decoding import DecodingStage
 from murmur_mesh._worker.device import CPU, Plan
@@ -131,6 +133,29 @@ def test_a_model_is_cut_only_where_nothing_else_passes_between_its_blocks():
     assert trace_blocks({**GEMMA4, **shared}, [2]).width == 32
     with pytest.raises(Refusal, match=r"git cannot be split .* in one list"):
         trace_blocks({"model_type": "git"}, [2])
+
+
+def test_a_model_whose_head_needs_its_blocks_is_refused():
+    config = {"model_type": "xlstm", **SIZES, "hidden_size": 128, "embedding_dim": 128, "num_blocks": 4, "num_heads": 2}
+    with pytest.raises(Refusal, match=r"xlstm cannot be split .* its head cannot run without its blocks"):
+        trace_cut(config, [2])
+
+
+def test_a_model_that_is_not_causal_is_refused():
+    vision = {"model_type": "siglip_vision_model", **SIZES, **HEADS}
+    config = {
+        "model_type": "paligemma",
+        "text_config": {"model_type": "gemma", **SIZES, **HEADS},
+        "vision_config": vision,
+    }
+    with pytest.raises(Refusal, match=r"paligemma cannot be split .* not causal"):
+        whole_and_stages(config, AdaptedStage)
+
+
+def test_a_failure_of_the_device_is_not_blamed_on_the_cache(monkeypatch):
+    monkeypatch.setattr(DecodingStage, "_new_cache", Mock(side_effect=RuntimeError("CUDA error: launch failure")))
+    with pytest.raises(RuntimeError, match="CUDA error"):
+        whole_and_stages(CONFIGS["tuples and ALiBi"], DecodingStage)
 
 
 def test_tracing_needs_no_memory_for_the_weights():

@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 import warnings
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -133,6 +134,12 @@ def test_a_base_takes_4_bits_if_one_example_would_not_fit_beside_it():
     assert (plan.weights, plan.lacking_bytes) == ("nf4", 0)
     assert make_plan(card, qwen, 11.5e9, 4, 2048, None, trained=100).weights == "bfloat16"
     assert make_plan(card, qwen, 6e9, 4, 2048, None).summary().endswith("may exceed the memory by 1.5 GB")
+
+
+def test_the_plan_counts_the_copies_of_the_adapter():
+    sizes = Sizes(parameters=10**6, quantizable=10**6, units=1000, blocks=4, vocabulary=100)
+    plans = [make_plan(CPU, replace(sizes, adapter=each), 5.6e6, 1, 256, None) for each in (0, 10**5)]
+    assert [plan.checkpointing for plan in plans] == [False, True]
 
 
 def test_the_summary_says_how_little_4_bits_save_of_a_mixture():
@@ -272,7 +279,8 @@ def test_a_missing_tensor_is_not_made_up():
 
 def test_verification_tells_a_right_gradient_from_a_wrong_one(monkeypatch):
     trials = verify()["trials"]
-    assert all(trials[name]["works"] for name in ("float32", "nf4", "float32 stage", "nf4 stage")), trials
+    assert all(trial["works"] for trial in trials.values()), trials
+    assert {"nf4", "nf4 stage", "packed stage", "mixture stage", "recurrent stage", "staged generation"} < trials.keys()
     monkeypatch.setattr("murmur_mesh._worker.cut.with_stream", lambda stream, _, kwargs: ((stream.roll(1, 2),), kwargs))
     monkeypatch.setattr("murmur_mesh._worker.model.trained_tokens", lambda _: 50)
     assert not any(trial["works"] for trial in verify()["trials"].values())

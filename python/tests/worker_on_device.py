@@ -237,3 +237,88 @@ def test_a_full_device_recomputes_the_micro_batches_in_flight(monkeypatch):
     monkeypatch.setattr(emu.rules, "capacity", emu.rules.allocated + 1_000_000)
     assert error(through(pipeline), Loaded(CPU).gradient()) < 1e-4
     assert any(stage.worker.model.plan.checkpointing for stage in pipeline)
+
+
+def leave_free(monkeypatch, size):
+    OLD.release_memory()
+    monkeypatch.setattr(emu.rules, "capacity", emu.rules.allocated + size)
+
+
+def large_pass(pipeline):
+    """Sends sixteen examples with a shared prompt as one pass. Returns the loss and the adapter's gradient."""
+    first, last = pipeline
+    tokens = torch.randint(64, (8 + 16 * 24,), generator=torch.Generator().manual_seed(0)).tolist()
+    fields = {"slot": 0, "trains": True, "prefix": 8, "sizes": [24] * 16}
+    output = last.ask("forward", first.ask("forward", tokens=tokens, **fields).numpy(), **fields)
+    rows = list(range(4, len(tokens)))
+    result = first.ask("head", output.numpy(), trains=True, rows=rows, targets=tokens[:-4], weight=1 / len(rows))
+    gradient = result[:-2]
+    for stage in last, first:
+        gradient = stage.ask("backward", gradient.numpy(), slot=0, counts=True)
+    return result[-2:], torch.cat([stage.ask("collect") for stage in pipeline])
+
+
+def with_adapters(pipeline):
+    for stage in pipeline:
+        stage.ask("set_adapter", stage.adapter)
+    return pipeline
+
+
+@pytest.mark.parametrize("free", [2_000_000, 300_000])
+def test_forward_head_and_backward_shrink_to_what_fits(monkeypatch, free):
+    expected, pipeline = large_pass(with_adapters(stages(CPU))), with_adapters(stages(OLD))
+    leave_free(monkeypatch, free)
+    assert all(each < 1e-4 for each in map(error, large_pass(pipeline), expected))
+
+
+def test_a_backward_pass_shrinks_although_its_forward_pass_fitted(monkeypatch):
+    def gradient(stage, free):
+        output = stage.ask("forward", slot=0, trains=True, tokens=list(range(32)) * 16, sizes=[32] * 16)
+        stage.worker.model._drop_recomputable()
+        leave_free(monkeypatch, free)
+        stage.ask("backward", output.numpy(), slot=0, counts=True)
+        return stage.ask("collect")
+
+    expected, found = (with_adapters(stages(device))[0] for device in (CPU, OLD))
+    assert error(gradient(expected, 10**9), gradient(found, 300_000)) < 1e-4
+
+
+def test_a_stage_fails_only_if_one_example_does_not_fit(monkeypatch):
+    first = with_adapters(stages(OLD))[0]
+    leave_free(monkeypatch, 20_000)
+    request = {"task": "forward", "slot": 0, "trains": True, "tokens": [1] * 64, "sizes": [32, 32]}
+    assert "One example does not fit" in first.worker.respond(request, bytearray())[0]["error"]["message"]
+
+
+def test_a_full_device_takes_the_next_adapter(monkeypatch):
+    pipeline = stages(OLD)
+    leave_free(monkeypatch, 0)
+    with_adapters(pipeline)
+    monkeypatch.undo()
+    assert error(packed(pipeline), Loaded(CPU).gradient()) < 1e-4
+
+
+def test_a_full_device_generates_with_another_adapter(monkeypatch):
+    def logits(model):
+        return model.ask("next_logits", model.adapter, adapter="other", tokens=[1, 2], sequences=9)
+
+    model = Loaded(OLD, rows=0, float16=False)
+    for start in range(8):
+        model.ask("next_logits", tokens=list(range(start, 60)), sequences=9)
+    leave_free(monkeypatch, 0)
+    assert error(logits(model), logits(Loaded(CPU, rows=0))) < 1e-4
+
+
+def test_stages_generate_on_a_full_device(monkeypatch):
+    def logits(pipeline):
+        first, last = pipeline
+        for length, tokens in (0, list(range(60)) * 2), (60, [1, 2]):
+            states = first.ask("extend", first=0, lengths=[length] * 2, tokens=tokens)
+            yield first.ask("logits", last.ask("extend", states.numpy(), first=0, lengths=[length] * 2).numpy())
+
+    expected, found = (
+        with_adapters([Loaded(device, stage={"blocks": [i], "slots": 2}, rows=0, float16=False) for i in (0, 1)])
+        for device in (CPU, OLD)
+    )
+    leave_free(monkeypatch, 130_000)
+    assert all(each < 1e-4 for each in map(error, logits(found), logits(expected)))

@@ -56,7 +56,7 @@ export async function loadBase(
   }
   const worker = await PythonWorker.start(signal)
   try {
-    if (init.stage && worker.revision < 5) {
+    if (init.stage && worker.revision < (init.rows ? 6 : 5)) {
       const message = `The Python package murmur-mesh is too old to compute a stage: ${INSTALL_PYTORCH}`
       throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
     }

@@ -17,11 +17,12 @@ from . import Float16Overflow, Json, Refusal
 from .shared_memory import SharedMemory
 
 PROTOCOL = 1
-REVISION = 5
+REVISION = 6
 """Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`.
 4: `load` takes `stage`, and devices report their `freeBytes`.
 5: a stage's passes are packed, and may read `predicted` weights. A request may name its `adapter`.
-`trace`, and stages that generate."""
+`trace`, and stages that generate.
+6: a stage divides a pass that is too large to compute at once."""
 LENGTHS = struct.Struct("<II")
 
 
@@ -76,9 +77,9 @@ class Worker:
 
                 return outline(**request)
             case "trace":
-                from .dataflow import trace_blocks
+                from .cut import trace_cut
 
-                return {"width": trace_blocks(**request).width}
+                return {"width": trace_cut(**request).width}
             case "verify":
                 from .verify import verify
 

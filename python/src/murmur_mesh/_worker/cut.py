@@ -11,7 +11,7 @@ import torch
 
 from . import Json
 from .architecture import skeleton
-from .dataflow import drop_towers, stream_in, trace_blocks, with_stream
+from .dataflow import Blocks, cannot_split, drop_towers, stream_in, trace_blocks, with_stream
 
 
 class AbsentBlock(torch.nn.Module):
@@ -31,12 +31,28 @@ class AbsentBlock(torch.nn.Module):
         return stream if self._extras is None else (stream, *[None] * self._extras)
 
 
+def trace_cut(config: Json, starts: list[int]) -> Blocks:
+    """Refuses a model that cannot be cut at the blocks `starts`, or between its last block and its head."""
+
+    def run_head(model: Any, traced: Blocks) -> torch.Tensor:
+        ignore_router_logits(model)
+        model.traced_blocks = traced
+        return Cut(model).logits(torch.zeros(2, traced.width))
+
+    return trace_blocks(config, starts, run_head)
+
+
+def ignore_router_logits(model: Any) -> None:
+    """Keeps the head from computing a balancing loss of no blocks."""
+    if getattr(text := model.config.get_text_config(), "output_router_logits", False):
+        text.output_router_logits = False
+
+
 def stage_skeleton(config: Json, blocks: list[int]) -> tuple[Any, Json]:
     """A model of a class that has only these blocks, and zeros for the other weights, which a later stage lacks."""
-    traced, whole = trace_blocks(config, [blocks[0], blocks[-1] + 1]), skeleton(config)
+    traced, whole = trace_cut(config, [blocks[0], blocks[-1] + 1]), skeleton(config)
     family, is_first = type(whole), 0 in blocks
-    if getattr(text := whole.config.get_text_config(), "output_router_logits", False):
-        text.output_router_logits = False  # The head would compute a balancing loss of no blocks.
+    ignore_router_logits(whole)
 
     def initialize(self: Any, config: Any) -> None:
         family.__init__(self, config)
@@ -94,6 +110,19 @@ class Cut:
             except Reached as reached:
                 output: torch.Tensor = reached.args[0]
         return output.flatten(2)
+
+    def require_causal(self) -> None:
+        """Refuses blocks in which a token reads later ones. Padding and shared prompts would change their results."""
+        weight = next(self._own[0].parameters())
+        stream, direction = torch.randn(2, 1, 4, self.width, generator=torch.Generator().manual_seed(0))
+        inputs = stream.to(weight.device).requires_grad_()
+        with torch.enable_grad():
+            earlier = (self.run_blocks(inputs) * direction.to(weight.device))[:, :-1].sum()
+        gradient = torch.autograd.grad(earlier, inputs)[0].cpu()
+        # A mask makes this gradient exactly zero, in any precision.
+        if gradient[:, -1].norm() > 1e-6 * gradient.norm():
+            reason = "it is not causal: its tokens attend to later ones"
+            raise cannot_split(self._base.config.model_type, reason, "Choose another base")
 
     def logits(self, rows: torch.Tensor) -> torch.Tensor:
         """The float32 logits [rows, vocabulary] for outputs [rows, width] of the model's last block."""

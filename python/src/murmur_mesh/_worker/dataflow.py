@@ -4,6 +4,7 @@ The model's own code computes a few tokens with weights of zeros, while each ten
 Products with large weights are skipped, so a model of any size takes little time and memory.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from math import prod
@@ -24,6 +25,8 @@ LARGE = 2**18
 
 INPUT, ENDS, OUTPUT = "the tokens", "weights outside the blocks", "the last block's output"
 
+UNSPLIT = "Leave out `stages`, or choose another base"
+
 
 @dataclass(frozen=True)
 class Blocks:
@@ -41,12 +44,17 @@ class Unsplittable(Exception):
     """Says what keeps the blocks of a model together."""
 
 
-def trace_blocks(config: Json, starts: list[int]) -> Blocks:
-    """Refuses a model if more than one block's output passes into the stages that begin at the blocks `starts`."""
-    model, remedy = skeleton(config), "Leave out `stages`, or choose another base"
+def trace_blocks(config: Json, starts: list[int], run_head: Callable[[Any, Blocks], object] | None = None) -> Blocks:
+    """Refuses a model if more than one block's output passes into the stages that begin at the blocks `starts`.
+
+    It also refuses a model for which `run_head`, which computes the head without the blocks, fails.
+    """
+    model, remedy = skeleton(config), UNSPLIT
     try:
         trace = Trace(model, list_name(model))
         blocks = trace.run()
+        if run_head:
+            trace.try_head(partial(run_head, model, blocks))
         if not (crossed := sorted(trace.crossings.keys() & starts)):
             return blocks
         reason = trace.crossings[crossed[0]]
@@ -56,8 +64,11 @@ def trace_blocks(config: Json, starts: list[int]) -> Blocks:
         reason = str(error)
     except Exception as error:
         reason = f"a trial pass failed with {type(error).__name__}: {' '.join(str(error).split())[:200]}"
-    message = f"The architecture {config['model_type']} cannot be split into stages, because {reason}"
-    raise Refusal("USAGE", f"{message}. {remedy}")
+    raise cannot_split(config["model_type"], reason, remedy)
+
+
+def cannot_split(kind: str, reason: str, remedy: str = UNSPLIT) -> Refusal:
+    return Refusal("USAGE", f"The architecture {kind} cannot be split into stages, because {reason}. {remedy}")
 
 
 def list_name(model: Any) -> str:
@@ -115,6 +126,13 @@ class Trace:
         if strange := self._sources.of(logits) - {OUTPUT, ENDS}:
             raise Unsplittable(f"its head also reads {min(strange)}")
         return Blocks(self._name, self._extras, prod(self._stream.shape[2:]))
+
+    def try_head(self, run_head: Callable[[], object]) -> None:
+        try:
+            with torch.no_grad(), self._sources:
+                run_head()
+        except Exception as error:
+            raise Unsplittable(f"its head cannot run without its blocks ({type(error).__name__})") from error
 
     def _fill_with_zeros(self) -> None:
         stored = self._model.state_dict().keys()

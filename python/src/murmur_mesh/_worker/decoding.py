@@ -1,9 +1,9 @@
 """One pipeline stage that generates: its blocks, its adapter, and a KV cache for each sequence."""
 
 from collections import defaultdict
-from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, field
+from functools import partial
 from inspect import signature
 from typing import Any
 
@@ -18,8 +18,8 @@ from transformers.cache_utils import (
 
 from . import Json
 from .cut import AbsentBlock, Cut
-from .device import Plan
-from .model import AdaptedModel
+from .device import Plan, is_device_error
+from .model import AdaptedModel, RowLimit
 
 CACHE_NAMES = ("cache", "past_key_values", "cache_params")
 
@@ -44,6 +44,8 @@ class DecodingStage(AdaptedModel):
         layers = base.get_submodule(base.traced_blocks.name)
         self._absent = [index for index, block in enumerate(layers) if isinstance(block, AbsentBlock)]
         self._resumes_singly = False
+        self._piece_tokens = RowLimit()
+        self._head_rows = RowLimit()
         self.has_cache = self._cache_works()
         if not self.has_cache:
             plan.note = "This architecture's cache does not work in stages, so each token recomputes its sequence"
@@ -53,19 +55,38 @@ class DecodingStage(AdaptedModel):
         """The blocks' output for new `tokens` or activations, which follow the first `lengths` tokens of sequences."""
         inputs = torch.tensor(tokens) if tokens else self._rows(values).clone()
         outputs = []
+        reply: Json = {}
         for index, (length, own) in enumerate(zip(lengths, inputs.chunk(len(lengths)), strict=True), first):
-            # A pass that fails leaves its cache half written, but the inputs can restore it.
-            try:
-                outputs.append(self._extend(self._sequences[index], length, own[None]))
-            except Exception:
-                self._sequences[index] = Sequence(self._sequences[index].inputs)
-                raise
-        return {"values": torch.cat(outputs)}
+            # Without a cache, a sequence cannot be computed in pieces.
+            shrink = partial(self._piece_tokens.halve, length + len(own) if self.has_cache else 1)
+            reply |= self._within_memory(partial(self._extend_or_reset, index, length, own[None]), shrink)
+            outputs.append(reply["values"])
+        return reply | {"values": torch.cat(outputs)}
 
     @torch.no_grad()
     def logits(self, values: memoryview) -> Json:
         """The logits for outputs of the model's last block."""
-        return {"values": self._cut.logits(self._rows(values).to(self._device))}
+        rows = self._rows(values)
+
+        def compute() -> torch.Tensor:
+            chunks = rows.split(min(self._head_rows.most, len(rows)))
+            return torch.cat([self._cut.logits(chunk.to(self._device)).cpu() for chunk in chunks])
+
+        return self._within_memory(compute, partial(self._head_rows.halve, len(rows)))
+
+    def _extend_or_reset(self, index: int, length: int, new: torch.Tensor) -> torch.Tensor:
+        """A pass that fails leaves its cache half written, but the inputs can restore it."""
+        try:
+            return self._extend(self._sequences[index], length, new)
+        except Exception:
+            self._sequences[index] = Sequence(self._sequences[index].inputs)
+            raise
+
+    def _drop_recomputable(self) -> bool:
+        cached = [index for index, sequence in self._sequences.items() if sequence.cache is not None]
+        for index in cached:
+            self._sequences[index] = Sequence(self._sequences[index].inputs)
+        return bool(cached)
 
     def _rows(self, values: memoryview) -> torch.Tensor:
         return torch.frombuffer(values, dtype=torch.float32).view(-1, self._cut.width)
@@ -75,7 +96,9 @@ class DecodingStage(AdaptedModel):
         sequence.inputs = torch.cat([sequence.inputs[:, :length], new], 1) if length else new
         if sequence.cache is not None and not can_crop(sequence.cache):
             sequence.earlier = known, deepcopy(sequence.cache)
-        return self._run(sequence.inputs[:, known:], sequence.cache)[:, length - known :]
+        unknown = sequence.inputs[:, known:]
+        pieces = unknown.split(min(self._piece_tokens.most, unknown.shape[1]), 1) if self.has_cache else [unknown]
+        return torch.cat([self._run(piece, sequence.cache).cpu() for piece in pieces], 1)[:, length - known :]
 
     def _go_back(self, sequence: Sequence, length: int) -> int:
         """Leaves at most `length` tokens in the sequence's cache, and returns how many."""
@@ -123,14 +146,17 @@ class DecodingStage(AdaptedModel):
         else:
             inputs = torch.randint(len(self.base.get_input_embeddings().weight), (1, 8), generator=generator)
         expected, without_past = self._run(inputs, None)[:, 3:], self._run(inputs[:, 3:], None)
-        with suppress(Exception):  # Some families need a cache class of their own.
+        try:
             self._resumes_singly = self._forgets_state(inputs)
             cache = self._new_cache()
             pieces = [self._run(inputs[:, a:b], cache) for a, b in ((0, 3), (3, 6), (6, 7), (7, 8))]
             error = (torch.cat(pieces[1:], 1) - expected).float().norm()
             share = 0.01 if self.plan.dtype == torch.float32 else 0.25
             return bool(error <= share * (without_past - expected).float().norm())
-        return False
+        except Exception as failure:
+            if is_device_error(failure):
+                raise
+            return False  # Some families need a cache class of their own.
 
     def _forgets_state(self, inputs: torch.Tensor) -> bool:
         """Whether several new tokens ignore a recurrent state, as Mamba's do. Then a state of NaN changes nothing."""

@@ -98,6 +98,12 @@ def is_out_of_memory(error: Exception) -> bool:
     return isinstance(error, torch.OutOfMemoryError | MemoryError) or any(each in str(error) for each in phrases)
 
 
+def is_device_error(error: Exception) -> bool:
+    """Whether the device or its libraries have failed, which says nothing about the model."""
+    phrases = ("CUDA error", "HIP error", "CUBLAS_STATUS", "CUDNN_STATUS", "MPS backend")
+    return is_out_of_memory(error) or any(each in str(error) for each in phrases)
+
+
 @dataclass(frozen=True)
 class Sizes:
     parameters: int
@@ -110,6 +116,8 @@ class Sizes:
     waiting: int = 0
     """Further micro-batches that a pipeline stage holds between their two passes."""
     width: int = 0
+    adapter: int = 0
+    """The float32 values of all copies of the adapter on the device."""
 
 
 @dataclass
@@ -165,7 +173,8 @@ def make_plan(
         units = sizes.units * (min(1, 2 / sizes.blocks) if checkpointing else 1)
         units += sizes.waiting * (sizes.blocks * sizes.width if checkpointing else sizes.units)
         # LoRA keeps its inputs in float32, and the loss three copies of the logits.
-        return plan.weight_bytes(sizes) + 4 * rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
+        activations = rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
+        return plan.weight_bytes(sizes) + 4 * (sizes.adapter + activations)
 
     is_tight = plan.weight_bytes(sizes) > WEIGHTS_SHARE * memory or needed(min(rows, 1), True) > memory
     unrounded = plan.weight_bytes(sizes)

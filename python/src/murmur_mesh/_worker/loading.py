@@ -33,6 +33,12 @@ DTYPES = {
 PROCESS_BYTES = 600e6
 """Of Python with its libraries, about."""
 
+ADAPTER_COPIES = 2
+"""A device holds the adapter's parameters and their gradient."""
+
+STAGE_ADAPTER_COPIES = 5
+"""A stage that trains also holds the sum of the gradients, and the current and the predicted weights."""
+
 
 @dataclass
 class StoredTensor:
@@ -93,6 +99,7 @@ def load(
         vocabulary=empty.get_input_embeddings().weight.shape[0],
         waiting=stage["slots"] - 1 if stage else 0,
         width=empty.get_input_embeddings().weight.shape[1],
+        adapter=(STAGE_ADAPTER_COPIES if stage and rows else ADAPTER_COPIES) * adapter_size(layers, lora),
     )
     device = find_device()
     free = memory["free"] if device.free_bytes is None else device.free_bytes
@@ -105,7 +112,15 @@ def load(
         needed = f"The {'stage' if stage else 'base'} needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
         raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")
     base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()} | zeros, plan)
-    return (AdaptedModel if not stage else AdaptedStage if rows else DecodingStage)(base, plan, lora)
+    if stage and rows:
+        return AdaptedStage(base, plan, lora, stage["slots"])
+    return (DecodingStage if stage else AdaptedModel)(base, plan, lora)
+
+
+def adapter_size(layers: list[Json], lora: Json | None) -> int:
+    """Returns the parameters of LoRA on some of the `layers`, whose names may lack the base's prefix."""
+    adapted = [layer for layer in layers if lora and layer["name"].endswith(tuple(lora["layers"]))]
+    return sum(lora["rank"] * sum(layer["shape"]) for layer in adapted) if lora else 0
 
 
 def with_weights(empty: Any, tensors: Json, plan: Plan) -> Any:

@@ -1,5 +1,6 @@
 """A base with LoRA, whose parameters and gradients are flat vectors in murmur's order."""
 
+import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
@@ -69,13 +70,23 @@ class AdaptedModel:
         self._caches.clear()
 
     def choose_adapter(self, name: str, values: memoryview) -> None:
-        """Switches among several adapters, which stay on the device. Only an adapter's first request has `values`."""
+        """Switches among several adapters. Only an adapter's first request has `values`."""
         if values:
-            self.adapters[name] = torch.frombuffer(values, dtype=torch.float32).to(self._device, copy=True)
+            self.adapters[name] = self._stored(values)
             self._caches = {key: cache for key, cache in self._caches.items() if key[0] != name}
         if values or name != self.chosen:
             self.parameters.copy_(self.adapters[name])
             self.chosen = name
+
+    def _stored(self, values: memoryview) -> torch.Tensor:
+        """Copies an adapter to the device. If that is full, the copy stays on the host, and only loads more slowly."""
+        adapter = torch.frombuffer(values, dtype=torch.float32)
+        try:
+            return adapter.to(self._device, copy=True)
+        except (RuntimeError, MemoryError) as error:
+            if not is_out_of_memory(error):
+                raise
+        return adapter.clone()
 
     def gradients(self, examples: list[Json], clip: float | None = None) -> Json:
         """The gradient of the mean loss of trained tokens, then that loss. `clip` sums clipped ones, for DP-SGD."""
@@ -121,14 +132,22 @@ class AdaptedModel:
     @torch.no_grad()
     def review(self, tokens: list[int], first: int, symbols: int) -> Json:
         """For each token from `first` on: the most probable one, its own log-probability, and the former's lead."""
-        logits, targets = self._predict([{"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}])
-        top, best = logits[:, :symbols].topk(2)
-        own = -cross_entropy(logits[:, :symbols], targets, reduction="none")
-        return {"values": torch.stack([best[:, 0], own, top[:, 0] - top[:, 1]], 1)}
+
+        def compute() -> torch.Tensor:
+            example = {"tokens": tokens, "trained": [i >= first for i in range(len(tokens))]}
+            logits, targets = self._predict([example])
+            top, best = logits[:, :symbols].topk(2)
+            own = -cross_entropy(logits[:, :symbols], targets, reduction="none")
+            return torch.stack([best[:, 0], own, top[:, 0] - top[:, 1]], 1)
+
+        return self._within_memory(compute)
 
     @torch.no_grad()
     def next_logits(self, tokens: list[int], sequences: int) -> Json:
         """Keeps the KV caches of the latest `sequences`. Each is only extended, as recurrent layers cannot go back."""
+        return self._within_memory(partial(self._next_logits, tokens, sequences))
+
+    def _next_logits(self, tokens: list[int], sequences: int) -> torch.Tensor:
         cache = self._caches.pop((self.chosen, *tokens[:-1]), {})
         inputs = torch.tensor([tokens[-1:] if cache else tokens], device=self._device)
         wanted = torch.full((1,), inputs.shape[1] - 1, device=self._device)
@@ -138,7 +157,7 @@ class AdaptedModel:
         self._caches[(self.chosen, *tokens)] = {key: output[key]} if key else {}
         if len(self._caches) > sequences:
             del self._caches[next(iter(self._caches))]
-        return {"values": logits}
+        return logits
 
     @torch.no_grad()
     def greedy(self, requests: list[Json], ends: list[int], symbols: int) -> Json:
@@ -147,15 +166,17 @@ class AdaptedModel:
         width, count = max(map(len, prompts)), max(request["count"] for request in requests)
         context = getattr(self.base.config.get_text_config(), "max_position_embeddings", None) or width + count
         # Rows that have ended go on counting positions, so a long prompt and a long answer may not fit one batch.
-        if len(requests) == 1 or width + count <= context:
+        if len(requests) == 1:
+            return self._within_memory(partial(self._continue, prompts, count, ends, symbols))
+        if width + count <= context:
             try:
                 return {"values": self._continue(prompts, count, ends, symbols)}
             except (RuntimeError, MemoryError) as error:
-                if len(requests) == 1 or not is_out_of_memory(error):
+                if not is_out_of_memory(error):
                     raise
             self.plan.device.release_memory()
         halves = requests[: len(requests) // 2], requests[len(requests) // 2 :]
-        rows = [row for half in halves for row in self.greedy(half, ends, symbols)["values"]]
+        rows = [row for half in halves for row in self.greedy(half, ends, symbols)["values"].cpu()]
         return {"values": pad_sequence(rows, batch_first=True)}
 
     def _continue(self, prompts: list[list[int]], count: int, ends: list[int], symbols: int) -> torch.Tensor:
@@ -201,10 +222,24 @@ class AdaptedModel:
             raise Float16Overflow
         return logits, output
 
-    def _free_memory(self) -> None:
-        self.plan.device.release_memory()
+    def _drop_recomputable(self) -> bool:
+        """Frees what the device holds between requests and can compute again. Returns whether there was any."""
+        had_any = bool(self._caches)
+        self._caches.clear()
+        return had_any
 
-    def _within_memory(self, compute: Callable[[], torch.Tensor]) -> Json:
+    def _shrink(self) -> bool:
+        """Makes later passes need less memory. Returns False if they cannot need less."""
+        if self.plan.rows > 1:
+            self.plan.rows //= 2
+        elif self.plan.rows and not self.plan.checkpointing:
+            self.plan.checkpointing = True
+        else:
+            return False
+        return True
+
+    def _within_memory(self, compute: Callable[[], torch.Tensor], shrink: Callable[[], bool] | None = None) -> Json:
+        """Repeats a computation that runs out of memory, for as long as something can be freed or made smaller."""
         notice: Json = {}
         while True:
             try:
@@ -213,17 +248,30 @@ class AdaptedModel:
                 if not is_out_of_memory(error):
                     raise
             # Only here has the traceback let go of the failed pass.
-            self._free_memory()
-            if self.plan.rows > 1:
-                self.plan.rows //= 2
-            elif not self.plan.checkpointing:
-                self.plan.checkpointing = True
-            else:
+            has_freed = self._drop_recomputable()
+            self.plan.device.release_memory()
+            if not (shrink or self._shrink)() and not has_freed:
                 remedy = "choose a smaller base" if self.plan.four_bit else "pass a low --memory for a base in 4 bits"
-                message = f"One example does not fit on {self.plan.device.name}: lower adapter.context, or {remedy}"
+                setting = "adapter.context" if self.plan.rows else "--context"
+                message = f"One example does not fit on {self.plan.device.name}: lower {setting}, or {remedy}"
                 raise Refusal("BACKEND_UNAVAILABLE", message)
             summary = self.plan.summary()
             notice = {"summary": summary, "notice": f"Memory ran out, so the batch was repeated. {summary}"}
+
+
+class RowLimit:
+    """The most rows that a computation takes at once. It halves whenever the device runs out of memory."""
+
+    def __init__(self, most: int = sys.maxsize) -> None:
+        self.most = most
+
+    def halve(self, rows: int, least: int = 1) -> bool:
+        """Lowers the limit after a computation of so many `rows` has failed. Returns False if it was at its `least`."""
+        tried = min(self.most, rows)
+        if tried <= least:
+            return False
+        self.most = max(least, tried // 2)
+        return True
 
 
 def trained_tokens(examples: list[Json]) -> int:
