@@ -19,6 +19,8 @@ export interface StageCall {
    * comes back.
    */
   trains: boolean
+  /** Whether the values travel as float32, whatever the run's codec. @default false */
+  isExact?: boolean | undefined
   /** This pass's share of its batch's loss, in (0, 1]. @default that of one of the run's equal micro-batches */
   share?: number | undefined
   /** In a fine-tuning, whose passes differ in size. */

@@ -46,9 +46,9 @@ export const FIELDS: Record<string, Classified> = {
     model: 'bounds bounds.second bounds.first bounds.step',
   },
   'exchange/pipeline/protocol': {
-    protocol: 'type run id owner stage trains packing',
+    protocol: 'type run id owner stage trains isExact packing',
     activations: 'values loss share prefix sizes spans',
-    timing: 'busyMs',
+    timing: 'busyMs bytes',
   },
   'exchange/power-sgd/summing-averager': {
     protocol: 'wantsMean',
@@ -146,7 +146,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'run/checkpoint/shard-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
   'peer/shards/hosting/shard-collection': { protocol: 'wanted part' },
-  'peer/shards/placement/assign-experts': { protocol: 'experts expert' },
+  'peer/shards/placement/assign-experts': { protocol: 'experts expert among' },
   'peer/transfer/file-protocol': { protocol: 'bytes' },
   'peer/transfer/hand-over': { protocol: 'run shard kept' },
   'peer/starting/joining/partition-claims': { protocol: 'run claim partition settled revision addresses referrals' },

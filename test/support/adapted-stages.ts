@@ -4,7 +4,7 @@ import type { ExecutionContext } from 'ava'
 import { tensorValues } from '../../src/compute/replica/named-tensors.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import type { Trainer } from '../../src/compute/trainer/trainer.ts'
-import type { ComputeInit } from '../../src/compute/trainer/trainer-config.ts'
+import type { ComputeInit, TrainerConfig } from '../../src/compute/trainer/trainer-config.ts'
 import { hashFile } from '../../src/core/hash-file.ts'
 import { folderToGguf } from '../../src/pretrained/gguf/folder-to-gguf.ts'
 import { ggufTokenizerJson } from '../../src/pretrained/gguf/gguf-tokenizer.ts'
@@ -20,10 +20,13 @@ const FILES = {
   'examples.jsonl': Array.from({ length: 60 }, (_, i) =>
     JSON.stringify({ prompt: `${i}`, completion: 'ab'.repeat(1 + (i % 30)) }),
   ).join('\n'),
+  'prompted.jsonl': Array.from({ length: 60 }, (_, i) =>
+    JSON.stringify({ prompt: `${'x1'.repeat(23)} ${i}`, completion: `${i % 10}z`.repeat(14 + (i % 3)) }),
+  ).join('\n'),
 }
 
 /** @returns what opens a stage of a tiny LoRA run, or without one its whole model */
-export async function setUp(t: ExecutionContext, file: keyof typeof FILES) {
+export async function setUp(t: ExecutionContext, file: keyof typeof FILES, changes: Partial<TrainerConfig> = {}) {
   const folder = await tinyModelFolder(t)
   const [data, gguf, tokenizer] = [join(folder, file), join(folder, 'base.gguf'), join(folder, 'tokens.json')]
   await writeFile(data, FILES[file])
@@ -34,6 +37,7 @@ export async function setUp(t: ExecutionContext, file: keyof typeof FILES) {
     model: { kind: 'adapter', rank: 2, alpha: 4, targets: [], context: 100 },
     optimizer: { kind: 'sgd', learningRate: 0.5, momentum: 0 },
     gradientClip: 0,
+    ...changes,
   })
   return async (part?: number, { count = 2, ...compute }: ComputeInit & { count?: number } = {}): Promise<Trainer> => {
     const trainer = await buildTrainer({

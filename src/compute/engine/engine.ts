@@ -62,7 +62,7 @@ export interface TrainingGraph {
   /** Is called once the gradients of the last step have been read. */
   updated?(): void
   /** Loss and metrics of the model's `evaluate`. Forward pass only, without dropout. */
-  evaluate(batch: Batch): Promise<Measurement>
+  evaluate(batch: Batch, init?: MeasureInit): Promise<Measurement>
   /**
    * Replaces the matrices between layers (`TensorSpec.matrices`) in a vector of the layout, such as a momentum, by
    * nearly orthogonal ones of the same direction: see `orthogonalize.ts`. Other values stay.
@@ -71,6 +71,11 @@ export interface TrainingGraph {
   orthogonalize(vector: Float32Array, layout?: ParameterLayout): Promise<void>
   /** Frees native sessions and other resources. */
   release(): Promise<void>
+}
+
+export interface MeasureInit {
+  /** Whether activations must reach other pipeline stages without rounding. @default false */
+  isExact?: boolean
 }
 
 export interface GradientInit {

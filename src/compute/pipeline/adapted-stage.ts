@@ -1,13 +1,14 @@
 import type { Arena } from '../../core/arena.ts'
 import type { PassPacking, StageHost } from '../../core/stage-host.ts'
 import { examplesOf } from '../data/examples/example-batch.ts'
+import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { OpenData } from '../data/open-data.ts'
 import type { BackendName, Batch, TrainingMemory } from '../engine/engine.ts'
 import type { Elements } from '../engine/session.ts'
 import type { HeadGraph } from '../engine/stage/head-graph.ts'
 import type { Stage } from '../models/stages.ts'
 import { assembleStage, type OpenedStage, type OpenStageInit, slotsFor } from './open-stage.ts'
-import { headRows, type MicroBatch, packPasses, passCapacity, requirePacking } from './packed-passes.ts'
+import { headRows, type MicroBatch, type PassLimits, packPasses, passLimits, requirePacking } from './packed-passes.ts'
 import type { StageGraphComponents } from './stage-graph.ts'
 import type { BackwardPass, ForwardPass, StageRow, StageSlot } from './stage-row.ts'
 
@@ -42,9 +43,8 @@ export interface SequenceGraphs extends Pick<StageRow, 'collect' | 'release'> {
 export interface SequenceLoad {
   memory: TrainingMemory
   slots: number
-  /** The most tokens that any site's pass may have. */
-  capacity: number
-  /** The tokens of the largest pass that this peer expects, and how many of them the loss counts. */
+  limits: PassLimits
+  /** The most tokens that this peer expects to compute at once, and how many of them the loss counts. */
   tokens: number
   trained: number
 }
@@ -71,23 +71,28 @@ export async function openAdaptedStage<Plan>(
   const [context, width] = stage.output.shape as [number, number]
   const memory = { layout, parameters, gradients: arena.floats(layout.length) }
   const { longest = context, mostTrained = context } = data.lengths ?? {}
-  const capacity = passCapacity(context, batchSize)
-  const tokens = Math.min(capacity, batchSize * longest)
+  const limits = passLimits(context, batchSize)
+  const tokens = Math.min(limits.capacity, batchSize * longest)
   const trained = Math.min(tokens, batchSize * mostTrained)
-  const { graphs, plan } = await load({ memory, slots: slotsFor(init.count, batchSize), capacity, tokens, trained })
+  const { graphs, plan } = await load({ memory, slots: slotsFor(init.count, batchSize), limits, tokens, trained })
   const { activations, ...row } = packedRow(graphs, { ...init, context, width })
-  const size = Math.min(longest, context)
-  const targets = new Int32Array(Math.min(size, mostTrained))
-  const largest: MicroBatch = {
-    batch: stage.head
-      ? { inputs: new Int32Array(size), rows: targets, targets }
-      : { inputs: new Float32Array(size * width) },
-    share: 1,
-    packing: { prefix: 0, sizes: [size], spans: [[0, size]] },
-  }
+  const largest = largestPass(limits, Math.min(longest, context), trained)
+  if (!stage.head) largest.batch = { inputs: new Float32Array(largest.batch.inputs!.length * width) }
   return {
     ...(await assembleStage(stage, { memory, ...row }, { ...init, largest, activations, microBatches: 1 })),
     plan,
+  }
+}
+
+/** Returns a pass with as many examples of the `longest` length as can travel together, and `trained` rows for the head. */
+function largestPass(limits: PassLimits, longest: number, trained: number): MicroBatch {
+  const rows = Math.min(limits.rows, limits.examples * longest)
+  const sizes = Array.from({ length: Math.ceil(rows / longest) }, (_, i) => Math.min(longest, rows - i * longest))
+  const targets = new Int32Array(trained)
+  return {
+    batch: { inputs: new Int32Array(rows), rows: targets.map((_, i) => i), targets },
+    share: 1,
+    packing: { prefix: 0, sizes, spans: [[0, rows]] },
   }
 }
 
@@ -97,24 +102,24 @@ export function packedRow(
   init: PackedRowInit,
 ): Pick<StageGraphComponents, 'row' | 'head' | 'divide'> & { activations: number } {
   const { context, width, batchSize, count } = init
-  const capacity = passCapacity(context, batchSize)
+  const limits = passLimits(context, batchSize)
   const slots = Array.from(
     { length: slotsFor(count, batchSize) },
-    (_, index) =>
-      new PackedSlot(graphs, { index, context, capacity, width, isLast: init.index === count - 1 }, init.arena),
+    (_, index) => new PackedSlot(graphs, { index, limits, width, isLast: init.index === count - 1 }, init.arena),
   )
   const divide = (batch: Batch, inFlight: number): MicroBatch[] => {
     const examples = examplesOf(batch, context)
-    const tokens = examples.reduce((sum, example) => sum + example.tokens.length - 1, 0)
+    const prefix = examples.length > 1 ? sharedPrefix(examples) : 0
+    const tokens = examples.reduce((sum, example) => sum + example.tokens.length - 1 - prefix, 0)
     // The number of slots is fixed, so larger passes are what fills a long link. At most two batches are under way.
     const filling = Math.min(inFlight / width, 2 * tokens) / slots.length
-    return packPasses(examples, Math.max(filling, usualTokens(tokens, init)), capacity)
+    return packPasses(examples, Math.max(filling, usualTokens(tokens, init)), limits)
   }
   return {
     row: { slots, savedBytes: 0, collect: graphs.collect, release: graphs.release }, // the plan accounts for activations
     head: init.index === 0 ? graphs.head : undefined,
     divide,
-    activations: capacity * width,
+    activations: limits.rows * width,
   }
 }
 
@@ -130,9 +135,7 @@ function usualTokens(tokens: number, { backend, width, modelWidth = width, count
 
 interface SlotInit {
   index: number
-  /** The most tokens of an example. `capacity` is the most of a pass. */
-  context: number
-  capacity: number
+  limits: PassLimits
   width: number
   /** Whether this is the last stage, whose output goes to the head, which needs only the trained rows. */
   isLast: boolean
@@ -151,15 +154,15 @@ class PackedSlot implements StageSlot {
   constructor(graphs: SequenceGraphs, init: SlotInit, arena: Arena) {
     this.#graphs = graphs
     this.#init = init
-    this.output = arena.floats(init.capacity * init.width)
+    this.output = arena.floats(init.limits.rows * init.width)
     this.outputGradient = arena.floats(this.output.length)
     this.#room = [this.output, this.outputGradient]
   }
 
   async forward(inputs: Elements, { turn, trains, packing, predicted }: ForwardPass): Promise<void> {
-    const { index, context, capacity, width, isLast } = this.#init
+    const { index, limits, width, isLast } = this.#init
     const size = inputs instanceof Float32Array ? inputs.length : inputs.length * width
-    requirePacking(packing, size / width, capacity, context)
+    requirePacking(packing, size / width, limits)
     const output = this.#room[0].subarray(0, size)
     await turn(() => this.#graphs.forward(index, { inputs, packing, trains, predicted: predicted() }, output))
     const sent = isLast ? headRows(packing) : undefined

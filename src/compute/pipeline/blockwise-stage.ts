@@ -9,11 +9,15 @@ import type { TracedEngine } from '../engine/training-graph.ts'
 import type { Stage } from '../models/stages.ts'
 import type { SequenceGraphs, SequenceLoad } from './adapted-stage.ts'
 import { rowsOf } from './packed-passes.ts'
+import { inPieces } from './pass-pieces.ts'
 
 const SHORT = [32, 64, 96, 128, 192]
 
 /** Rows up to this length get a mask even for one example, so that each of them is compiled once. */
 const MASKED = 256
+
+/** The most tokens of several examples that are computed at once, since they need a mask for all pairs of tokens. */
+const MOST_MASKED = 1024
 
 /**
  * Returns the lengths to which rows are padded, ascending. Each is compiled, so a caller must not be able to choose
@@ -54,11 +58,11 @@ function paddedHead(head: HeadGraph, lengths: readonly number[]): HeadGraph {
 export async function loadBlockwiseStage(
   model: BlockwiseModel,
   stage: Stage,
-  { memory, slots, capacity }: SequenceLoad,
+  { memory, slots, limits }: SequenceLoad,
   { engine, ...init }: Pick<PrepareBaseInit, 'memory' | 'reservedBytes' | 'signal'> & { engine: TracedEngine },
 ): Promise<{ graphs: SequenceGraphs; plan: BasePlan }> {
   const width = stage.output.shape.at(-1)!
-  const lengths = paddedLengths(capacity)
+  const lengths = paddedLengths(limits.capacity)
   const own = model.parts.filter(part => stage.row.includes(part))
   const head = stage.head && model.parts.at(-1)!
   const plan = await prepareBase(model, {
@@ -67,7 +71,7 @@ export async function loadBlockwiseStage(
     shapes: lengths.map(time => ({ rows: 1, time, packed: time <= MASKED })),
     tapes: slots,
     // Each slot holds activations and their gradient, both as they arrive and as they leave.
-    reservedBytes: init.reservedBytes + 4 * slots * capacity * width * Float32Array.BYTES_PER_ELEMENT,
+    reservedBytes: init.reservedBytes + 4 * slots * limits.rows * width * Float32Array.BYTES_PER_ELEMENT,
   })
   const components = { engine, memory, plan }
   const blocks = new BlockRow(components, own)
@@ -92,5 +96,5 @@ export async function loadBlockwiseStage(
     head: head && paddedHead(new ChunkedHead(components, head), lengths),
     release: () => blocks.release(),
   }
-  return { graphs, plan }
+  return { graphs: inPieces(graphs, width, Math.min(limits.capacity, MOST_MASKED)), plan }
 }

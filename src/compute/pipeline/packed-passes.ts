@@ -4,11 +4,26 @@ import type { Example } from '../data/examples/encode-conversation.ts'
 import { sharedPrefix } from '../data/examples/pack-examples.ts'
 import type { Batch } from '../engine/engine.ts'
 
-/**
- * Limits on the tokens of a pass with several examples, padding included: `least` is always allowed, and `most` is
- * never exceeded.
- */
-const PACKED = { least: 512, most: 1024 }
+/** The tokens that a stage can always compute at once, however short the run's context. */
+const LEAST_CAPACITY = 512
+
+/** The largest batch whose passes need no more room than a stage computes at once. */
+const SMALL_BATCH = 8
+
+/** The most that repeating a shared prompt in each pass may add to the rows of a batch. */
+const PROMPT_SHARE = 0.5
+
+/** The bounds of a pass. They follow from the run's settings alone, so that every stage has room for it. */
+export interface PassLimits {
+  /** The most tokens of an example. */
+  context: number
+  /** The most examples. */
+  examples: number
+  /** The most tokens that a stage computes at once, and that go to the head. */
+  capacity: number
+  /** The most rows that travel. Stages compute a pass beyond `capacity` in pieces. */
+  rows: number
+}
 
 /** A piece of a batch that makes its way through the stages of a pipeline. */
 export interface MicroBatch {
@@ -19,18 +34,10 @@ export interface MicroBatch {
   packing?: PassPacking
 }
 
-/**
- * Returns the most tokens of a pass. This follows from the run's settings alone, so that every stage has room for them.
- */
-export const passCapacity = (context: number, batch: number): number =>
-  Math.max(context, Math.min(PACKED.least, Math.ceil(batch / 2) * context))
-
-/**
- * Returns whether examples fit into one pass. PyTorch pads every example of a pass to the longest, and the built-in
- * engine needs a mask for all pairs of tokens.
- */
-const fits = (examples: number, longest: number, capacity: number): boolean =>
-  examples * longest <= (examples === 1 ? capacity : Math.min(capacity, PACKED.most))
+export function passLimits(context: number, batch: number): PassLimits {
+  const capacity = Math.max(context, Math.min(LEAST_CAPACITY, Math.ceil(batch / 2) * context))
+  return { context, examples: batch, capacity, rows: batch > SMALL_BATCH ? 2 * capacity : capacity }
+}
 
 const total = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0)
 
@@ -47,34 +54,42 @@ export const headRows = ({ spans }: PassPacking): number[] =>
 export function requirePacking(
   packing: PassPacking | undefined,
   rows: number,
-  capacity: number,
-  context: number,
+  limits: PassLimits,
 ): asserts packing is PassPacking {
   if (packing && rowsOf(packing) === rows) {
     const { prefix, sizes, spans } = packing
     const longest = prefix + Math.max(...sizes)
     const isOrdered = spans.every(([start, end], i) => start >= (spans[i - 1]?.[1] ?? 0) && start < end && end <= rows)
-    if (isOrdered && longest <= context && fits(sizes.length, longest, capacity)) return
+    if (isOrdered && longest <= limits.context && sizes.length <= limits.examples && rows <= limits.rows) return
   }
-  const message = `Expected a pass of examples with at most ${context} tokens each and ${capacity} together`
+  const message = `Expected a pass of at most ${limits.examples} examples, with ${limits.context} tokens each and ${limits.rows} together`
   throw new MurmurError({ code: 'MESSAGE_INVALID', message })
 }
 
 /**
  * Divides examples into passes of about equal size, each one row without padding. Examples of similar length share a
- * pass.
- * @param tokens the most tokens that a pass should have
+ * pass. Every pass repeats the prompt that all examples share, so a long prompt makes the passes fewer and larger.
+ * @param tokens the most tokens that a pass should have, besides that prompt
  */
-export function packPasses(examples: readonly Example[], tokens: number, capacity: number): MicroBatch[] {
-  const sizeOf = (example: Example): number => example.tokens.length - 1
+export function packPasses(examples: readonly Example[], tokens: number, limits: PassLimits): MicroBatch[] {
+  const prefix = examples.length > 1 ? sharedPrefix(examples) : 0
+  const sizeOf = (example: Example): number => example.tokens.length - 1 - prefix
+  const fits = (group: readonly Example[]): boolean =>
+    group.length <= limits.examples &&
+    prefix + total(group.map(sizeOf)) <= limits.rows &&
+    total(group.map(({ trained }) => trained.filter(Boolean).length)) <= limits.capacity &&
+    // PyTorch pads every example to the longest.
+    group.length * sizeOf(group[0]!) <= 2 * limits.rows
   const all = total(examples.map(sizeOf))
-  const even = all / Math.ceil(all / tokens)
+  const count = Math.max(1, Math.min(Math.ceil(all / tokens), Math.floor((PROMPT_SHARE * all) / prefix)))
   const groups: Example[][] = []
+  let packed = 0
   for (const example of examples.toSorted((a, b) => sizeOf(b) - sizeOf(a))) {
     const last = groups.at(-1)
-    const hasRoom = last && fits(last.length + 1, sizeOf(last[0]!), capacity)
-    if (hasRoom && total(last.map(sizeOf)) + sizeOf(example) / 2 <= even) last.push(example)
+    const isShort = packed + sizeOf(example) / 2 <= (groups.length * all) / count
+    if (last && isShort && fits([...last, example])) last.push(example)
     else groups.push([example])
+    packed += sizeOf(example)
   }
   const passes = groups.map(passOf).filter(({ trained }) => trained > 0)
   const trained = total(passes.map(pass => pass.trained))

@@ -4,7 +4,7 @@ import { randomId } from '../../core/random-id.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import type { StageCall, StageHost, StageLink, StagePace } from '../../core/stage-host.ts'
 import { blend } from '../../core/vector.ts'
-import type { Batch, GradientInit, TrainingGraph } from '../engine/engine.ts'
+import type { Batch, GradientInit, MeasureInit, TrainingGraph } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import { microBatches } from '../engine/micro-batches.ts'
 import type { HeadGraph } from '../engine/stage/head-graph.ts'
@@ -150,7 +150,7 @@ export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
     const { signal } = this.#stop
     step.isSent = true
     for (const part of this.#divide(step.batch)) {
-      const way = this.#send(part, true, signal, async (passing, { loss }) => {
+      const way = this.#send(part, { trains: true }, signal, async (passing, { loss }) => {
         if (!this.#c.row.isShared) await abortable(step.turn.promise, signal)
         await this.#finish(passing, loss)
       }).catch((error: unknown) => {
@@ -176,10 +176,12 @@ export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
     this.#stop = new AbortController()
   }
 
-  async evaluate(batch: Batch): Promise<Measurement> {
+  async evaluate(batch: Batch, { isExact = false }: MeasureInit = {}): Promise<Measurement> {
     const { signal } = this.#stop
     const parts = this.#divide(batch)
-    const measured = parts.map(part => this.#send(part, false, signal, async (_, measurement) => measurement))
+    const measured = parts.map(part =>
+      this.#send(part, { trains: false, isExact }, signal, async (_, measurement) => measurement),
+    )
     return meanMeasurement(
       await Promise.all(measured),
       parts.map(({ share }) => share),
@@ -192,12 +194,12 @@ export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
    */
   async #send<T>(
     part: MicroBatch,
-    trains: boolean,
+    kind: Pick<StageCall, 'trains' | 'isExact'>,
     signal: AbortSignal,
     then: (passing: Passing, measured: Measurement) => Promise<T>,
   ): Promise<T> {
     const { batch, share, packing } = part
-    const call = { id: randomId(), trains, share, ...(packing && { packing }) }
+    const call = { id: randomId(), ...kind, share, ...(packing && { packing }) }
     return await this.#inSlot(call, signal, async passing => {
       const sent = packing ? headRows(packing).length / rowsOf(packing) : 1
       const own: OwnMicroBatch = { ...part, values: () => Math.round(sent * passing.slot.output.length) }

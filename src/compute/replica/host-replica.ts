@@ -1,6 +1,7 @@
 import type { Arena } from '../../core/arena.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { addScaled, allFinite, copyVector, dotProduct } from '../../core/vector.ts'
+import type { MeasureInit } from '../engine/engine.ts'
 import {
   type BackendName,
   type Batch,
@@ -157,9 +158,9 @@ export class HostReplica implements Replica {
     return loss
   }
 
-  async evaluate(batch: Batch): Promise<Measurement> {
+  async evaluate(batch: Batch, init?: MeasureInit): Promise<Measurement> {
     const parts: Measurement[] = []
-    for (const part of microBatches(batch, this.#init.microBatches)) parts.push(await this.#graph.evaluate(part))
+    for (const part of microBatches(batch, this.#init.microBatches)) parts.push(await this.#graph.evaluate(part, init))
     return meanMeasurement(parts)
   }
 

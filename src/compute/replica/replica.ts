@@ -1,6 +1,6 @@
 import type { ParameterLayout, TensorSpec } from '../../core/layout.ts'
 import type { GradientNorms } from '../../core/step-scaling.ts'
-import type { BackendName, Batch } from '../engine/engine.ts'
+import type { BackendName, Batch, MeasureInit } from '../engine/engine.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { Pooling } from '../optim/pooling.ts'
 import type { ExpertFeedback } from './expert-feedback.ts'
@@ -81,7 +81,7 @@ export interface Replica {
    */
   update(batch: Batch, init: UpdateInit): Promise<UpdateReport>
   /** Returns the loss and metrics of the current parameters on a batch. */
-  evaluate(batch: Batch): Promise<Measurement>
+  evaluate(batch: Batch, init?: MeasureInit): Promise<Measurement>
   /** Copies `into.length` parameters from `offset`. */
   read(offset: number, into: Float32Array): Promise<void>
   /** Sets all parameters, and leaves the optimizer alone. Absent where other peers hold some of them. */

@@ -4,7 +4,7 @@ import { sha256Of } from '../../core/sha256.ts'
 import { batchWeight } from '../data/batch-weight.ts'
 import { answersOf } from '../data/examples/answers.ts'
 import { exampleBatch, examplesIn, trainedTokens } from '../data/examples/example-batch.ts'
-import type { Batch } from '../engine/engine.ts'
+import type { Batch, MeasureInit } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { SiteExpert } from '../replica/site-expert.ts'
@@ -45,7 +45,9 @@ export class ValidationSet {
     const batches =
       asked && (await this.#measure(validation[0]!, signal)).best ? this.#batched(asked) : (asked ?? validation)
     const parts: Measurement[] = []
-    for (const batch of batches) parts.push(await this.#measure(batch, signal))
+    // The report has the scores of the answers or, for data without any, those of a validation.
+    const isExact = asked !== undefined || !answers
+    for (const batch of batches) parts.push(await this.#measure(batch, signal, { isExact }))
     const weights = batches.map(batch => batchWeight(batch, this.#tokensPerStep))
     const tokens = Math.round(weights.reduce((sum, weight) => sum + weight, 0) * this.#tokensPerStep)
     const { loss, metrics, best } = meanMeasurement(parts, weights)
@@ -60,10 +62,10 @@ export class ValidationSet {
     return { ...evaluation, metrics: { ...metrics, exactMatch: exact.length / asked.length }, count: asked.length }
   }
 
-  async #measure(batch: Batch, signal?: AbortSignal): Promise<Measurement> {
+  async #measure(batch: Batch, signal?: AbortSignal, init?: MeasureInit): Promise<Measurement> {
     const { replica, clock } = this.#c
     signal?.throwIfAborted()
-    const measured = this.#known.batches.get(batch) ?? (await replica.evaluate(batch).finally(() => clock.turn()))
+    const measured = this.#known.batches.get(batch) ?? (await replica.evaluate(batch, init).finally(() => clock.turn()))
     // Only whole models report `best`, so only they are cached. The loss of a stage also depends on other peers'
     // parameters.
     if (measured.best) this.#known.batches.set(batch, measured)

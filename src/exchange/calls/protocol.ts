@@ -10,15 +10,12 @@ import type { PeerId } from '../../network/transport.ts'
  */
 export const MOST_CALLS = { all: 16, ofPeer: 4 }
 
-/**
- * The time allowed for receiving a call: `ms` for its message, and for its values `ms` plus their transfer at `slowest`
- * bytes a millisecond.
- */
-export const RECEIVING = { ms: 10_000, slowest: 100 }
+/** The milliseconds without progress that a host allows for receiving a call's message, and again for its values. */
+export const RECEIVING_MS = 10_000
 
 /**
- * The milliseconds, for each stage or slice of the model, after which a host gives a call up, whatever its caller
- * thinks. Callers wait longer the more stages a micro-batch still has to pass.
+ * The milliseconds without progress, for each stage or slice of the model, after which a host gives a call up, whatever
+ * its caller thinks. Callers wait longer the more stages a micro-batch still has to pass.
  */
 export const LONGEST_CALL = 300_000
 

@@ -6,7 +6,8 @@ import type { Reputation } from '../../core/reputation.ts'
 import { sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { BufferPool, type CallBuffers } from './buffers.ts'
-import { LONGEST_CALL, MOST_CALLS, RECEIVING, type Refusal } from './protocol.ts'
+import { type CallProgress, OpenCalls } from './call-progress.ts'
+import { LONGEST_CALL, MOST_CALLS, RECEIVING_MS, type Refusal } from './protocol.ts'
 import { CallTally, type CallTallyComponents } from './tally.ts'
 
 export interface CallServerComponents extends CallTallyComponents {
@@ -25,7 +26,13 @@ interface CallServerInit {
   /** The most activations of a micro-batch, which is the length of each buffer. */
   activations: number
   /** Serves one call. Returns false if it refused the call. */
-  answer(channel: Channel, buffers: CallBuffers, signal: AbortSignal): Promise<boolean>
+  answer(call: IncomingCall, signal: AbortSignal): Promise<boolean>
+}
+
+export interface IncomingCall {
+  channel: Channel
+  buffers: CallBuffers
+  progress: CallProgress
 }
 
 /** Answers the calls of peers that host other stages or slices: a limited number at once, each within a deadline. */
@@ -33,15 +40,20 @@ export class CallServer {
   readonly #c: CallServerComponents
   readonly #init: CallServerInit
   readonly #buffers: BufferPool
-  /** The number of calls under way, by caller. */
-  readonly #callers = new Map<PeerId, number>()
+  readonly #calls: OpenCalls
   readonly #tally: CallTally
 
   constructor(components: CallServerComponents, init: CallServerInit) {
     this.#c = components
     this.#init = init
+    this.#calls = new OpenCalls(components.clock)
     this.#buffers = new BufferPool(components.parameters, init.activations)
     this.#tally = new CallTally(components, { role: 'responder', shard: init.shard })
+  }
+
+  /** Whether a call is under way. */
+  get isBusy(): boolean {
+    return this.#calls.size > 0
   }
 
   async start(): Promise<void> {
@@ -53,12 +65,13 @@ export class CallServer {
     const { peer } = channel
     const { parts } = this.#init
     if (!this.#hasRoomFor(peer)) return void (await refuse(channel, 'busy', clock, signal))
-    this.#callers.set(peer, (this.#callers.get(peer) ?? 0) + 1)
+    const progress = this.#calls.begin(peer)
+    progress.count(() => channel.bytesSent + channel.bytesReceived)
     const start = clock.now()
     let isDone = false
     try {
-      isDone = await settledDeadline(clock, parts * LONGEST_CALL, `a micro-batch of ${peer}`, signal, inner =>
-        this.#buffers.use(buffers => this.#init.answer(channel, buffers, inner)),
+      isDone = await settledDeadline(progress.clock, parts * LONGEST_CALL, `a micro-batch of ${peer}`, signal, inner =>
+        this.#buffers.use(buffers => this.#init.answer({ channel, buffers, progress }, inner)),
       )
       if (isDone) reputation.delivered(peer)
     } catch (error) {
@@ -67,9 +80,7 @@ export class CallServer {
     } finally {
       const { bytesSent, bytesReceived } = channel
       this.#tally.add(peer, { ...(isDone && { ms: clock.now() - start }), bytesSent, bytesReceived })
-      const left = this.#callers.get(peer)! - 1
-      if (left === 0) this.#callers.delete(peer)
-      else this.#callers.set(peer, left)
+      this.#calls.end(progress)
     }
   }
 
@@ -80,16 +91,15 @@ export class CallServer {
   #hasRoomFor(peer: PeerId): boolean {
     const { reputation } = this.#c
     const { parts } = this.#init
-    const all = this.#callers.values().reduce((sum, count) => sum + count, 0)
     const most = reputation.isProven(peer) ? 2 * MOST_CALLS.all : MOST_CALLS.all
     const ofPeer = reputation.isResting(peer) ? 1 : MOST_CALLS.ofPeer * parts
-    return all < most * parts && (this.#callers.get(peer) ?? 0) < ofPeer
+    return this.#calls.size < most * parts && this.#calls.with(peer).length < ofPeer
   }
 }
 
 /** Tells a caller why its call is refused. Returns false, which is what `answer` returns for a refusal. */
 export async function refuse(channel: Channel, reason: Refusal, clock: Clock, signal: AbortSignal): Promise<false> {
-  await withDeadline(clock, RECEIVING.ms, 'refusing a micro-batch', signal, inner =>
+  await withDeadline(clock, RECEIVING_MS, 'refusing a micro-batch', signal, inner =>
     sendMessage(channel, { type: 'refused', reason }, inner),
   )
   return false

@@ -2,6 +2,7 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { LentBlocks } from '../../core/lent-blocks.ts'
+import { burstMs, streamClock } from '../../core/progress-clock.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { float32 } from '../compression/float32.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
@@ -11,9 +12,8 @@ import {
   lendingMessages,
   MOST_TOKENS,
   type Refusal,
-  SENDING,
+  SENDING_MS,
   type StepMessage,
-  sendingTime,
 } from './protocol.ts'
 import { SequencePlaces } from './sequence-places.ts'
 
@@ -70,7 +70,9 @@ export class BlockLender {
 
   async #answer(channel: Channel, signal: AbortSignal): Promise<void> {
     const { model, first, count, context, trained } = this.#offer
-    const asked = await this.#within(SENDING.ms, signal, inner => lendingMessages.receive(channel, ['open'], inner))
+    const asked = await this.#within(channel, SENDING_MS, signal, inner =>
+      lendingMessages.receive(channel, ['open'], inner),
+    )
     if (asked.model !== model) return await this.#refuse(channel, 'model', signal)
     if (asked.context > context) return await this.#refuse(channel, 'context', signal)
     while (this.#loans.has(channel.peer)) await this.#end(channel.peer) // others of its streams may have waited too
@@ -107,20 +109,19 @@ export class BlockLender {
       if (!step) return
       if (!isAllowed(step, loan, this.#offer)) return await this.#refuse(channel, 'step', signal)
       const states = new Float32Array(step.lengths.length * step.added * this.#offer.width)
-      await this.#within(sendingTime(states), signal, inner => receiveValues(channel, float32, states, inner))
+      const ms = SENDING_MS + burstMs(states.byteLength)
+      await this.#within(channel, ms, signal, inner => receiveValues(channel, float32, states, inner))
       const { first, lengths, added } = step
       const computed = await this.#c.blocks.run({ first: loan.place + first, lengths, states })
       for (const [i, length] of lengths.entries()) loan.known[first + i] = length + added
       await this.#send(channel, { type: 'computed' }, signal)
-      await this.#within(sendingTime(computed), signal, inner =>
-        sendValues(channel, float32, computed, this.#c.clock, inner),
-      )
+      await this.#within(channel, ms, signal, inner => sendValues(channel, float32, computed, this.#c.clock, inner))
     }
   }
 
   async #nextStep(channel: Channel, signal: AbortSignal): Promise<StepMessage | undefined> {
     try {
-      return await this.#within(IDLE_MS, signal, inner => lendingMessages.receive(channel, ['step'], inner))
+      return await this.#within(channel, IDLE_MS, signal, inner => lendingMessages.receive(channel, ['step'], inner))
     } catch (error) {
       if (isErrorCode(error, 'CHANNEL_BROKEN')) return undefined // the borrower has left
       throw error
@@ -136,11 +137,11 @@ export class BlockLender {
     message: Parameters<typeof lendingMessages.send>[1],
     signal: AbortSignal,
   ): Promise<void> {
-    await this.#within(SENDING.ms, signal, inner => lendingMessages.send(channel, message, inner))
+    await this.#within(channel, SENDING_MS, signal, inner => lendingMessages.send(channel, message, inner))
   }
 
-  #within<T>(ms: number, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return withDeadline(this.#c.clock, ms, 'lending blocks of a model', signal, task)
+  #within<T>(channel: Channel, ms: number, signal: AbortSignal, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return withDeadline(streamClock(this.#c.clock, channel), ms, 'lending blocks of a model', signal, task)
   }
 }
 

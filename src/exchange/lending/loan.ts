@@ -2,10 +2,11 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { type ErrorCode, MurmurError } from '../../core/errors.ts'
 import type { BlockRange, BlockStep } from '../../core/lent-blocks.ts'
+import { burstMs, streamClock } from '../../core/progress-clock.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { float32 } from '../compression/float32.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
-import { COMPUTING, LENDING_PROTOCOL, lendingMessages, type Refusal, SENDING, sendingTime } from './protocol.ts'
+import { COMPUTING, LENDING_PROTOCOL, lendingMessages, type Refusal, SENDING_MS } from './protocol.ts'
 
 /** What a borrower needs. */
 export interface LoanInit {
@@ -24,7 +25,11 @@ export interface LoanComponents {
 }
 
 const REFUSALS: Record<Refusal, { code: ErrorCode; message: string }> = {
-  busy: { code: 'BUSY', message: 'it has no memory left for the sequences of this peer' },
+  busy: {
+    code: 'BUSY',
+    message:
+      'it has no memory left for the sequences of this peer. Raise its --parallel, or lower that of the servers that borrow from it',
+  },
   model: { code: 'MODEL_MISMATCH', message: 'it has a different model, and both peers need the same file' },
   context: { code: 'USAGE', message: 'its --context is shorter than that of this peer' },
   step: { code: 'MESSAGE_INVALID', message: 'it did not expect these tokens' },
@@ -68,7 +73,7 @@ export class Loan {
     const { transport, clock } = components
     const { model, sequences, context } = init
     const what = `asking ${peer} for blocks of the model`
-    return await withDeadline(clock, SENDING.ms, what, signal, async inner => {
+    return await withDeadline(clock, SENDING_MS, what, signal, async inner => {
       const channel = await transport.open(peer, LENDING_PROTOCOL.id, inner)
       try {
         await lendingMessages.send(channel, { type: 'open', model, sequences, context }, inner)
@@ -90,18 +95,24 @@ export class Loan {
     const channel = this.#channel
     const { clock } = this.#c
     const added = states.length / lengths.length / this.#width
-    const ms = COMPUTING.ms + COMPUTING.perToken * lengths.length * added + 2 * sendingTime(states)
+    const ms = COMPUTING.ms + COMPUTING.perToken * lengths.length * added + SENDING_MS + burstMs(states.byteLength)
     try {
-      return await withDeadline(clock, ms, `blocks of the model at ${channel.peer}`, signal, async inner => {
-        await lendingMessages.send(channel, { type: 'step', first, lengths: [...lengths], added }, inner)
-        await sendValues(channel, float32, states, clock, inner)
-        const answer = await lendingMessages.receive(channel, ['computed', 'refused'], inner)
-        if (answer.type === 'refused') throw refusal(channel.peer, answer.reason)
-        const computed = new Float32Array(states.length)
-        await receiveValues(channel, float32, computed, inner)
-        for (const [i, length] of lengths.entries()) this.known[first + i] = length + added
-        return computed
-      })
+      return await withDeadline(
+        streamClock(clock, channel),
+        ms,
+        `blocks of the model at ${channel.peer}`,
+        signal,
+        async inner => {
+          await lendingMessages.send(channel, { type: 'step', first, lengths: [...lengths], added }, inner)
+          await sendValues(channel, float32, states, clock, inner)
+          const answer = await lendingMessages.receive(channel, ['computed', 'refused'], inner)
+          if (answer.type === 'refused') throw refusal(channel.peer, answer.reason)
+          const computed = new Float32Array(states.length)
+          await receiveValues(channel, float32, computed, inner)
+          for (const [i, length] of lengths.entries()) this.known[first + i] = length + added
+          return computed
+        },
+      )
     } catch (error) {
       channel.abort(error as Error)
       throw error

@@ -8,10 +8,8 @@ const MOST_SEQUENCES = 64
 export const MOST_TOKENS = 1024
 const LONGEST_CONTEXT = 2 ** 20
 
-/** The time allowed for a message: `ms`, plus the transfer of its values at `slowest` bytes a millisecond. */
-export const SENDING = { ms: 10_000, slowest: 32 }
-
-export const sendingTime = (values: Float32Array): number => SENDING.ms + values.byteLength / SENDING.slowest
+/** The milliseconds without progress that are allowed for a message, or for its values. */
+export const SENDING_MS = 10_000
 
 /** The milliseconds in which a lender must answer a step: `ms`, plus `perToken` for each token. */
 export const COMPUTING = { ms: 30_000, perToken: 500 }

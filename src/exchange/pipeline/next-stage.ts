@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { LEAST_PROGRESS } from '../../core/progress-clock.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import { splitShardName, splitShardNames } from '../../core/split-layout.ts'
 import type { StageCall, StageHost, StageLink } from '../../core/stage-host.ts'
@@ -9,13 +10,15 @@ import { allFinite } from '../../core/vector.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { UsualSize } from '../aggregation/usual-size.ts'
 import { AwaitedHosts, type HostNaming } from '../calls/awaited-hosts.ts'
+import { type CallProgress, OpenCalls } from '../calls/call-progress.ts'
+import { CallWindow } from '../calls/call-window.ts'
 import { HostChoice } from '../calls/host-choice.ts'
 import { CallRefused, LONGEST_CALL } from '../calls/protocol.ts'
 import { CallTally, type CallTallyComponents } from '../calls/tally.ts'
 import { receiveValues, sendValues } from '../compression/streaming.ts'
 import { whileThere } from '../while-there.ts'
 import { LinkWatch, type Staleness } from './link-watch.ts'
-import { type ActivationFormat, STAGE_CODECS, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
+import { type ActivationFormat, codecsOf, STAGE_PROTOCOL, stageMessages } from './protocol.ts'
 
 export interface NextStageComponents extends CallTallyComponents, HostNaming {
   transport: Transport
@@ -43,6 +46,23 @@ const SUSPECT_MS = 600_000
 /** The milliseconds to wait after a failed attempt. */
 const PAUSE = 250
 
+/** One attempt to hand a micro-batch to a peer. */
+interface Attempt {
+  peer: PeerId
+  call: StageCall & { owner: PeerId }
+  isOwn: boolean
+  activations: Float32Array
+  gradient: Float32Array
+}
+
+/** What is known of another peer's micro-batch while this stage has it. */
+interface Followed {
+  /** The progress of the call that brought it. */
+  progress: CallProgress
+  /** The milliseconds that it has spent on links after this stage. */
+  linkMs: number
+}
+
 /**
  * Hands micro-batches on to the hosts of the next stage, under pipeline parallelism. If a host dies, is late or
  * refuses, another gets the same activations, and no earlier stage notices. A micro-batch's *owner* is the first-stage
@@ -60,8 +80,10 @@ export class NextStage implements StageLink {
   readonly #away = new Set<string>()
   /** Paces the micro-batches. Only the first stage has one. */
   readonly #watch: LinkWatch | undefined
-  /** Milliseconds that other peers' micro-batches spent on links after this stage, until their callers are answered. */
-  readonly #linkMs = new Map<string, number>()
+  /** Limits the first stage's calls. Later stages pass on only what it sends, so they need no limit. */
+  readonly #window: CallWindow | undefined
+  readonly #calls: OpenCalls
+  readonly #followed = new Map<string, Followed>()
   /** The fewest and most values of a micro-batch so far. A rare long one must not miss a deadline set by short ones. */
   #lengths = { least: Infinity, most: 0 }
 
@@ -73,6 +95,8 @@ export class NextStage implements StageLink {
     this.#awaited = new AwaitedHosts(components, new Map(others))
     this.#next = splitShardName('stage', (index + 1) % count)
     this.#watch = index === 0 ? new LinkWatch(components, components.staleness ?? 1) : undefined
+    this.#window = index === 0 ? new CallWindow() : undefined
+    this.#calls = new OpenCalls(components.clock)
     this.#tally = new CallTally(components, { role: 'initiator', shard: this.#next })
   }
 
@@ -93,16 +117,20 @@ export class NextStage implements StageLink {
     let doubts = 0
     for (let attempt = 1; ; attempt++) {
       if (isOwn && call.trains) await this.awaitHosts(signal)
-      if (attempt === 1) await this.#watch?.awaitDeparture(activations.length, signal)
-      const peer = this.#choose(own, doubting)
+      const place = await this.#window?.enter(signal)
+      let peer: PeerId | undefined
       try {
+        await this.#watch?.awaitDeparture(activations.length, signal)
+        peer = this.#choose(own, doubting)
         if (peer === undefined) throw unavailable(`Found no host of ${this.#next}`)
-        const loss = await this.#timed(peer, isOwn, signal, inner =>
-          this.#call(peer, own, { activations, gradient }, inner),
-        )
+        const loss = await this.#timed({ peer, call: own, isOwn, activations, gradient }, signal)
+        place?.leave('succeeded')
         if (call.trains && !this.#sizes.limit(gradient, call.packing ? kindOf(gradient, loss) : '')) this.#suspect(peer)
         return loss
       } catch (error) {
+        // A first failure says nothing about the link if the next attempt goes to another host.
+        const isNeutral = signal.aborted || peer === undefined || (attempt === 1 && this.#hasOther(new Set([peer])))
+        place?.leave(isNeutral ? 'neither' : 'failed')
         signal.throwIfAborted()
         // One host may be at fault. If all or several say so, the model itself has diverged.
         if (isErrorCode(error, 'VALUES_INVALID')) {
@@ -121,13 +149,18 @@ export class NextStage implements StageLink {
   }
 
   /**
-   * Returns and forgets the milliseconds that another peer's micro-batch spent on links after this stage. Call it once
-   * for each that has passed or failed.
+   * Runs this stage's work on another peer's micro-batch. The calls that hand it on count as the `progress` of the call
+   * that brought it.
+   * @returns the task's result, and the milliseconds that the micro-batch spent on links after this stage
    */
-  takeLinkMs(id: string): number {
-    const ms = this.#linkMs.get(id) ?? 0
-    this.#linkMs.delete(id)
-    return ms
+  async follow<T>(id: string, progress: CallProgress, task: () => Promise<T>): Promise<{ result: T; linkMs: number }> {
+    const followed = { progress, linkMs: 0 }
+    this.#followed.set(id, followed)
+    try {
+      return { result: await task(), linkMs: followed.linkMs }
+    } finally {
+      if (this.#followed.get(id) === followed) this.#followed.delete(id) // A retry may have arrived meanwhile.
+    }
   }
 
   /** Warns that a peer has failed. Callers do so once, until that peer finishes a micro-batch again. */
@@ -164,23 +197,22 @@ export class NextStage implements StageLink {
     await this.#awaited.complete(signal)
   }
 
-  /** Runs a call under a deadline, and records in `HostChoice` how it ended. */
-  async #timed(
-    peer: PeerId,
-    isOwn: boolean,
-    signal: AbortSignal,
-    call: (signal: AbortSignal) => Promise<number>,
-  ): Promise<number> {
+  /** Makes a call under a deadline that counts time without progress, and records in `HostChoice` how it ended. */
+  async #timed(attempt: Attempt, signal: AbortSignal): Promise<number> {
     const { clock, stage, hosts } = this.#c
+    const { peer, isOwn } = attempt
     const host = { isThere: () => hosts((stage.index + 1) % stage.count).includes(peer) }
     const usual = this.#choice.deadline
     const stretched = Math.min(LONGEST_CALL, (usual * this.#lengths.most) / this.#lengths.least)
     // The deadline exceeds those of the nested calls, so that the peer just before a silent one notices it first.
     const deadline = (stage.count - stage.index) * Math.max(usual, stretched)
     const since = this.#choice.begin(peer)
+    const progress = this.#calls.begin(peer)
+    if (!isOwn) this.#followed.get(attempt.call.id)?.progress.count(() => progress.moved)
+    const what = `a micro-batch at ${this.#c.nameOf?.(peer) ?? peer}`
     try {
       const loss = await whileThere(clock, host, signal, present =>
-        settledDeadline(clock, deadline, `a micro-batch at ${this.#c.nameOf?.(peer) ?? peer}`, present, call),
+        settledDeadline(progress.clock, deadline, what, present, inner => this.#call(attempt, progress, inner)),
       )
       this.#choice.succeed(peer, since)
       return loss
@@ -189,21 +221,24 @@ export class NextStage implements StageLink {
       else if (isErrorCode(error, 'CANCELLED') || isHarmless(error, isOwn)) this.#choice.refuse(peer, since)
       else if (this.#choice.fail(peer, since) === 1) this.#blame(peer, error as Error)
       throw error
+    } finally {
+      this.#calls.end(progress)
     }
   }
 
   async #call(
-    peer: PeerId,
-    { id, owner, trains, share, packing }: StageCall & { owner: PeerId },
-    { activations, gradient }: Record<'activations' | 'gradient', Float32Array>,
+    { peer, call, activations, gradient }: Attempt,
+    progress: CallProgress,
     signal: AbortSignal,
   ): Promise<number> {
     const { transport, clock, run, stage, format = 'int8' } = this.#c
-    const codecs = STAGE_CODECS[format]
+    const { id, owner, trains, isExact, share, packing } = call
+    const codecs = codecsOf(format, isExact)
     const shorter = activations.length < stage.activations && { values: activations.length }
     const start = clock.now()
     const channel = await transport.open(peer, STAGE_PROTOCOL.id, signal)
     const openMs = clock.now() - start
+    progress.count(() => channel.bytesSent + channel.bytesReceived)
     const finish = (ms?: number) => {
       const { bytesSent, bytesReceived } = channel
       this.#tally.add(peer, { ...(ms !== undefined && { ms }), bytesSent, bytesReceived })
@@ -212,17 +247,20 @@ export class NextStage implements StageLink {
     try {
       const next = stage.index + 1
       const described = next < stage.count && { share, packing } // the head is at the peer whose text it is
-      const call = { run, id, owner, stage: next, trains, ...shorter, ...described }
-      await stageMessages.send(channel, { type: 'pass', ...call }, signal)
+      const message = { run, id, owner, stage: next, trains, isExact, ...shorter, ...described }
+      await stageMessages.send(channel, { type: 'pass', ...message }, signal)
       await sendValues(channel, codecs.activations, activations, clock, signal)
-      const { loss, busyMs: claimed = 0 } = await this.#answer(channel, signal)
+      const bytes =
+        codecs.activations.encodedLength(activations.length) + codecs.gradients.encodedLength(gradient.length)
+      const { loss, busyMs: claimed = 0 } = await this.#answer(channel, progress, bytes, signal)
       if (trains) await receiveValues(channel, codecs.gradients, gradient, signal)
       if (this.#away.has(id)) throw unavailable('The micro-batch did not return to the first stage')
       const ms = clock.now() - start
       const busyMs = Math.min(claimed, ms)
-      if (!this.#watch) this.#linkMs.set(id, ms - busyMs)
+      const followed = this.#watch ? undefined : this.#followed.get(id)
+      if (followed) followed.linkMs = ms - busyMs
       else if (trains)
-        this.#watch.add({ share: share ?? 1, values: activations.length, linkMs: ms - busyMs, busyMs, openMs })
+        this.#watch?.add({ share: share ?? 1, values: activations.length, linkMs: ms - busyMs, busyMs, openMs })
       finish(ms)
       channel.close().catch(error => channel.abort(error))
       return loss
@@ -235,8 +273,24 @@ export class NextStage implements StageLink {
     }
   }
 
-  async #answer(channel: Channel, signal: AbortSignal): Promise<{ loss: number; busyMs?: number | undefined }> {
-    const answer = await stageMessages.receive(channel, ['passed', 'refused'], signal)
+  /** Waits for a call's answer. @param bytes those of the pass on one link, both ways */
+  async #answer(
+    channel: Channel,
+    progress: CallProgress,
+    bytes: number,
+    signal: AbortSignal,
+  ): Promise<{ loss: number; busyMs?: number | undefined }> {
+    const { clock, stage } = this.#c
+    // A host may lie, so its word counts only for as long as the pass can take at the least rate of progress.
+    const end = clock.now() + (stage.count - stage.index) * (LONGEST_CALL + bytes / LEAST_PROGRESS)
+    let claimed = 0
+    progress.count(() => claimed)
+    const receive = () => stageMessages.receive(channel, ['moving', 'passed', 'refused'], signal)
+    let answer = await receive()
+    for (; answer.type === 'moving'; answer = await receive()) {
+      if (clock.now() > end) throw unavailable('The micro-batch has been on its way for too long')
+      claimed += answer.bytes
+    }
     if (answer.type === 'passed') return answer
     if (answer.reason === 'invalid') throw invalid('The loss of a micro-batch is not finite: lower the learning rate')
     throw new CallRefused(channel.peer, answer.reason)

@@ -19,6 +19,13 @@ export const STAGE_CODECS = {
 
 export type ActivationFormat = keyof typeof STAGE_CODECS
 
+/** Returns the codecs of a call. The report's passes are exact, so that it scores the model that the run delivers. */
+export const codecsOf = (format: ActivationFormat, isExact = false): (typeof STAGE_CODECS)[ActivationFormat] =>
+  STAGE_CODECS[isExact ? 'float32' : format]
+
+/** The most bytes that a `moving` message reports, which is more than any deadline can win back. */
+export const MOST_MOVED = 2 ** 30
+
 const peer = z.string().min(1).max(128)
 
 const row = z
@@ -46,10 +53,21 @@ const pass = z.strictObject({
   /** The index of the stage that is called. The last call, back to the owner, has the number of stages. */
   stage: z.int().min(1).max(1024),
   trains: z.boolean(),
+  isExact: z.boolean().optional(),
   /** The number of activations that follow. Absent if it is the most that the stage takes. */
   values: z.int().min(1).optional(),
   share: z.number().min(1e-9).max(1).optional(),
   packing: packing.optional(),
+})
+
+/**
+ * Precedes the answer while a micro-batch is on a slow link, which the caller cannot see: its own bytes may wait in
+ * buffers, and later links are not its own.
+ */
+const moving = z.strictObject({
+  type: z.literal('moving'),
+  /** The bytes that have moved since the last such message, to this stage or after it. */
+  bytes: z.int().min(1).max(MOST_MOVED),
 })
 
 /** The answer to `pass`. The gradient follows it, if the call trains. */
@@ -66,8 +84,8 @@ const passed = z.strictObject({
  * calls the peer whose text it is. In fine-tuning, only the trained rows make that last call.
  */
 export const STAGE_PROTOCOL = declareProtocol({
-  id: '/murmuration/stage/2.0.0',
-  schemas: { message: z.discriminatedUnion('type', [pass, passed, refused]) },
+  id: '/murmuration/stage/3.0.0',
+  schemas: { message: z.discriminatedUnion('type', [pass, moving, passed, refused]) },
   deadlineMs: 'adaptive',
   discloses: 'activations',
   inSecureRun: 'refused',

@@ -2,6 +2,7 @@ import type { Clock } from '../../core/clock.ts'
 import { settledDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { ParameterHost } from '../../core/parameters.ts'
+import { burstMs } from '../../core/progress-clock.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import type { SliceCall, SliceHost, SliceLink } from '../../core/slice-host.ts'
 import { splitShardName, splitShardNames } from '../../core/split-layout.ts'
@@ -10,6 +11,8 @@ import { addScaled, allFinite } from '../../core/vector.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { UsualSize } from '../aggregation/usual-size.ts'
 import { AwaitedHosts, type HostNaming } from '../calls/awaited-hosts.ts'
+import { type CallProgress, OpenCalls } from '../calls/call-progress.ts'
+import { type CallOutcome, CallWindow, type WindowPlace } from '../calls/call-window.ts'
 import { HostChoice } from '../calls/host-choice.ts'
 import { CallRefused } from '../calls/protocol.ts'
 import { CallTally, type CallTallyComponents } from '../calls/tally.ts'
@@ -36,6 +39,7 @@ interface Member {
   tally: CallTally
   since: number
   channel: Channel
+  progress: CallProgress
   /** The member's latest answer. */
   answer: Float32Array<SharedArrayBuffer>
   /** Why the member ended the micro-batch. */
@@ -55,7 +59,9 @@ export class SliceGroup implements SliceLink {
   readonly #c: SliceGroupComponents
   readonly #awaited: AwaitedHosts
   readonly #others: readonly { slice: number; choice: HostChoice; tally: CallTally }[]
-  readonly #open = new Map<string, readonly Member[]>()
+  readonly #open = new Map<string, { members: readonly Member[]; place: WindowPlace }>()
+  readonly #window = new CallWindow()
+  readonly #calls: OpenCalls
   /** The number of calls to each peer, and their shortest round trip. */
   readonly #distances = new Map<PeerId, { calls: number; ms: number }>()
   readonly #sizes = new UsualSize()
@@ -64,6 +70,7 @@ export class SliceGroup implements SliceLink {
 
   constructor(components: SliceGroupComponents) {
     this.#c = components
+    this.#calls = new OpenCalls(components.clock)
     const names = [...splitShardNames({ kind: 'slice', count: components.slice.count }).entries()].slice(1)
     this.#awaited = new AwaitedHosts(components, new Map(names))
     this.#others = names.map(([slice, shard]) => ({
@@ -84,14 +91,14 @@ export class SliceGroup implements SliceLink {
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, slice } = this.#c
-    if (call.pass === 'end') return this.#end(call.id, false)
+    if (call.pass === 'end') return this.#end(call.id, 'neither')
     if (call.pass !== 'begin' && !allFinite(values)) {
-      this.#end(call.id, false)
+      this.#end(call.id, 'neither')
       throw diverged()
     }
     try {
       if (call.pass === 'begin') return await this.#begin(call.id, call.trains, signal)
-      const members = this.#open.get(call.id)
+      const members = this.#open.get(call.id)?.members
       if (!members) throw unavailable('The micro-batch has ended')
       const beginsBackward = call.pass === 'backward' && call.layer === slice.layers - 1
       const loss = beginsBackward ? call.loss : undefined
@@ -103,9 +110,9 @@ export class SliceGroup implements SliceLink {
         addScaled(answer, member.answer, 1)
       }
       const isLast = call.pass === 'forward' ? !call.trains && call.layer === slice.layers - 1 : call.layer === 0
-      if (isLast) this.#end(call.id, true)
+      if (isLast) this.#end(call.id, 'succeeded')
     } catch (error) {
-      this.#end(call.id, false)
+      this.#end(call.id, signal.aborted ? 'neither' : 'failed')
       signal.throwIfAborted()
       await clock.sleep(PAUSE, signal)
       throw unavailable((error as Error).message)
@@ -119,7 +126,7 @@ export class SliceGroup implements SliceLink {
   async #begin(id: string, trains: boolean, signal: AbortSignal): Promise<void> {
     if (trains) await this.#awaited.complete(signal)
     const members: Member[] = []
-    this.#open.set(id, members)
+    this.#open.set(id, { members, place: await this.#window.enter(signal) })
     for (const other of this.#others) members.push(await this.#call(other, trains, signal))
   }
 
@@ -132,11 +139,14 @@ export class SliceGroup implements SliceLink {
     const peer = choice.choose(hosts(slice))
     if (peer === undefined) throw unavailable(`Nobody hosts ${splitShardName('slice', slice)}`)
     const since = choice.begin(peer)
+    const progress = this.#calls.begin(peer)
     let opened: Channel | undefined
     try {
       // The host may be busy with the micro-batches of others.
       const converse = async (present: AbortSignal) => {
-        opened = await transport.open(peer, SLICE_PROTOCOL.id, present, this.#bytes(trains))
+        const channel = await transport.open(peer, SLICE_PROTOCOL.id, present, this.#bytes(trains))
+        opened = channel
+        progress.count(() => channel.bytesSent + channel.bytesReceived)
         const sent = clock.now()
         await sliceMessages.send(opened, { type: 'begin', run, slice, trains }, present)
         const answer = await sliceMessages.receive(opened, ['ready', 'refused'], present)
@@ -144,10 +154,11 @@ export class SliceGroup implements SliceLink {
         if (answer.type === 'refused') throw new CallRefused(peer, answer.reason)
         return opened
       }
-      const channel = await this.#whileThere({ peer, slice, choice }, 'the beginning', signal, converse)
+      const channel = await this.#whileThere({ peer, slice, choice, progress }, 'the beginning', signal, converse)
       const answer = this.#free.pop() ?? this.#c.parameters.allocate(this.#c.slice.activations)
-      return { peer, slice, choice, tally, since, channel, answer }
+      return { peer, slice, choice, tally, since, channel, progress, answer }
     } catch (error) {
+      this.#calls.end(progress)
       opened?.abort(error as Error)
       const isBusy = error instanceof CallRefused && error.reason === 'busy'
       if (signal.aborted) choice.cancel(peer)
@@ -198,27 +209,31 @@ export class SliceGroup implements SliceLink {
     }
   }
 
-  /** Waits for a peer until its deadline, or until it is lost. */
+  /** Waits for a peer until it is lost, or until its deadline, which counts time without progress. */
   async #whileThere<T>(
-    { peer, slice, choice }: Pick<Member, 'peer' | 'slice' | 'choice'>,
+    { peer, slice, choice, progress }: Pick<Member, 'peer' | 'slice' | 'choice' | 'progress'>,
     what: string,
     signal: AbortSignal,
     task: (present: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const { clock, hosts } = this.#c
+    const ms = choice.deadline + burstMs(VALUES.encodedLength(this.#c.slice.activations))
     return await whileThere(clock, { isThere: () => hosts(slice).includes(peer) }, signal, present =>
-      settledDeadline(clock, choice.deadline, `${what} at ${peer}`, present, task),
+      settledDeadline(progress.clock, ms, `${what} at ${peer}`, present, task),
     )
   }
 
-  #end(id: string, isDone: boolean): void {
+  #end(id: string, outcome: CallOutcome): void {
     const { clock } = this.#c
-    const members = this.#open.get(id) ?? []
+    const { members = [], place } = this.#open.get(id) ?? {}
+    const isDone = outcome === 'succeeded'
     this.#open.delete(id)
+    place?.leave(outcome)
     for (const member of members) {
       const { peer, choice, tally, since, channel, answer, failure } = member
       const ms = clock.now() - since
       const { bytesSent, bytesReceived } = channel
+      this.#calls.end(member.progress)
       this.#free.push(answer)
       tally.add(peer, { ...(isDone && { ms }), bytesSent, bytesReceived })
       if (isDone && member.isImplausible) this.#blame(member, new Error('its values are far larger than usual'))

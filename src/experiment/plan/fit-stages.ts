@@ -3,7 +3,7 @@ import { adaptedLayers } from '../../compute/models/adapter.ts'
 import type { SequenceModel } from '../../compute/models/model.ts'
 import { baseStages } from '../../compute/models/stages.ts'
 import { slotsFor } from '../../compute/pipeline/open-stage.ts'
-import { passCapacity } from '../../compute/pipeline/packed-passes.ts'
+import { passLimits } from '../../compute/pipeline/packed-passes.ts'
 
 /** The bytes of one weight of a linear layer in each format, the more exact format first. */
 const FORMATS = { bfloat16: 2, nf4: 4.5 / 8 } as const
@@ -70,7 +70,7 @@ function estimate(base: SequenceModel, { memory, batch, context, blocks: given }
     const [blocks, logits] = i === 0 ? [parts.length - 2, 3 * base.vocabulary] : [parts.length, 0]
     const width = parts.at(-1)!.input.shape.at(-1)!
     const activations =
-      4 * passCapacity(context, batch) * (units * Math.min(1, 2 / blocks) + waiting * blocks * width + logits)
+      4 * passLimits(context, batch).capacity * (units * Math.min(1, 2 / blocks) + waiting * blocks * width + logits)
     const bytesIn = (format: Format): number => FORMATS.bfloat16 * (all - linear) + FORMATS[format] * linear
     const needs = {
       bfloat16: Math.ceil(Math.max(bytesIn('bfloat16') + activations, bytesIn('bfloat16') / WEIGHTS_SHARE)),

@@ -33,7 +33,7 @@ export interface ShardCalls {
   /** Calls the hosts of the other stages or slices. */
   caller: { awaitHosts(signal: AbortSignal): Promise<void> }
   /** Answers their calls. */
-  server: { start(): Promise<void> }
+  server: { readonly isBusy: boolean; start(): Promise<void> }
 }
 
 /**

@@ -195,11 +195,17 @@ export class ShardHosting {
     )
   }
 
-  /** Goes on serving for at most `ms`, until no peer with text is left. Their last evaluation needs the whole model. */
+  /**
+   * Goes on serving until no peer with text is left, or none has called for `ms`. Their last evaluation needs the whole
+   * model, and takes long on a slow link.
+   */
   async serveOut(ms: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.#c
-    const end = clock.now() + ms
-    while (!this.hasText && this.#textPeers().length > 0 && clock.now() < end) await clock.sleep(LOOK_MS, signal)
+    let end = clock.now() + ms
+    while (!this.hasText && this.#textPeers().length > 0 && clock.now() < end) {
+      await clock.sleep(LOOK_MS, signal)
+      if (this.#calls.server.isBusy) end = clock.now() + ms
+    }
   }
 
   #textPeers(): Member[] {

@@ -1,4 +1,5 @@
 import test from 'ava'
+import { passLimits } from '../../../../src/compute/pipeline/packed-passes.ts'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
 import { deviation, setUp } from '../../../support/adapted-stages.ts'
 
@@ -13,6 +14,21 @@ for (const file of ['text.txt', 'examples.jsonl'] as const) {
     t.true(furthest < 1e-5, `${furthest}`)
   })
 }
+
+test.serial('a pass beyond what a stage computes at once trains the adapter of the unsplit model', async t => {
+  const open = await setUp(t, 'prompted.jsonl', { batch: 48 })
+  const [first, second] = [await open(0), await open(1)]
+  first.stage!.pace!({ staleness: 0, inFlight: 1e9 })
+  const { pass } = second.stage!
+  let most = 0
+  second.stage!.pass = (call, values, ...rest) => {
+    if (call.trains) most = Math.max(most, values.length / 64)
+    return pass.call(second.stage, call, values, ...rest)
+  }
+  const furthest = await deviation([first, second], await open())
+  t.true(furthest < 1e-5, `${furthest}`)
+  t.true(most > passLimits(100, 48).capacity, `${most}`)
+})
 
 test.serial('of a batch of examples, only the trained rows travel to the head', async t => {
   const open = await setUp(t, 'examples.jsonl')
@@ -30,6 +46,25 @@ test.serial('of a batch of examples, only the trained rows travel to the head', 
   }
   await Promise.all(stages.map(stage => stage.run(1, () => {}, signal)))
   t.true(rows[1] === trained && trained < rows[0]!, `${rows}, ${trained}`)
+})
+
+test.serial("the report's passes are exact, and other validations only where they are its source", async t => {
+  const exactness = async (file: 'text.txt' | 'examples.jsonl', answers?: number) => {
+    const open = await setUp(t, file)
+    const [first, second] = [await open(0), await open(1)]
+    let last: boolean | undefined
+    first.stage!.connect(second.stage!)
+    second.stage!.connect({
+      pass(call, ...rest) {
+        last = call.isExact
+        return first.stage!.pass(call, ...rest)
+      },
+    })
+    await first.evaluate(signal, { answers })
+    return last
+  }
+  const found = [await exactness('examples.jsonl', 2), await exactness('examples.jsonl'), await exactness('text.txt')]
+  t.deepEqual(found, [true, false, true])
 })
 
 test.serial('too many stages, and a pass that does not say how it is packed, are refused', async t => {

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { GatheredGradients } from '../../../../src/compute/pipeline/gathered-gradients.ts'
+import { microBatchesOf } from '../../../../src/compute/pipeline/open-stage.ts'
 import { buildTrainer } from '../../../../src/compute/trainer/build-trainer.ts'
 import type { Trainer } from '../../../../src/compute/trainer/trainer.ts'
 import type { TrainerConfig } from '../../../../src/compute/trainer/trainer-config.ts'
@@ -109,6 +110,48 @@ test('stale stages make one step for each batch, also across an evaluation, and 
   over.abort('over')
   await served
   t.deepEqual(steps, [1, 2, 3, 4])
+})
+
+test('an exchange between two stale steps moves the predicted weights with the parameters', async t => {
+  /** Returns the outputs of the first stage, which it computes at predicted weights. */
+  const outputs = async (exchange: (first: Trainer, delta: Float32Array<SharedArrayBuffer>) => Promise<unknown>) => {
+    const sent: Float32Array[] = []
+    const note = (next: StageLink): StageLink => ({
+      pass(call, values, ...rest) {
+        if (call.trains && call.owner === undefined) sent.push(values.slice())
+        return next.pass({ ...call, owner: 'site' }, values, ...rest)
+      },
+    })
+    const still = (given: TrainerConfig) =>
+      inThread({ ...given, optimizer: { kind: 'sgd', learningRate: 1e-9, momentum: 0 } })
+    const [first, second] = await ring(t, 2, still, note)
+    const delta = first!.allocate(first!.layout.length)
+    for (const i of delta.keys()) delta[i] = 0.05 * Math.sin(i)
+    first!.stage!.pace!({ staleness: 1, inFlight: 0 })
+    const over = new AbortController()
+    const served = second!.run(Infinity, () => {}, over.signal)
+    await exchange(first!, delta)
+    await first!.run(5, () => {}, forever)
+    await first!.evaluate() // meanwhile all that is on its way arrives
+    over.abort('over')
+    await served
+    return sent
+  }
+  // The steps move nothing, so a right prediction equals the parameters, whenever the exchange has come.
+  const early = await outputs((first, delta) => first.apply(0, delta, 1))
+  const late = await outputs(async (first, delta) => {
+    await first.run(4, () => {}, forever)
+    await first.evaluate()
+    await first.apply(0, delta, 1)
+  })
+  const isSame = early.map((values, i) => furthest(values, late[i]!) < 1e-4)
+  // Four stale steps have sent five batches before the late exchange.
+  const before = 5 * microBatchesOf(config.batch)
+  t.true(early.length > before)
+  t.deepEqual(
+    isSame,
+    isSame.map((_, i) => i >= before),
+  )
 })
 
 test('a call that is repeated counts once', async t => {

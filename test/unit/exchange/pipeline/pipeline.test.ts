@@ -384,3 +384,74 @@ test('micro-batches that never end leave their places to those of others', async
   t.is((await sent).loss, 1.5)
   t.deepEqual(warningsOf(of('a')), [])
 })
+
+test('an exact pass arrives unrounded, and is passed on as such', async t => {
+  const { of } = await pipeline(t, ['a', 'b'])
+  const sent = sharedFloats(LENGTH)
+  for (const i of sent.keys()) sent[i] = Math.sin(i)
+  const arrived: Float32Array[] = []
+  of('a').stage.pass = async (_, x) => arrived.push(x.slice())
+  await of('a').stage.next!.pass(
+    { id: randomUUID(), trains: false, isExact: true },
+    sent,
+    sharedFloats(LENGTH),
+    forever,
+  )
+  t.true(arrived[0]!.every((value, i) => value === Math.fround(3 * sent[i]!)))
+})
+
+const failedCalls = (peers: Map<string, Peer>) =>
+  [...peers.values()].flatMap(({ events }) => events).filter(event => event.type === 'calls' && event.failed > 0)
+
+test('on a link of 48 kb/s, twelve passes at once take their time, and none fails', async t => {
+  const { time, network } = disturbedNetwork({ kind: 'uniform', up: 0.048, down: 0.048, latency: 200 })
+  const { of, peers } = await time.run(pipeline(t, ['a', 'b', 'c'], time, network))
+  for (let round = 0; round < 3; round++) await time.run(Promise.all(Array.from({ length: 12 }, () => send(of('a')))))
+  t.is(of('b').stage.calls.length, 36)
+  t.deepEqual([failedCalls(peers), warningsOf(of('a'))], [[], []])
+})
+
+test('a later link that becomes slow fails no call, although the site sees none of its bytes', async t => {
+  const { time, links, network } = disturbedNetwork({ kind: 'uniform', latency: 5 })
+  const { of, peers } = await time.run(pipeline(t, ['a', 'b', 'c', 'd', 'e', 'f'], time, network))
+  for (let i = 0; i < 10; i++) await time.run(send(of('a')))
+  for (const id of ['c', 'e']) links.slow(id, { latency: 2500, limit: 2.5 }, Infinity)
+  const before = time.now()
+  await time.run(send(of('a')))
+  t.true(time.now() - before > 60_000, 'which is the deadline that the fast calls have set')
+  t.deepEqual([failedCalls(peers), warningsOf(of('a'))], [[], []])
+})
+
+test('a host that reports progress for ever is given up', async t => {
+  const clock = virtualClock(1000)
+  const swarm = await pipeline(t, ['a', 'b'], clock)
+  await (await impostor(t, swarm)).handle(STAGE_PROTOCOL.id, async (channel, signal) => {
+    for (;;) {
+      await stageMessages.send(channel, { type: 'moving', bytes: 1e6 }, signal)
+      await clock.sleep(5000, signal)
+    }
+  })
+  const sent = send(swarm.of('a'))
+  await clock.advance(700_000)
+  t.is((await sent).loss, 1.5)
+  t.regex(warningsOf(swarm.of('a')).join(), /^b-liar .* on its way for too long$/)
+})
+
+test('calls that fail together are not sent again together', async t => {
+  const { time, network } = disturbedNetwork({ kind: 'uniform', latency: 5 })
+  const { of } = await time.run(pipeline(t, ['a', 'b'], time, network))
+  const head = of('a').stage
+  const { pass } = head
+  // The way back carries one call at a time, and loses all that overlap.
+  const open = new Set<{ isLost: boolean }>()
+  head.pass = async (...call) => {
+    const own = { isLost: false }
+    if (open.add(own).size > 1) for (const each of open) each.isLost = true
+    await time.sleep(1000)
+    open.delete(own)
+    if (own.isLost) throw new Error('lost')
+    return await pass.apply(head, call)
+  }
+  const all = Promise.all(Array.from({ length: 4 }, () => send(of('a'))))
+  t.is(await time.run(Promise.race([all.then(({ length }) => length), time.sleep(60_000)])), 4)
+})

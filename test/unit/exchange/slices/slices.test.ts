@@ -251,3 +251,17 @@ test('a host with a round trip of 5 ms or more is named once, and not one that i
     'c2 has a round trip of 6 ms, and each micro-batch waits for that 4 times: slices need a local network (see `murmur plan`)'
   t.deepEqual(await time.run(warningsAfter(20)), [{ type: 'warning', reason: 'form', message }])
 })
+
+test('links that become very slow fail no micro-batch', async t => {
+  const { time, links, network } = disturbedNetwork({ kind: 'uniform', latency: 1 })
+  const { begin, pass, events } = await time.run(group(t, ['b1', 'c2'], time, network))
+  const microBatch = async () => {
+    const id = await begin(false)
+    await pass({ id, pass: 'forward', layer: 0, trains: false })
+    return await pass({ id, pass: 'forward', layer: 1, trains: false })
+  }
+  for (let i = 0; i < 10; i++) await time.run(microBatch())
+  links.slow('c2', { latency: 1500, limit: 2.5 }, Infinity)
+  t.true(allAre(await time.run(microBatch()), 3))
+  t.false(events.some(({ type }) => type === 'warning'))
+})

@@ -7,6 +7,7 @@ import { random } from '../../../../../src/core/random.ts'
 import { Reputation } from '../../../../../src/core/reputation.ts'
 import { silentTelemetry, type TelemetryEvent } from '../../../../../src/core/telemetry.ts'
 import { NextStage } from '../../../../../src/exchange/pipeline/next-stage.ts'
+import { STAGE_PROTOCOL } from '../../../../../src/exchange/pipeline/protocol.ts'
 import type { Membership } from '../../../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
 import { ShardHosting } from '../../../../../src/peer/shards/hosting/shard-hosting.ts'
@@ -47,6 +48,25 @@ test('a later stage does not take the first finished peer that it hears for all 
   t.false(part.isOver())
   peers[1]!.state = 'lingering'
   t.true(part.isOver())
+})
+
+test('after the run, a later stage stays beyond its linger while a site still calls it', async t => {
+  const clock = virtualClock()
+  const { network, transport, part } = secondStage({ peers: () => [{ shards: ['stage-0'] }] }, [], clock)
+  const caller = network.transport('a')
+  for (const each of [caller, transport]) {
+    await each.start()
+    t.teardown(() => each.stop())
+  }
+  const { signal } = new AbortController()
+  await part.start()
+  await caller.learn('b', transport.addresses())
+  const channel = await caller.open('b', STAGE_PROTOCOL.id, signal)
+  const left = part.serveOut(2000, signal).then(() => clock.now())
+  await clock.advance(5000)
+  channel.abort(new Error('done'))
+  await clock.advance(5000)
+  t.is(await left, 7000)
 })
 
 test('a peer tells observers of the calls that it makes, and not of those that it answers; it records the last ones when it stops', async t => {
