@@ -10,6 +10,7 @@ import type { Telemetry } from '../../core/telemetry.ts'
 import type { AveragerFactory } from '../../exchange/averager.ts'
 import { Membership } from '../../network/membership/membership.ts'
 import { isEstablished, type Status } from '../../network/membership/status.ts'
+import { countServed } from '../../network/protocol-bytes.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { TokenCounts } from '../../run/checkpoint/checkpoint-store.ts'
 import type { CopyStore } from '../../run/checkpoint/copy-store.ts'
@@ -18,7 +19,7 @@ import { membershipOf } from '../../run/specification/heartbeat-scope.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { serveState } from '../transfer/serve-state.ts'
-import { MAX_COUNTS } from '../transfer/state-protocol.ts'
+import { MAX_COUNTS, STATE_PROTOCOL } from '../transfer/state-protocol.ts'
 import { serveWitness } from '../transfer/witnesses.ts'
 import type { CommonModel } from './common-model.ts'
 import type { AveragingSite } from './hosted-averaging.ts'
@@ -118,6 +119,8 @@ export class SwarmMember {
   readonly nameOf: AveragingSite['nameOf']
   /** Whether this peer also sends the experts of a mixture that it does not train, as the end of a run requires. */
   sendsCopies = false
+  /** Returns the bytes of parameters that other peers have fetched from this one. */
+  stateBytesSent = (): number => 0
   /** This peer's record of how the other peers have behaved. */
   readonly reputation: Reputation
   /** This peer's steps and tokens. The code that trains updates them. */
@@ -208,8 +211,10 @@ export class SwarmMember {
     await this.hosting.open()
     const layout = () => (this.sendsCopies ? trainer.layout : this.#layout)
     const parameters = common.shown
+    const served = countServed(transport, STATE_PROTOCOL)
+    this.stateBytesSent = served.bytes
     await serveState({
-      transport,
+      transport: served.transport,
       parameters,
       get layout() {
         return layout()

@@ -11,6 +11,7 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { Pace } from '../../run/specification/sites.ts'
 import type { CommonModel } from '../member/common-model.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../member/swarm-member.ts'
+import { downloadProgress } from '../transfer/download-progress.ts'
 import { LARGEST_EXPERT, oversizedExperts } from '../transfer/expert-size.ts'
 import { fetchCheckedState } from '../transfer/fetch-checked-state.ts'
 import { fetchProgress } from '../transfer/fetch-progress.ts'
@@ -103,8 +104,10 @@ export class Download {
     const layout = { ...whole, shards: whole.shards.filter(({ name }) => !alone.includes(name)) }
     // Under gossip, no two members have the same values once they train.
     const areAlike = common.isReplicated || membership.peers().every(({ step }) => step === 0)
+    const { transport, progress } = downloadProgress(this.#c)
     const components = {
       ...this.#c,
+      transport,
       layout,
       candidates,
       run: runId(this.#init.specification),
@@ -120,7 +123,7 @@ export class Download {
       measure: (parameters: LongVector) => lossOf(trainer, { parameters, step: member.progress.step }, signal),
     }
     return await withDeadline(
-      clock,
+      progress,
       FIND_MS + transferTimeout(layout.length),
       'fetching the parameters',
       signal,

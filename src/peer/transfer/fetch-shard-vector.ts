@@ -3,6 +3,7 @@ import { withDeadline } from '../../core/deadline.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import { downloadProgress } from './download-progress.ts'
 import { fetchState } from './fetch-state.ts'
 import { transferTimeout } from './state-protocol.ts'
 
@@ -11,15 +12,16 @@ import { transferTimeout } from './state-protocol.ts'
  * @throws MurmurError `STATE_UNAVAILABLE`, `TIMED_OUT`; the signal's reason
  */
 export async function fetchShardVector(
-  { transport, clock, run }: { transport: Transport; clock: Clock; run: string },
+  { run, ...link }: { transport: Transport; clock: Clock; run: string },
   layout: ParameterLayout,
   peers: readonly PeerId[],
   signal: AbortSignal,
 ): Promise<{ parameters: Float32Array; steps: number }> {
   const parameters = sharedFloats(layout.length)
   const what = `fetching ${layout.shards[0]!.name}`
-  const { step } = await withDeadline(clock, transferTimeout(layout.length), what, signal, inner =>
-    fetchState({ transport, clock, run, layout, candidates: () => peers }, parameters, inner),
+  const { transport, progress } = downloadProgress(link)
+  const { step } = await withDeadline(progress, transferTimeout(layout.length), what, signal, inner =>
+    fetchState({ transport, clock: link.clock, run, layout, candidates: () => peers }, parameters, inner),
   )
   return { parameters, steps: step }
 }

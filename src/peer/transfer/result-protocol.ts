@@ -8,6 +8,7 @@ import { filling, hashLong, type LongVector, release } from '../../core/long-vec
 import { type ParameterHost, scratchOf } from '../../core/parameters.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { MOST_SITES, reportSchema } from '../../run/records/report-schema.ts'
+import { downloadProgress } from './download-progress.ts'
 import { type FetchedState, fetchState } from './fetch-state.ts'
 import { fetchFile, serveFile } from './file-protocol.ts'
 import { transferTimeout } from './state-protocol.ts'
@@ -58,10 +59,11 @@ export async function fetchParameters(
 ): Promise<FetchedState & { parameters: LongVector }> {
   const { clock, layout } = components
   const parameters = scratchOf(components, layout.length)
+  const { transport, progress } = downloadProgress(components)
   const fetched = await filling(
     parameters,
-    settledDeadline(clock, transferTimeout(layout.length), 'fetching the model', signal, inner =>
-      fetchState({ ...components, candidates: () => [peer] }, parameters, inner),
+    settledDeadline(progress, transferTimeout(layout.length), 'fetching the model', signal, inner =>
+      fetchState({ ...components, transport, candidates: () => [peer] }, parameters, inner),
     ),
   )
   if (model === undefined || (await hashLong(parameters, clock)) === model) return { ...fetched, parameters }

@@ -2,9 +2,8 @@ import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { ParameterLayout, Shard } from '../../core/layout.ts'
 import { type LongSource, pagesOf } from '../../core/long-vector.ts'
-import { progressClock } from '../../core/progress-clock.ts'
+import { burstMs, progressClock } from '../../core/progress-clock.ts'
 import type { Reputation } from '../../core/reputation.ts'
-import { drainMs } from '../../core/slowest-link.ts'
 import { float32 } from '../../exchange/compression/float32.ts'
 import { sendValues } from '../../exchange/compression/streaming.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
@@ -130,7 +129,7 @@ class StateSource {
     const { clock } = this.#components
     const progress = progressClock(clock, () => channel.bytesSent)
     for (let [served, travelling] = [0, 0]; served < shards.length; served++) {
-      const ms = WANT_MS + drainMs(travelling) + preparingMs(Math.max(...shards.map(({ length }) => length)))
+      const ms = WANT_MS + burstMs(travelling) + preparingMs(Math.max(...shards.map(({ length }) => length)))
       const want = await this.#within(ms, signal, inner => stateMessages.receive(channel, ['want'], inner))
       const shard = wantedShard(want.shard, shards, channel.peer)
       const before = channel.bytesSent

@@ -1,4 +1,5 @@
 import { withDeadline } from '../../../core/deadline.ts'
+import { progressClock } from '../../../core/progress-clock.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import type { RunProgress } from '../../progress/run-progress.ts'
@@ -69,10 +70,11 @@ export class CopySender {
     const { clock, parts, member, reports, telemetry } = this.#c
     const [{ shards, length }, { steps, version }] = [parts.layouts.get(name)!, parts.own(name)!]
     const heirs = heirsOf(member.membership, name, parts.names)
+    const progress = progressClock(clock, member.stateBytesSent)
     for (const holder of heirs) {
       if (version > 0) await reports.exchangeReports(holder, signal)
       // If an offer fails, the next member is asked. A warning follows if none takes the copy.
-      const isKept = await withDeadline(clock, transferTimeout(length), `copying ${name}`, signal, inner =>
+      const isKept = await withDeadline(progress, transferTimeout(length), `copying ${name}`, signal, inner =>
         offerShards({ ...this.#c, reputation: member.reputation }, holder, shards, inner),
       ).catch(() => signal.throwIfAborted())
       if (!isKept) continue

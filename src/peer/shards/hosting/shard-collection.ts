@@ -2,6 +2,7 @@ import * as z from 'zod'
 import { withDeadline } from '../../../core/deadline.ts'
 import { messageOf } from '../../../core/errors.ts'
 import type { ParameterLayout } from '../../../core/layout.ts'
+import { progressClock } from '../../../core/progress-clock.ts'
 import { declareProtocol } from '../../../core/protocols.ts'
 import type { ShardResult } from '../../../core/run-report.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
@@ -117,7 +118,8 @@ export class ShardCollection {
       this.#say(`sending ${part} to ${this.#member.nameOf(peer)}`)
       // Every other shard may be ahead of this one in the collector's queue.
       const length = this.#shards.values().reduce((sum, layout) => sum + layout.length, 0)
-      await withDeadline(clock, transferTimeout(length), `offering ${part}`, signal, inner => channel.receive(inner))
+      const progress = progressClock(clock, this.#member.stateBytesSent)
+      await withDeadline(progress, transferTimeout(length), `offering ${part}`, signal, inner => channel.receive(inner))
     })
   }
 

@@ -6,6 +6,7 @@ import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { Invitation } from '../../../run/access/invitation.ts'
 import type { WantedShards } from '../../../run/checkpoint/shard-source.ts'
 import { findRun } from '../../connection/find-run.ts'
+import { downloadProgress } from '../../transfer/download-progress.ts'
 import { fetchState } from '../../transfer/fetch-state.ts'
 import { transferTimeout } from '../../transfer/state-protocol.ts'
 
@@ -47,11 +48,12 @@ export async function fetchShards(
   try {
     const names = layout.shards.map(({ name }) => name).join(', ')
     const ms = DEADLINE_S * 1000 + transferTimeout(layout.length)
-    await withDeadline(systemClock, ms, `fetching ${names}`, signal, async deadline => {
+    const download = downloadProgress({ transport, clock: systemClock })
+    await withDeadline(download.progress, ms, `fetching ${names}`, signal, async deadline => {
       const { introducer: first } = await findRun(transport, invitation, deadline)
       await observer.start(deadline)
       const candidates = () => [...peers.hosts, first, ...peers.others]
-      await fetchState({ transport, candidates, layout, run, clock: systemClock }, into, deadline)
+      await fetchState({ transport: download.transport, candidates, layout, run, clock: systemClock }, into, deadline)
     })
   } finally {
     observer.stop()

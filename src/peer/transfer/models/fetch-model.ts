@@ -1,6 +1,7 @@
 import { settledDeadline, withDeadline } from '../../../core/deadline.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import type { Received } from '../../../core/partial-file.ts'
+import { streamClock } from '../../../core/progress-clock.ts'
 import type { Channel, PeerId } from '../../../network/transport.ts'
 import type { ModelFile } from '../../../run/specification/model-file-settings.ts'
 import { Sources, type SourcesComponents, type Wanted } from '../sources.ts'
@@ -70,8 +71,8 @@ class ModelFetch implements Wanted {
       const bytes = await this.#ask(channel, signal)
       if (bytes === 'busy') return 'busy'
       this.#senders.add(channel.peer)
-      const { clock } = this.#components
-      await settledDeadline(clock, transferTimeout(bytes), `a model from ${channel.peer}`, signal, inner =>
+      const progress = streamClock(this.#components.clock, channel)
+      await settledDeadline(progress, transferTimeout(bytes), `a model from ${channel.peer}`, signal, inner =>
         this.#takePiece(channel, bytes, inner),
       )
     }

@@ -1,6 +1,6 @@
 import * as z from 'zod'
+import { burstMs } from '../../../core/progress-clock.ts'
 import { declareProtocol } from '../../../core/protocols.ts'
-import { SLOWEST_LINK } from '../../../core/slowest-link.ts'
 import { messages } from '../../../network/messages.ts'
 
 /** The milliseconds in which an answer must come. */
@@ -9,8 +9,8 @@ export const ANSWER_TIMEOUT = 15_000
 /** The bytes of every piece but the last. Each piece has a deadline of its own. */
 export const PIECE = 4 * 1024 * 1024
 
-/** Returns the milliseconds allowed for sending that many bytes. */
-export const transferTimeout = (bytes: number): number => ANSWER_TIMEOUT + bytes / SLOWEST_LINK
+/** Returns the milliseconds without progress that are allowed for sending that many bytes. */
+export const transferTimeout = (bytes: number): number => ANSWER_TIMEOUT + burstMs(bytes)
 
 const want = z.strictObject({
   type: z.literal('want'),

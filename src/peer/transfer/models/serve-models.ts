@@ -1,5 +1,6 @@
 import type { Clock } from '../../../core/clock.ts'
 import { withDeadline } from '../../../core/deadline.ts'
+import { streamClock } from '../../../core/progress-clock.ts'
 import type { Channel, Transport } from '../../../network/transport.ts'
 import { Readers } from '../readers.ts'
 import {
@@ -65,7 +66,7 @@ class ModelSource {
       const { begin, sha256 } = want
       const bytes = Math.min(PIECE, model.bytes - begin)
       if (sha256 !== first.sha256 || bytes <= 0) return await this.#refuse(channel, 'missing', signal)
-      await this.#within(transferTimeout(bytes), signal, async inner => {
+      await this.#within(channel, transferTimeout(bytes), signal, async inner => {
         await modelMessages.send(channel, { type: 'piece', bytes }, inner)
         await channel.sendBulk(model.read(begin, begin + bytes), inner)
       })
@@ -77,14 +78,16 @@ class ModelSource {
   }
 
   async #receive(channel: Channel, signal: AbortSignal, ms = WANT_MS): Promise<Want> {
-    return await this.#within(ms, signal, inner => modelMessages.receive(channel, ['want'], inner))
+    return await this.#within(channel, ms, signal, inner => modelMessages.receive(channel, ['want'], inner))
   }
 
   async #refuse(channel: Channel, reason: Refusal['reason'], signal: AbortSignal): Promise<void> {
-    await this.#within(ANSWER_TIMEOUT, signal, inner => modelMessages.send(channel, { type: 'refused', reason }, inner))
+    await this.#within(channel, ANSWER_TIMEOUT, signal, inner =>
+      modelMessages.send(channel, { type: 'refused', reason }, inner),
+    )
   }
 
-  #within<T>(ms: number, signal: AbortSignal, task: (inner: AbortSignal) => Promise<T>): Promise<T> {
-    return withDeadline(this.#components.clock, ms, 'sending a model to a joiner', signal, task)
+  #within<T>(channel: Channel, ms: number, signal: AbortSignal, task: (inner: AbortSignal) => Promise<T>): Promise<T> {
+    return withDeadline(streamClock(this.#components.clock, channel), ms, 'sending a model to a joiner', signal, task)
   }
 }
