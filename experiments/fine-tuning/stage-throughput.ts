@@ -22,10 +22,10 @@ const SHARED = {
   width,
 } as const
 
-/** For 10,000 examples. */
+/** Returns the default batch for 10,000 examples. */
 function defaultBatch(stages: number): number {
   const run = parseSpecification(`{base: a.gguf, stages: ${stages}}`)
-  return resolveDefaults(run, { size: { tokens: SHARED.tokens, epochSteps: 10_000 / run.batch } }).batch
+  return resolveDefaults(run, { size: { tokens: SHARED.tokens, epochs: 'auto', epochSteps: 10_000 / run.batch } }).batch
 }
 
 for (const [name, own] of Object.entries(MODELS)) {
@@ -34,6 +34,7 @@ for (const [name, own] of Object.entries(MODELS)) {
     [32, 0],
     [32, 'auto'],
     [defaultBatch(own.stages), 'auto'],
+    [12, 'auto'],
     [4, 'auto'],
   ] as const
   for (const [batch, staleness] of arms) {

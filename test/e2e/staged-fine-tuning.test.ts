@@ -67,7 +67,9 @@ test.serial('two stages have the losses of the unsplit model, and either host ex
 
   t.regex((await first.ended).err, /Every step flushes the pipeline, .* keeps float32 exact/)
   const planned = await succeeded(on('a', 'plan', yaml, '--memory', '24GB,8GB', '--set', 'activations=int6'))
-  t.like(planned, { stages: [{ memory: 24e9 }, { memory: 8e9 }], staleness: 1 })
+  t.like(planned, { stages: [{ memory: 24e9 }, { memory: 8e9 }], staleness: 1, smallBatchSeconds: null })
+  const large = await on('a', 'plan', yaml, '--memory', '24GB', '--batch', '32').ended
+  t.true((large.last.seconds as number) < (large.last.smallBatchSeconds as number))
   await succeeded(on('a', 'export', 'a', '--peft', 'peft-a'))
   await succeeded(on('b', 'export', 'b', '--from', 'a', '--peft', 'peft-b'))
   const adapter = (name: string): Promise<Buffer> => readFile(join(folder, name, 'adapter_model.safetensors'))

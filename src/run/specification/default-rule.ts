@@ -19,7 +19,7 @@ export interface Facts {
   /** The founder's data has been found. */
   data?: { hasSites: boolean }
   /** The founder's data has been opened, for a run with `epochs`. An example has `tokens` on average. */
-  size?: { tokens: number; epochSteps: number; stored?: Stored | undefined }
+  size?: { tokens: number; epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
   /** The founder's examples have been counted, for a run with `epochs`. */
   count?: { epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
   /** The run is about to get its id. */

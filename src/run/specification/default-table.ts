@@ -12,7 +12,7 @@ import { hasFrozenA, PRIVATE_MOMENTUM, PRIVATE_RUN, PRIVATE_TIMEOUT, privateRate
 import { runFeatures } from './run-features.ts'
 import { DEFAULT_STEPS, type RunSpecification } from './schema.ts'
 import { obstacleToPacing, obstacleToWholeModel, siteSettings, trainsTogether } from './sites.ts'
-import { STAGE_DEFAULTS, STAGE_SIZE_DEFAULTS } from './stage-defaults.ts'
+import { STAGE_COUNT_DEFAULTS, STAGE_DEFAULTS, STAGE_SIZE_DEFAULTS, TUNING_BATCH } from './stage-defaults.ts'
 import { isUnset, settingAt } from './unset-keys.ts'
 
 /** The learning rate of an adapter, whatever the size of its base: docs/reference/fine-tuning.md#settings. */
@@ -118,7 +118,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
   {
     stage: 'file',
     key: 'batch',
-    value: ({ model }, { isFineTuning }) => when(isFineTuning, hasFrozenA(model) ? PRIVATE_RUN.batch : 4),
+    value: ({ model }, { isFineTuning }) => when(isFineTuning, hasFrozenA(model) ? PRIVATE_RUN.batch : TUNING_BATCH),
   },
   {
     stage: 'file',
@@ -202,6 +202,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
     isOpen: trainsTogether,
     value: (run, facts) => when(facts.epochs === 'auto' && run.steps! < LEAST_STEPS, leastSteps(run, facts)),
   },
+  ...STAGE_COUNT_DEFAULTS,
   // A stored run that is given `--epochs` does not say what was unset, so these two rules go by the value.
   {
     stage: 'count',

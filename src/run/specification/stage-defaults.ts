@@ -1,27 +1,64 @@
 // The rules of the table of defaults that concern pipeline stages.
 import { type DefaultRule, type Facts, type Stored, when } from './default-rule.ts'
-import { withoutEdition } from './editions.ts'
+import { EDITIONS, hasEdition, withoutEdition } from './editions.ts'
+import { stepsOfEpochs } from './epoch-steps.ts'
+import { hasFrozenA } from './private-defaults.ts'
 import type { RunSpecification } from './schema.ts'
+import { isUnset } from './unset-keys.ts'
+
+/** The default batch of an unsplit fine-tuning, for which the default rate and length were chosen. */
+export const TUNING_BATCH = 4
 
 /**
- * The bounds of the default batch in pipeline stages. Such a fine-tuning has at most two batches under way. These must
- * hold what ordinary links, of 100 Mb/s and 25 ms, carry during a round trip through all stages. Little data gets a
- * smaller batch, so that an epoch has enough steps.
+ * The bounds of the default batch in pipeline stages. Such a fine-tuning has at most two batches under way, which should
+ * hold what ordinary links, of 100 Mb/s and 25 ms, carry during a round trip through all stages. But fewer steps learn
+ * less from the same data, so the batch grows only while the run keeps `leastSteps`.
  */
-const STAGED_BATCH = { tokensPerStage: 640, leastEpochSteps: 32 }
+export const STAGED_BATCH = { tokensPerStage: 640, leastSteps: 400 }
+
+/** The steps of an epoch down to which release 0.8.0 let the batch grow, without changing rate or length. */
+const FORMER_EPOCH_STEPS = 32
 
 /** Whether a release up to 0.7.0 began the directory's run in stages. */
 const hadFormerStages = (run: RunSpecification, runs: Stored): boolean =>
   withoutEdition(run, runs).some(each => each.stages && each.staleness === undefined)
 
-/** Returns a batch size that fills the pipeline of a new fine-tuning in stages: see `STAGED_BATCH`. */
+/** Whether the batch may grow, because the learning rate can follow it. */
+const canGrow = (run: RunSpecification): boolean =>
+  Boolean(run.base && run.stages && hasEdition(run, EDITIONS['0.9'])) &&
+  isUnset(run, 'batch') &&
+  isUnset(run, 'optimizer.learningRate') &&
+  run.optimizer.kind !== 'sgd' &&
+  !hasFrozenA(run.model)
+
+/** Returns the batch size of a new fine-tuning in stages: see `STAGED_BATCH`. */
 function batchOfStages(
   run: RunSpecification,
-  { tokens, epochSteps, stored = [] }: NonNullable<Facts['size']>,
+  { tokens, epochs, epochSteps, stored = [] }: NonNullable<Facts['size']>,
 ): number | undefined {
   if (!run.base || !run.stages || hadFormerStages(run, stored)) return undefined
   const filling = Math.ceil((STAGED_BATCH.tokensPerStage * run.stages) / tokens)
-  return Math.max(run.batch, Math.min(filling, Math.floor((run.batch * epochSteps) / STAGED_BATCH.leastEpochSteps)))
+  const within = (growth: number): number => Math.max(run.batch, Math.min(filling, Math.floor(run.batch * growth)))
+  if (!hasEdition(run, EDITIONS['0.9'])) return within(epochSteps / FORMER_EPOCH_STEPS)
+  return canGrow(run) ? within(stepsOfEpochs(epochs, epochSteps) / STAGED_BATCH.leastSteps) : undefined
+}
+
+/** Returns the factor by which the default has grown the batch, or undefined if it has not. */
+const growthOf = (run: RunSpecification): number | undefined =>
+  when(canGrow(run) && run.batch > TUNING_BATCH, run.batch / TUNING_BATCH)
+
+/**
+ * Returns the steps in which a grown batch sees the examples of the unsplit run, if `epochs: auto` cuts that run short.
+ * Other lengths count epochs, and so follow the batch by themselves.
+ */
+function shortenedSteps(
+  run: RunSpecification,
+  { epochs, epochSteps }: NonNullable<Facts['count']>,
+): number | undefined {
+  const growth = growthOf(run)
+  if (!growth || epochs !== 'auto') return undefined
+  const unsplit = stepsOfEpochs(epochs, growth * epochSteps)
+  return when(unsplit === stepsOfEpochs(epochs, Infinity), Math.ceil(unsplit / growth))
 }
 
 /** Returns a rule that gives new runs in stages a setting. */
@@ -36,6 +73,30 @@ function ofNewStages(key: string, value: (run: RunSpecification) => unknown): De
 
 /** The rules that follow the size of the founder's data. */
 export const STAGE_SIZE_DEFAULTS: readonly DefaultRule[] = [{ stage: 'size', key: 'batch', value: batchOfStages }]
+
+/** The rules by which length and rate follow a grown batch. */
+export const STAGE_COUNT_DEFAULTS: readonly DefaultRule[] = [
+  { stage: 'count', key: 'steps', isOpen: () => true, value: shortenedSteps },
+  // No larger site would lengthen the unsplit run either.
+  {
+    stage: 'count',
+    key: 'sites',
+    isOpen: ({ sites }) => sites !== undefined,
+    value(run, facts) {
+      const { epochs: _, ...fixed } = run.sites!
+      return when(shortenedSteps(run, facts), fixed)
+    },
+  },
+  // Adam's rate grows with the square root of the batch (Malladi et al. 2022, arXiv:2205.10287).
+  {
+    stage: 'count',
+    key: 'optimizer.learningRate',
+    value(run) {
+      const growth = growthOf(run)
+      return growth && Number((run.optimizer.learningRate * Math.sqrt(growth)).toPrecision(2))
+    },
+  },
+]
 
 /** The rules for how stages exchange activations. */
 export const STAGE_DEFAULTS: readonly DefaultRule[] = [

@@ -53,7 +53,9 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   data.train.close()
   const { stored } = own
   const tokens = data.lengths?.mean ?? ('context' in config.model ? config.model.context : 1)
-  const sized = resolveDefaults(specification, { size: { tokens, epochSteps: epochSteps(data, config.batch), stored } })
+  const sized = resolveDefaults(specification, {
+    size: { tokens, epochs, epochSteps: epochSteps(data, config.batch), stored },
+  })
   return resolveDefaults(sized, { count: { epochs, epochSteps: epochSteps(data, sized.batch), stored } })
 }
 

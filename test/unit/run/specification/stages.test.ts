@@ -1,4 +1,5 @@
 import test from 'ava'
+import { EDITIONS, NEWEST_EDITION, withEdition } from '../../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
@@ -48,12 +49,48 @@ test('a new run in stages gets the 6-bit code and chooses its staleness, but flo
   t.throws(() => parseSpecification('{stages: 2, staleness: 2}'), { message: /staleness/ })
 })
 
-test('the default batch of a base in stages is counted in tokens, as far as the data allows', t => {
-  const batch = (text: string, tokens: number, examples: number, stored: RunSpecification[] = []) =>
-    resolveDefaults(parseSpecification(text), { size: { tokens, epochSteps: examples / 4, stored } }).batch
-  const staged = '{base: a.gguf, stages: 3}'
-  t.deepEqual([batch(staged, 64, 10_000), batch(staged, 900, 10_000), batch(staged, 64, 400)], [30, 4, 12])
-  t.is(batch('{base: a.gguf, stages: 3, batch: 4}', 64, 10_000), 4)
-  t.is(batch('base: a.gguf', 64, 10_000), 4)
-  t.is(batch(staged, 64, 10_000, [parseSpecification(staged)]), 4)
+/** Settles a run for so many examples of 64 tokens, as `settleRun` does. */
+function settled(
+  text: string,
+  examples: number,
+  { tokens = 64, edition = NEWEST_EDITION, stored = [] as RunSpecification[] } = {},
+) {
+  const written = resolveDefaults(withEdition(parseSpecification(text), edition), { data: { hasSites: true } })
+  const { epochs = 'auto', ...run } = written
+  const sized = resolveDefaults(run, { size: { tokens, epochs, epochSteps: examples / run.batch, stored } })
+  return resolveDefaults(sized, { count: { epochs, epochSteps: examples / sized.batch, stored } })
+}
+
+const recipe = ({ batch, steps, optimizer }: RunSpecification) => [batch, steps, optimizer.learningRate]
+
+test('stages leave batch, length and rate of a short fine-tuning as they are', t => {
+  for (const [length, examples] of [
+    ['epochs: 1', 1500],
+    ['epochs: auto', 200],
+  ] as const) {
+    const [staged, unsplit] = ['stages: 3,', ''].map(form => settled(`{base: a.gguf, ${form} ${length}}`, examples))
+    t.deepEqual(recipe(staged!), recipe(unsplit!))
+  }
+})
+
+test('with much data the batch grows, the rate follows, and the run sees the examples of the unsplit one', t => {
+  const staged = (more: string, examples: number, tokens = 64) =>
+    settled(`{base: a.gguf, stages: 3, ${more}}`, examples, { tokens })
+  t.deepEqual(recipe(staged('epochs: 1', 6400)), [16, 400, 0.002])
+  t.deepEqual(recipe(staged('epochs: 1', 60_000)), [30, 2000, 0.0027])
+  t.deepEqual(recipe(staged('epochs: 1', 60_000, 900)), [4, 15_000, 0.001])
+  t.deepEqual(recipe(staged('', 1600)), [12, 400, 0.0017])
+  t.deepEqual(recipe(settled('base: a.gguf', 60_000)), [4, 2000, 0.001])
+  t.deepEqual(recipe(staged('', 60_000)), [20, 400, 0.0022])
+  t.deepEqual([staged('', 1600).sites?.epochs, staged('', 60_000).sites?.epochs], ['auto', undefined])
+  t.deepEqual(recipe(staged('batch: 16', 60_000)), [16, 2000, 0.001])
+  t.deepEqual(recipe(staged('optimizer: {learningRate: 0.0003}', 60_000)), [4, 2000, 0.0003])
+})
+
+test('a directory of release 0.8.0 or earlier retains its batch and rate', t => {
+  const text = '{base: a.gguf, stages: 3}'
+  const edition = EDITIONS.first
+  t.deepEqual(recipe(settled(text, 10_000, { edition })), [30, 1000, 0.001])
+  t.is(settled(text, 400, { edition }).batch, 12)
+  t.is(settled(text, 10_000, { edition, stored: [parseSpecification(text)] }).batch, 4)
 })
