@@ -253,7 +253,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const hasText = files.data !== undefined || dataFiles(specification).length === 0
   const place = { specification, directory, transport }
   const shared = await chooseShard(
-    { ...place, isFirst: false, hasText, bringsData: files.data !== undefined },
+    { ...place, isFirst: false, introducer, hasText, bringsData: files.data !== undefined },
     init,
     signal,
   )

@@ -9,6 +9,7 @@ import { trainedShards } from '../core/expert-layout.ts'
 import { memoryLimit } from '../core/free-memory.ts'
 import { processorTime } from '../core/processor-time.ts'
 import { random } from '../core/random.ts'
+import { splitShardName } from '../core/split-layout.ts'
 import { type Telemetry, warn } from '../core/telemetry.ts'
 import type { Status } from '../network/membership/status.ts'
 import { countServed } from '../network/protocol-bytes.ts'
@@ -21,6 +22,7 @@ import { openPrivacy } from '../run/checkpoint/privacy-file.ts'
 import { storeTokenizer } from '../run/model/run-tokenizer.ts'
 import { ownMemory, recordMemory } from '../run/records/memory-samples.ts'
 import { openReportStore } from '../run/records/report-files.ts'
+import { divisionOf } from '../run/specification/division.ts'
 import { namedExperts } from '../run/specification/named-experts.ts'
 import { runFeatures } from '../run/specification/run-features.ts'
 import { runId } from '../run/specification/run-id.ts'
@@ -303,13 +305,25 @@ function roomFor(
 }
 
 /**
- * Returns the object that tells joiners which expert to host or train. Undefined if the model has no experts, or if
- * every peer trains all of them.
+ * Returns the object that tells joiners which expert, stage or slice to host or train. Undefined if the model has none,
+ * or if every peer trains all of them.
  */
-function assignmentsOf({ specification, transport, experts, trains, keeps }: RunRole): ExpertAssignments | undefined {
+function assignmentsOf({
+  specification,
+  transport,
+  experts,
+  trains,
+  keeps,
+  part,
+}: RunRole): ExpertAssignments | undefined {
+  const init = { id: transport.id, timeout: specification.heartbeat.timeout * 1000 }
+  const division = divisionOf(specification)
+  if (division && part !== undefined) {
+    const nameOf = (index: number): string => splitShardName(division.kind, index)
+    return new ExpertAssignments(systemClock, { ...init, own: [part], experts: division.count, nameOf })
+  }
   const count = expertsOf(specification.model) ?? mixtureOf(specification.model)?.experts
   const names = trains ?? keeps
   const own = experts?.hosted ?? (names && namedExperts(names, count))
-  const timeout = specification.heartbeat.timeout * 1000
-  return own && new ExpertAssignments(systemClock, { id: transport.id, own, experts: count!, timeout })
+  return own && new ExpertAssignments(systemClock, { ...init, own, experts: count! })
 }

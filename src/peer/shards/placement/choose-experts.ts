@@ -40,9 +40,11 @@ export async function countHosts(
   return open.map(shard => all.filter(name => name === shard).length)
 }
 
-/** Returns the one of some shards that the fewest peers of a run host. This peer's id breaks a tie. */
-export async function leastHosted(...asked: Parameters<typeof countHosts>): Promise<string> {
-  const [[{ transport }, { shards: open }], counts] = [asked, await countHosts(...asked)]
+/** Returns those of some shards that the fewest peers of a run host, in an order that this peer's id decides. */
+export async function leastHosted(...asked: Parameters<typeof countHosts>): Promise<string[]> {
+  const [{ transport }, { shards: open }] = asked
+  const counts = await countHosts(...asked)
   const fewest = open.filter((_, i) => counts[i] === Math.min(...counts))
-  return fewest[random(transport.id).fork('host').integer(fewest.length)]!
+  const first = random(transport.id).fork('host').integer(fewest.length)
+  return [...fewest.slice(first), ...fewest.slice(0, first)]
 }

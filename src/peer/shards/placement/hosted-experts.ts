@@ -110,5 +110,5 @@ async function freest({ specification, swarm }: HostingPeer, experts: number, si
   if (introducer) return await askForExpert(components, introducer, experts, signal)
   const shards = Array.from({ length: experts }, (_, index) => expertName(index))
   const run = { run: runId(specification), shards, heartbeat: specification.heartbeat.interval }
-  return shards.indexOf(await leastHosted(components, run, signal))
+  return shards.indexOf((await leastHosted(components, run, signal))[0]!)
 }

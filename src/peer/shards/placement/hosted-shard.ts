@@ -1,13 +1,15 @@
 import { systemClock } from '../../../core/clock.ts'
+import { discard } from '../../../core/debug-log.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { splitShardNames } from '../../../core/split-layout.ts'
-import type { Transport } from '../../../network/transport.ts'
+import type { PeerId, Transport } from '../../../network/transport.ts'
 import { lastShardIndex } from '../../../run/checkpoint/checkpoint.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
 import { divisionOf } from '../../../run/specification/division.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { askForExpert } from './assign-experts.ts'
 import { countHosts, leastHosted, refuseOwnText } from './choose-experts.ts'
 import type { HostingInit } from './hosted-experts.ts'
 
@@ -16,6 +18,8 @@ interface ShardPeer {
   directory: RunDirectory
   transport: Transport
   isFirst: boolean
+  /** The member whose invitation the peer has followed. */
+  introducer?: PeerId | undefined
   /** Whether the peer names text of its own, which the first stage or slice needs. */
   hasText: boolean
   /** Whether the peer's user has named files with `--data`. @default false */
@@ -31,13 +35,14 @@ export interface ShardRole {
 
 /**
  * Decides which stage or slice of a model a peer hosts: the one that its user names, else that of the last session.
- * Otherwise the first peer of a run takes the first one, and each other peer the one with the fewest hosts. Only the
- * first stage or slice reads data, so a site with its own data hosts that one, and never moves.
+ * Otherwise the first peer of a run takes the first one, and each other peer the one with the fewest hosts. Its
+ * introducer breaks a tie, since that knows of joiners who are still loading. Only the first stage or slice reads data,
+ * so a site with its own data hosts that one, and never moves.
  * @returns undefined for a model that is not cut into stages or slices
  * @throws MurmurError `USAGE`
  */
 export async function chooseShard(
-  { specification, directory, transport, isFirst, hasText, bringsData }: ShardPeer,
+  { specification, directory, transport, isFirst, introducer, hasText, bringsData }: ShardPeer,
   { experts: wanted, ownText }: HostingInit,
   signal: AbortSignal,
 ): Promise<ShardRole | undefined> {
@@ -48,6 +53,13 @@ export async function chooseShard(
   const last = await lastShardIndex(directory.paths.checkpoints)
   const listener = { transport, clock: systemClock }
   const run = { run: runId(specification), heartbeat: specification.heartbeat.interval }
+  // An introducer of release 0.8.0 or earlier does not answer, and the peer then takes the first of its choices.
+  const choose = async (among: number[]): Promise<number> => {
+    const asking = introducer && askForExpert(listener, introducer, names.length, signal, among)
+    const told = asking ? await asking.catch(discard('asking which stage or slice to host')) : undefined
+    signal.throwIfAborted()
+    return told ?? among[0]!
+  }
   // Earlier releases let the host of a later stage or slice have data, and such a peer must still resume.
   if (bringsData && !dividesCorpus(specification) && (specification.sites || !last)) {
     const part = wanted ? namedShard(wanted, names) : (last ?? 0)
@@ -62,13 +74,14 @@ export async function chooseShard(
       )
     return { part, movesTo: [] }
   }
-  if (wanted) return { part: namedShard(wanted, names), movesTo: [] }
+  if (wanted) return { part: await choose([namedShard(wanted, names)]), movesTo: [] }
   // The first stage or slice trains on text. A peer that named none would read the files that the specification names,
   // and the specification may come from another peer.
   const open = hasText ? names : names.slice(1)
   const movesTo = open.map(name => names.indexOf(name))
   if (last !== undefined || isFirst) return { part: last ?? 0, movesTo }
-  return { part: names.indexOf(await leastHosted(listener, { ...run, shards: open }, signal)), movesTo }
+  const fewest = await leastHosted(listener, { ...run, shards: open }, signal)
+  return { part: await choose(fewest.map(name => names.indexOf(name))), movesTo }
 }
 
 /** Whether `--data` is only a copy of a corpus that all peers divide. */

@@ -78,5 +78,5 @@ test('a joiner takes the expert that the fewest peers host', async t => {
   const run = { run: 'run', shards, heartbeat: 0.5 }
   const least = leastHosted({ transport: joiner, clock }, run, signal)
   await clock.advance(1000)
-  t.is(await least, 'expert-1')
+  t.deepEqual(await least, ['expert-1'])
 })

@@ -1,5 +1,7 @@
 import test from 'ava'
+import { systemClock } from '../../../../../src/core/clock.ts'
 import { memoryNetwork } from '../../../../../src/network/memory.ts'
+import { ExpertAssignments } from '../../../../../src/peer/shards/placement/assign-experts.ts'
 import { chooseShard } from '../../../../../src/peer/shards/placement/hosted-shard.ts'
 import type { RunDirectory } from '../../../../../src/run/checkpoint/run-directory.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
@@ -16,6 +18,24 @@ const { signal } = new AbortController()
 test('the first peer of a run takes the first part, unless its user names another', async t => {
   t.deepEqual(await chooseShard(peer, {}, signal), { part: 0, movesTo: [0, 1] })
   t.deepEqual(await chooseShard(peer, { experts: ['slice-1'] }, signal), { part: 1, movesTo: [] })
+})
+
+test('joiners that come together take different stages, also beside one whose user has named its own', async t => {
+  const network = memoryNetwork()
+  const [site, ...joiners] = ['site', 'named', 'a', 'b', 'c', 'd'].map(id => network.transport(id))
+  for (const transport of [site!, ...joiners]) {
+    await transport.start()
+    t.teardown(() => transport.stop())
+  }
+  const nameOf = (index: number) => `stage-${index}`
+  await new ExpertAssignments(systemClock, { id: 'site', own: [0], experts: 6, timeout: 10_000, nameOf }).serve(site!)
+  const specification = parseSpecification('{stages: 6, model: {layers: 6}, heartbeat: {interval: 0.1}}')
+  const chosen = joiners.map(async (transport, i) => {
+    await transport.dial('/memory/site', signal)
+    const joiner = { ...peer, specification, transport, isFirst: false, hasText: false, introducer: 'site' }
+    return (await chooseShard(joiner, i === 0 ? { experts: ['stage-1'] } : {}, signal))!.part
+  })
+  t.deepEqual((await Promise.all(chosen)).toSorted(), [1, 2, 3, 4, 5])
 })
 
 test('a joiner that named no text never hosts the part that trains on it', async t => {
