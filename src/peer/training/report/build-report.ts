@@ -64,7 +64,10 @@ export function mergeReports(earlier: RunReport | undefined, later: RunReport, a
     // A site that returns after the end may have made steps that the model never got.
     const steps = row?.steps ?? (known && site.missing ? 0 : site.steps)
     const delivery = site.delivery ?? row?.delivery
-    if (isNews) rows.set(site.id, { ...site, name: row?.name ?? site.name, steps, ...(delivery && { delivery }) })
+    // A measurement can fail, as when a stage's host has left. The earlier one of the same model then still holds.
+    const scores = row && !site.withheld && { before: site.before ?? row.before, after: site.after ?? row.after }
+    if (isNews)
+      rows.set(site.id, { ...site, ...scores, name: row?.name ?? site.name, steps, ...(delivery && { delivery }) })
   }
   const total = rows.values().reduce((sum, { steps }) => sum + (steps ?? 0), 0)
   const sites = Array.from(rows.values(), site => ({

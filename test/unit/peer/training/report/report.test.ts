@@ -124,6 +124,15 @@ test("a site cannot rewrite another one's results", t => {
   t.like(sites, [{ after: good }, { after: good }])
 })
 
+test('a failed measurement replaces no score of the same model, and inherits none of another', t => {
+  const [before, after] = [score(9, 0, 9), score(1, 9, 9)]
+  const earlier = report(site('a', before, after))
+  const failed = report(site('a', null, null))
+  t.like(mergeReports(earlier, failed, 'a').sites, [{ before, after }])
+  t.like(mergeReports(earlier, { ...failed, model: 'b'.repeat(64) }, 'a').sites, [{ after: null }])
+  t.like(mergeReports(earlier, report({ ...failed.sites[0]!, withheld: true }), 'a').sites, [{ after: null }])
+})
+
 test("invalid scores are dropped, and the rest of a site's result stays", t => {
   const result = { model: 'a'.repeat(64), missing: [], scores: site('a', null, score(1e300, 1, 1)) }
   t.like(siteReport.parse({ version: 1, plan: {}, result }).result, { model: result.model, scores: undefined })
