@@ -22,11 +22,16 @@ export function offloadOf(
   context: CommandContext,
   { borrow, borrowAlways }: BorrowOptions,
   resources: AsyncDisposableStack,
+  onBorrowed: (blocks: BorrowedBlocks) => void,
 ): Offload | undefined {
   if (!borrow) return undefined
   return async (model, sizes) => {
     const needed = neededMemory(model.network, sizes.weights, { blocks: model.network.blocks, hasEnds: true })
-    if (borrowAlways || needed > freeMemory()) return await borrowLayers(context, model, borrow, sizes, resources)
+    if (borrowAlways || needed > freeMemory()) {
+      const borrowed = await borrowLayers(context, model, borrow, sizes, resources)
+      onBorrowed(borrowed)
+      return borrowed
+    }
     context.output.line(
       'The whole model fits on this machine, where it runs faster, so no layers are offloaded. Pass --borrow-always to offload them anyway',
     )

@@ -1,6 +1,8 @@
 import type { OpenGeneratorInit } from '../compute/decoder/open-generator.ts'
+import type { BorrowedBlocks } from '../exchange/lending/borrowed-blocks.ts'
 import type { GeneratingModel } from '../pretrained/open-model.ts'
 import { openGeneratingModel } from '../run/model/open-generating-model.ts'
+import type { ServedModel } from '../serve/served-model.ts'
 import { offloadOf } from './borrow-layers.ts'
 import type { CommandContext } from './command.ts'
 import { fetchShards } from './fetch-shards.ts'
@@ -25,7 +27,7 @@ export async function openWriter(
   options: WriterOptions,
   room: WriterRoom,
   resources: AsyncDisposableStack,
-): Promise<GeneratingModel> {
+): Promise<GeneratingModel & Pick<ServedModel, 'checkLenders'>> {
   const { output, signal } = context
   const { tokens, ...own } = room
   const { sequences = 1 } = own
@@ -35,17 +37,20 @@ export async function openWriter(
   if (staged) {
     const { generateThroughHosts, openSiteStage } = await import('./lend/through-hosts.ts')
     const opened = await openSiteStage(context, path, staged)
-    const { generator } = await generateThroughHosts(context, opened, options, own)
+    const { generator, checkLenders } = await generateThroughHosts(context, opened, options, own)
     resources.defer(() => generator.close())
-    return { opened, generator }
+    return { opened, generator, checkLenders }
   }
   const onNotice = ({ message }: { message: string }) => output.warn(message)
   const { backend, threads, strict, weights } = options
-  const offload = offloadOf(context, options, resources)
+  let borrowed: BorrowedBlocks | undefined
+  const offload = offloadOf(context, options, resources, blocks => {
+    borrowed = blocks
+  })
   const init = { ...own, backend, threads, strict, weights, offload, signal, onNotice }
   const { opened, generator } = await showFetching(context, shown =>
     openGeneratingModel(path, { ...options, fetchShards }, { ...init, ...shown }),
   ).catch(adviseBorrowing(path))
   resources.defer(() => generator.close())
-  return { opened, generator }
+  return { opened, generator, checkLenders: () => borrowed?.checkLender() ?? true }
 }

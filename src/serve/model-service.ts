@@ -98,8 +98,11 @@ export class ModelService implements Probed {
    */
   health(): Health {
     if (this.#isStopping) return { status: 'stopping', live: true, ready: false }
-    const isOpen = this.#components.models.values().every(({ generator }) => generator.isOpen)
-    return { status: isOpen ? 'ok' : 'broken', live: isOpen, ready: isOpen }
+    const models = [...this.#components.models.values()]
+    if (!models.every(({ generator }) => generator.isOpen)) return { status: 'broken', live: false, ready: false }
+    // A restart would not bring a lender back, so the service stays live.
+    const ready = models.every(model => model.checkLenders?.() ?? true)
+    return { status: ready ? 'ok' : 'waiting', live: true, ready }
   }
 
   metrics(): Promise<string> {

@@ -20,7 +20,9 @@ export interface OpenModelInit extends Partial<FetchInit>, CheckpointPlaces {
 }
 
 /** A model for `generate`. Close it, or declare it with `await using`. */
-export interface OpenedModel extends Omit<ServedModel, 'escalation' | 'version' | 'hold'>, AsyncDisposable {
+export interface OpenedModel
+  extends Omit<ServedModel, 'escalation' | 'version' | 'hold' | 'checkLenders'>,
+    AsyncDisposable {
   /** Frees its thread and memory. Idempotent. */
   close(): Promise<void>
 }

@@ -13,6 +13,8 @@ export interface ServedModel extends Pick<LanguageModel, 'name' | 'tokenizer' | 
   version?: { round: number; hash: string } | undefined
   /** Holds the model open for one request, until the result is disposed of. Present where the model may be replaced. */
   hold?(): Disposable
+  /** Returns whether all machines that lend layers are there, and looks for those that are not. @default true */
+  checkLenders?: (() => boolean) | undefined
   /** The larger remote models that requests may be passed to; undefined where the model answers alone. */
   escalation?: Escalation | undefined
 }

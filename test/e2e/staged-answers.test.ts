@@ -1,4 +1,4 @@
-import { cp, writeFile } from 'node:fs/promises'
+import { cp, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { folderWith, jsonl } from '../support/data-files.ts'
@@ -55,6 +55,7 @@ test.serial('a site without the base answers through two hosts as the whole mode
     b: ['--host', 'stage-1', ...cpu],
     c: ['--host', 'stage-2', ...cpu],
   })
+  await succeeded(on('a', 'export', 'b', '--from', 'a', '--peft', 'from-the-parts-of-a'))
   const generate = (machine: string, ...options: string[]) =>
     on(machine, 'generate', machine, ...PROMPT, ...cpu, ...options)
   const { text } = (await succeeded(on('a', 'generate', 'site', ...PROMPT, ...cpu, ...EXACT))).last
@@ -83,9 +84,12 @@ test.serial('a site without the base answers through two hosts as the whole mode
   ].map(({ last }) => last.validationLoss as number)
   t.true(Math.abs(scores[0]! - scores[1]!) < 1e-4, `${scores}`)
 
-  for (const name of ['c', 'cache-c'])
-    await cp(join(cwd, name), join(cwd, name.replace(/c$/, 'd')), { recursive: true })
-  const d = await lend('d', ...cpu, ...EXACT)
+  // The machine `d` has nothing but the site's copy of the stage.
+  await cp(join(cwd, 'a', 'parts', 'stage-2'), join(cwd, 'd'), { recursive: true })
+  await rename(base, `${base}-moved`)
+  t.teardown(() => rename(`${base}-moved`, base))
+  t.regex((await on('d', 'lend', 'd', ...LOCAL).ended).err, /no blocks of the run's base, .* with --base/)
+  const d = await lend('d', ...cpu, ...EXACT, '--base', `${base}-moved`)
   const server = on('site', 'serve', 'site', '--port', '0', ...cpu, ...hosts, ...d.borrow)
   const { url } = await server.object(({ type }) => type === 'serving')
   const complete = async (): Promise<{ choices?: { text: string }[]; error?: { message: string } }> => {
@@ -98,8 +102,11 @@ test.serial('a site without the base answers through two hosts as the whole mode
   const before = (await complete()).choices![0]!.text
   c.process.kill('SIGKILL')
   t.is((await complete()).choices?.[0]?.text, before)
+  const health = async () => (await fetch(new URL('/health', url as string))).status
+  t.is(await health(), 200)
   d.process.kill('SIGKILL')
   t.regex((await complete()).error!.message, /No peer lends the layers 2 to 2 any more/)
+  t.is(await health(), 503)
   server.kill('SIGINT')
   t.regex((await succeeded(server)).err, /has taken over stage-2/)
 })

@@ -14,6 +14,10 @@ export function addLend(program: Command, run: Runner): void {
       'The other machine keeps the prompt, the first layers and sampling. It sends activations, from which text can be recovered, so lend to and borrow from only people you trust. It needs the printed invitation, and the same model or a run directory with stage-0 of the same run. Every token costs a network round trip, so use this for models that fit on neither machine: see `murmur plan <model>`.',
     examples: [
       ['murmur lend runs/b', 'Lend the stage that this machine has trained'],
+      [
+        'murmur lend stage-1 --base HuggingFaceTB/SmolLM2-135M-Instruct',
+        "Lend a copy of a site's parts/stage-1 on a fresh machine",
+      ],
       ['murmur lend model.gguf', 'Lend the second half of the layers'],
       ['murmur lend model.gguf --layers 8-29', 'Lend layers 8 to 29, counted from 0'],
       [
@@ -23,6 +27,7 @@ export function addLend(program: Command, run: Runner): void {
     ],
   })
     .argument('<model>', `Run directory of a later stage, or on both machines the same ${PRETRAINED}`)
+    .option('--base <model>', "The run's base, if this machine lacks its blocks: a Hub name, a folder or a GGUF file")
     .option('--layers <first-last>', 'Layers to lend, counted from 0 (default: the second half)', layers)
     .option('--parallel <n>', 'Concurrent sequences in the KV cache, for all borrowers together', integer(1, 64), 4)
     .option('--context <n>', "Context length in tokens (default: the model's)", integer(2))

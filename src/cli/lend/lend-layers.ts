@@ -21,10 +21,12 @@ import { shortPeer } from '../format.ts'
 import { type NetworkOptions, networkInit, type PlaceOptions } from '../network-options.ts'
 import { showFetching } from '../progress/fetching.ts'
 import { noteReach } from '../reach-note.ts'
+import { obtainBase } from './stage-base.ts'
 import { stagedCheckpoint } from './staged-run.ts'
 
 export interface LendOptions extends NetworkOptions, PlaceOptions {
   backend: 'auto' | 'cpu' | 'pytorch'
+  base?: string
   layers?: BlockRange
   parallel: number
   context?: number
@@ -66,12 +68,16 @@ interface Lent {
 async function openLayers(context: CommandContext, path: string, options: LendOptions): Promise<Lent> {
   const { weights = 'int8', parallel: sequences, backend } = options
   if (backend === 'pytorch') throw usage(`Expected a run with \`stages\` for --backend pytorch, got ${path}`)
+  if (options.base) throw usage(`Expected a run with \`stages\` for --base, got ${path}`)
   requireEngine('Lending layers of a pretrained model')
   return await openLentBlocks(await modelPath(context, path), { ...options, weights, sequences }, context.signal)
 }
 
 async function openStage(command: CommandContext, checkpoint: OpenedCheckpoint, options: LendOptions): Promise<Lent> {
   const { layers, parallel: sequences } = options
+  const { base } = checkpoint.specification
+  if (base) await obtainBase(command, base, options.base)
+  else if (options.base) throw usage('Expected no --base for a run that has none')
   const model = await openHeldStage(checkpoint)
   const { name, range, id, trained } = model.own
   if (model.own === model.stages[0])

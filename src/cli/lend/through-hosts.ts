@@ -41,7 +41,7 @@ export async function generateThroughHosts(
   model: StagedModel,
   { borrow = [], backend, threads, strict, weights, builtInWeights }: HostsOptions,
   { context, sequences = 1 }: Pick<StageInit, 'context' | 'sequences'>,
-): Promise<{ generator: TokenGenerator; weights: string }> {
+): Promise<{ generator: TokenGenerator; weights: string; checkLenders(): boolean }> {
   const { output, clock, signal } = command
   requireContext(context ?? 0, model.model.context)
   await using resources = new AsyncDisposableStack()
@@ -54,7 +54,7 @@ export async function generateThroughHosts(
   const [hosts, close] = [resources.move(), opened.generator.close.bind(opened.generator)]
   // Both close at once: a pass that waits for a host ends only when the connection to that host does.
   opened.generator.close = async () => void (await Promise.all([close(), hosts.disposeAsync()]))
-  return opened
+  return { ...opened, checkLenders: later.checkLender }
 }
 
 function hostNotes({ output }: CommandContext): BorrowStagesComponents['onHost'] {

@@ -148,6 +148,6 @@ async function openServed(
     const { openAdapted } = await import('./open-adapted.ts')
     return await openAdapted(context, path, options.adapter, { ...options, ...room }, resources)
   }
-  const { opened, generator } = await openWriter(context, path, options, room, resources)
-  return { file: opened.path, model: servedModel(opened, generator) }
+  const { opened, generator, checkLenders } = await openWriter(context, path, options, room, resources)
+  return { file: opened.path, model: { ...servedModel(opened, generator), checkLenders } }
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
+import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { BlockRange, BlockStep, LentBlocks } from '../../core/lent-blocks.ts'
 import { allFinite } from '../../core/vector.ts'
@@ -45,6 +46,8 @@ export class BorrowedBlocks implements LentBlocks {
   readonly #sent: SentStates
   readonly #closed = new AbortController()
   #loan: Loan | undefined
+  /** The search for another lender that is under way. */
+  #borrowing: Promise<Loan> | undefined
   /** The index of the current lender, or of the one that is asked next. */
   #next: number
 
@@ -82,18 +85,29 @@ export class BorrowedBlocks implements LentBlocks {
     this.#sent.remember(step)
     const { signal } = this.#closed
     for (let attempt = 0; ; attempt++) {
+      let loan: Loan | undefined
       try {
-        this.#loan ??= await this.#borrowAgain(signal)
-        await this.#catchUp(this.#loan, step, signal)
-        return await this.#loan.run(step, signal)
+        loan = this.#loan ?? (await this.#borrowAgain())
+        await this.#catchUp(loan, step, signal)
+        return await loan.run(step, signal)
       } catch (error) {
         signal.throwIfAborted()
-        const hasAskedAll = this.#loan === undefined
-        this.#loan = undefined
-        this.#next++
-        if (hasAskedAll || attempt === this.#c.lenders.length) throw this.#lost(error as Error)
+        if (loan) this.#forget(loan)
+        if (!loan || attempt === this.#c.lenders.length) throw this.#lost(error as Error)
       }
     }
+  }
+
+  /**
+   * Returns whether a lender is connected. If none is, this also begins to look for one, because a server that fails
+   * its health check gets no request that would.
+   */
+  checkLender(): boolean {
+    const loan = this.#loan
+    if (loan && this.#c.lenders[this.#next]!.transport.connected().includes(loan.peer)) return true
+    if (loan) this.#forget(loan)
+    if (!this.#closed.signal.aborted) this.#borrowAgain().catch(discard('looking for a lender'))
+    return false
   }
 
   async close(): Promise<void> {
@@ -101,10 +115,23 @@ export class BorrowedBlocks implements LentBlocks {
     await this.#loan?.close()
   }
 
-  async #borrowAgain(signal: AbortSignal): Promise<Loan> {
-    const { loan, lender } = await findLoan(this.#c, this.#init, this.#next, signal)
-    this.#next = lender
-    return loan
+  #forget(loan: Loan): void {
+    if (this.#loan !== loan) return
+    this.#loan = undefined
+    this.#next++
+  }
+
+  #borrowAgain(): Promise<Loan> {
+    this.#borrowing ??= findLoan(this.#c, this.#init, this.#next, this.#closed.signal)
+      .then(({ loan, lender }) => {
+        this.#loan = loan
+        this.#next = lender
+        return loan
+      })
+      .finally(() => {
+        this.#borrowing = undefined
+      })
+    return this.#borrowing
   }
 
   /** Replays the earlier tokens of these sequences to a lender that has not cached them. */

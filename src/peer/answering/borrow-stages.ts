@@ -26,8 +26,9 @@ export async function borrowStages(
   room: { sequences: number; context: number | undefined },
   resources: AsyncDisposableStack,
   signal: AbortSignal,
-): Promise<LaterStages> {
+): Promise<LaterStages & Pick<BorrowedBlocks, 'checkLender'>> {
   const row = new BlockRow()
+  const all: BorrowedBlocks[] = []
   let { context = model.context } = room
   for (const stage of stages.slice(1)) {
     const components = { clock, lenders, onLoan: (loan: Loan) => onHost(stage, loan) }
@@ -39,8 +40,11 @@ export async function borrowStages(
     resources.defer(() => borrowed.close())
     context = borrowed.context
     row.add(borrowed)
+    all.push(borrowed)
   }
-  return { run: step => row.run(step), context }
+  // Every stage is checked, so that all lost ones are replaced at once.
+  const checkLender = (): boolean => !all.map(each => each.checkLender()).includes(false)
+  return { run: step => row.run(step), context, checkLender }
 }
 
 function lacking({ name, range }: ModelStage, cause: MurmurError): MurmurError {

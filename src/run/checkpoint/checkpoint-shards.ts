@@ -36,10 +36,14 @@ export async function withAllShards(
   const names = splitShardNames(division)
   const found = new Map([heldShard(opened)])
   const missing = () => [...parts.keys()].filter(index => !found.has(index))
-  for (const place of [...from, ...(await collectedShards(opened.path)).values()]) {
+  const sources = [...from, ...(await collectedShards(opened.path)).values()]
+  for (const place of sources) {
     if (missing().length === 0) break
     if (!isInvitation(place)) {
-      const [index, tensors] = heldShard(await openFromRun(place, opened.state.runId))
+      const other = await openFromRun(place, opened.state.runId)
+      const [index, tensors] = heldShard(other)
+      // What that peer has collected comes last, after the stages' own hosts.
+      if (from.includes(place)) sources.push(...(await collectedShards(other.path)).values())
       if (!found.has(index)) found.set(index, tensors)
       continue
     }

@@ -7,6 +7,7 @@ import type { Loan } from '../../../../src/exchange/lending/loan.ts'
 import { LENDING_PROTOCOL, lendingMessages } from '../../../../src/exchange/lending/protocol.ts'
 import { type MemoryNetwork, memoryNetwork } from '../../../../src/network/memory.ts'
 import type { Channel, Transport } from '../../../../src/network/transport.ts'
+import { disturbedNetwork } from '../../../support/disturbed-network.ts'
 import { RunningSums } from '../../../support/running-sums.ts'
 
 const never = new AbortController().signal
@@ -202,4 +203,41 @@ test("a stage is found among the lenders of others, with its lender's context, a
   t.deepEqual([borrowed.context, loans, others], [100, [['own', trained]], []])
   network.kill('own')
   await t.throwsAsync(BorrowedBlocks.open(components, init, never), { code: 'PEER_UNREACHABLE' })
+})
+
+test('a long prompt passes a link of 100 kb/s', async t => {
+  const { time, network } = disturbedNetwork({ kind: 'uniform', up: 0.1, down: 0.1, latency: 200 })
+  const width = 256
+  const states = new Float32Array(1000 * width).fill(1)
+  const generate = async () => {
+    const [lender, borrower] = [network.transport('lender'), network.transport('borrower')]
+    for (const transport of [lender, borrower]) await transport.start()
+    await new BlockLender(
+      { transport: lender, clock: time, blocks: new RunningSums(width) },
+      { ...offer, width },
+    ).start()
+    const lenders = [{ transport: borrower, address: lender.addresses()[0]! }]
+    const blocks = await BorrowedBlocks.open({ clock: time, lenders }, { ...needed, width }, never)
+    return await blocks.run({ first: 0, lengths: [0], states })
+  }
+  t.is((await time.run(generate())).length, states.length)
+})
+
+test('a check notices a lost lender without a request, and finds it again', async t => {
+  const network = memoryNetwork()
+  const start = async () => {
+    const transport = await started(t, network, 'lender')
+    await new BlockLender({ transport, clock: systemClock, blocks: new RunningSums(WIDTH) }, offer).start()
+    return transport
+  }
+  const lender = await start()
+  const blocks = await borrow(t, network, 'ada', ['lender'])
+  const own = new RunningSums(WIDTH)
+  t.deepEqual(await blocks.run(steps[0]!), await own.run(steps[0]!))
+  t.true(blocks.checkLender())
+  await lender.stop()
+  t.false(blocks.checkLender())
+  await start()
+  while (!blocks.checkLender()) await systemClock.turn()
+  t.deepEqual(await blocks.run(steps[1]!), await own.run(steps[1]!))
 })
