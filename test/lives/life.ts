@@ -27,6 +27,8 @@ interface Site {
 export interface Split {
   kind: 'stage' | 'expert'
   count: number
+  /** The values of a stage's micro-batch. @default 16 */
+  activations?: number
 }
 
 export interface Fault {
@@ -96,9 +98,10 @@ export const calmAt = ({ faults }: Life): number =>
     ),
   )
 
-/** Seconds in which the slowest link carries the model once. */
-export const transferSeconds = ({ ballast = 0, sites }: Life): number =>
-  (32e-6 * ballast) / Math.min(...Object.values(sites).flatMap(({ up = 100, down = 100 }) => [up, down]))
+/** Seconds in which the slowest link carries the model once, and a micro-batch through all stages and back. */
+export const transferSeconds = ({ ballast = 0, split, sites }: Life): number =>
+  (32e-6 * ballast + 24e-6 * (split?.activations ?? 0) * (split?.count ?? 0)) /
+  Math.min(...Object.values(sites).flatMap(({ up = 100, down = 100 }) => [up, down]))
 
 const fewestSites = ({ algorithm, isMasked }: Pick<Life, 'algorithm' | 'isMasked'>): number =>
   algorithm === 'secure' || isMasked ? 4 : 2
@@ -112,6 +115,7 @@ const FAMILIES = [
   [1, drawLoneRuin],
   [1, drawSlowDownload],
   [3, drawSplit],
+  [1, drawSlowStages],
   [5, drawLarge],
 ] as const
 
@@ -210,6 +214,19 @@ function drawSplit(stream: Random, seed: number): Life {
     faults.push({ kind: 'late', sites: 'e', at: away.at + 40, to: away.at + 40 })
   }
   return { ...PLAIN, seed, algorithm: 'pairwise', split, length: 300, sites, faults }
+}
+
+/** Stages on links that need up to a minute for one micro-batch. */
+function drawSlowStages(stream: Random, seed: number): Life {
+  const split = { kind: 'stage', count: pick(stream, [2, 3]), activations: pick(stream, [2 ** 17, 2 ** 18]) } as const
+  const sites = sitesOf('abc'.slice(0, split.count), (_, hosts) => ({
+    step: 1,
+    hosts,
+    latency: pick(stream, [25, 200]),
+    up: pick(stream, [0.05, 0.1, 0.4]),
+    down: pick(stream, [0.1, 0.4, 10]),
+  }))
+  return { ...PLAIN, seed, algorithm: 'pairwise', split, length: 5, sites, faults: [] }
 }
 
 /** A large life costs by its seconds, so its faults come in the first minute. */

@@ -98,7 +98,7 @@ class Stage implements StageHost {
   readonly index: number
   readonly count: number
   readonly layouts: readonly ParameterLayout[]
-  readonly activations = ACTIVATIONS
+  readonly activations: number
   readonly places = 4
   readonly #passed: Condition
   #batches = 0
@@ -107,6 +107,7 @@ class Stage implements StageHost {
   constructor(clock: Clock, split: Split, index: number) {
     this.index = index
     this.count = split.count
+    this.activations = split.activations ?? ACTIVATIONS
     this.layouts = Array.from({ length: split.count }, (_, part) => layoutOf(split, part))
     this.#passed = new Condition(clock)
   }
@@ -129,8 +130,8 @@ class Stage implements StageHost {
       await this.#next
         .pass(
           { id: crypto.randomUUID(), trains: true },
-          sharedFloats(ACTIVATIONS).fill(1),
-          sharedFloats(ACTIVATIONS),
+          sharedFloats(this.activations).fill(1),
+          sharedFloats(this.activations),
           signal,
         )
         .catch((error: unknown) => {

@@ -57,7 +57,8 @@ export const SPLIT_CHECKS: Record<string, Check> = {
         site => site.hosts === part || (site.moves && split!.kind === 'stage'),
       ).length
       // Hosts average their part, and those of a stage share its micro-batches. A stage does not repeat what a crash has cost it.
-      const least = split!.kind === 'stage' ? (length - RECENT) / hosts : length - (hosts > 1 ? RECENT : 0)
+      const lost = isCalm(play.life) && hosts === 1 ? 0 : RECENT
+      const least = split!.kind === 'stage' ? (length - lost) / hosts : length - (hosts > 1 ? RECENT : 0)
       const age = assembled(play)[name] ?? 0
       if (age < least) yield `${name} has ${age} of ${length} steps`
     }
