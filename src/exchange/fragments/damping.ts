@@ -1,8 +1,12 @@
+import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import type { ExchangeContext } from '../averaging/asynchronous.ts'
 import type { DampingMessage, Link } from './link.ts'
 import type { Publication } from './message.ts'
+
+/** The most publications of a neighbour that wait for its weight. The oldest is dropped. */
+const MOST_HELD = 4
 
 type Received = Publication & { link: Link }
 
@@ -18,6 +22,7 @@ export class Damping {
   readonly #policy: StalenessPolicy
   readonly #context: Pick<ExchangeContext, 'stepsSince'>
   readonly #weights = new WeakMap<Received, number>()
+  readonly #held = new WeakMap<Link, Map<object, Received>>()
 
   constructor(policy: StalenessPolicy, context: Pick<ExchangeContext, 'stepsSince'>) {
     this.#policy = policy
@@ -46,8 +51,21 @@ export class Damping {
     return theirs && theirs.sequence >= header.sequence ? Math.min(own, theirs.weight) : undefined
   }
 
-  /** Forgets the weight of a publication that has outlasted an exchange, so that the next one counts its age again. */
-  forget(received: Received): void {
-    this.#weights.delete(received)
+  /**
+   * Holds a publication for an exchange until the neighbour's weight has come. In the inbox, the neighbour's next
+   * publication would replace it, although the neighbour is going to mix this peer's.
+   */
+  hold(exchange: object, received: Received): void {
+    const held = this.#held.get(received.link) ?? new Map()
+    remember(held, exchange, received, MOST_HELD)
+    this.#held.set(received.link, held)
+  }
+
+  held(exchange: object, link: Link): Received | undefined {
+    return this.#held.get(link)?.get(exchange)
+  }
+
+  release(exchange: object, link: Link): void {
+    this.#held.get(link)?.delete(exchange)
   }
 }

@@ -82,7 +82,7 @@ export class RangeExchange {
    * weighed this peer's, or is gone.
    */
   onNews(): void {
-    for (const received of this.#waiting()) this.#c.damping?.weigh(received)
+    if (this.#c.damping) this.#weigh(this.#c.damping)
     if (this.#arrived().length > 0) this.#firstAt ??= this.#c.clock.now()
     if (!this.#isCollecting || this.#c.isOvertaken()) this.mixArrived()
     this.#changed.notifyAll()
@@ -94,7 +94,8 @@ export class RangeExchange {
     if (batch.length === 0) return
     for (const { link } of batch) {
       this.#taken.add(link)
-      this.#c.inbox.remove(link, this.#range)
+      if (this.#c.damping) this.#c.damping.release(this, link)
+      else this.#c.inbox.remove(link, this.#range)
     }
     this.#batches.push(this.#c.mix(batch))
   }
@@ -108,9 +109,9 @@ export class RangeExchange {
     await Promise.all(this.#batches)
   }
 
-  /** Leaves the publications that still wait to a later exchange. */
+  /** Drops the publications whose weight was never agreed. */
   close(): void {
-    for (const received of this.#waiting()) this.#c.damping?.forget(received)
+    for (const link of this.#links) this.#c.damping?.release(this, link)
   }
 
   /** The time at which the wait for neighbours ends. Once one has answered, the others get as long again, or a step. */
@@ -132,16 +133,22 @@ export class RangeExchange {
     return this.unheard.flatMap(link => (link.isReady && this.#agreed(link)) || [])
   }
 
-  /** The publications of this exchange that are here. That includes a neighbour's second one, since it waits to hear its weight. */
-  #waiting(): Received[] {
-    return this.#links.flatMap(link => this.#fits(link) ?? [])
+  /** Weighs the publications that are here, also a neighbour's second one, since that neighbour waits to hear its weight. */
+  #weigh(damping: Damping): void {
+    for (const received of this.#links.flatMap(link => this.#fits(link) ?? [])) {
+      damping.weigh(received)
+      if (this.#taken.has(received.link)) continue
+      damping.hold(this, received)
+      this.#c.inbox.remove(received.link, this.#range)
+    }
   }
 
   /** A neighbour's waiting publication, once both sides have weighed the exchange. */
   #agreed(link: Link): Agreed | undefined {
-    const received = this.#fits(link)
-    const damping = received && this.#c.damping ? this.#c.damping.agreed(received, this.#range.damping) : 1
-    return received && damping !== undefined ? { ...received, damping } : undefined
+    const { damping } = this.#c
+    const received = damping ? damping.held(this, link) : this.#fits(link)
+    const weight = received && damping ? damping.agreed(received, this.#range.damping) : 1
+    return received && weight !== undefined ? { ...received, damping: weight } : undefined
   }
 
   /**

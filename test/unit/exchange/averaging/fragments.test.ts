@@ -75,16 +75,22 @@ test('steps that are made while shards travel are not lost', async t => {
   await swarm.stop()
 })
 
-test('a shard that arrives after the others have begun their next exchange is not lost', async t => {
-  // The first peer mixes the others' shards at once, but its own takes a second.
-  const swarm = await swarmOf({ peers: 3, initial, factory: whole(), wrap: delayed(() => swarm.clock, 1000) })
-  const before = conserved(swarm.hosts)
-  for (let turn = 0; turn < 2; turn++) await swarm.exchange(1, 100)
-  await swarm.clock.advance(5000)
-  t.true(swarm.hosts[0]!.values[0]! > 1.5)
-  t.true(relativeDrift(before, conserved(swarm.hosts), swarm.hosts) < 1e-6)
-  await swarm.stop()
-})
+for (const policy of ['none', 'polynomial'] as const)
+  test(`a shard that arrives after the others have begun their next exchange is not lost, with the staleness policy ${policy}`, async t => {
+    // The first peer mixes the others' shards at once, but its own takes a second.
+    const swarm = await swarmOf({
+      peers: 3,
+      initial,
+      factory: whole({ staleness: { policy } }),
+      wrap: delayed(() => swarm.clock, 1000),
+    })
+    const before = conserved(swarm.hosts)
+    for (let turn = 0; turn < 2; turn++) await swarm.exchange(1, 100)
+    await swarm.clock.advance(5000)
+    t.true(swarm.hosts[0]!.values[0]! > 1.5)
+    t.true(relativeDrift(before, conserved(swarm.hosts), swarm.hosts) < 1e-6)
+    await swarm.stop()
+  })
 
 for (const [title, settings] of Object.entries({ 'whole shards': { every: 'auto' }, slices: { length: 300 } } as const))
   test(`${title} bring four peers together, and keep their sum`, async t => {
