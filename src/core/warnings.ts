@@ -31,6 +31,10 @@ export const WARNINGS = {
       'A site met NaN. A loop takes the common model again; the built-in trainer exits.',
       'Check its data and learning rate. The same command resumes from the last checkpoint.',
     ],
+    'updates-skipped': [
+      'A loop has skipped 20 updates in a row, as `GradScaler` does after an overflow, so its site learns nothing.',
+      'Use bfloat16 or a lower learning rate at that site, and check its data for NaN.',
+    ],
     'reload-refused': [
       'A loop loaded other weights, which the other sites cannot follow.',
       'Use `murmur rollback` to go back, and `swarm.swapped()` to evaluate other weights.',
@@ -306,7 +310,10 @@ export const WARNINGS = {
     ],
     'site-missing': ["The final model may lack a site's data.", "Follow the result's remedy."],
     'final-mean-failed': ['The final mean could not be completed.', 'Run the same command again at every site.'],
-    'final-mean-missed': ['Sites have ended with different models.', 'Run the same command again at every site.'],
+    'final-mean-missed': [
+      'Sites have ended with different models.',
+      "Follow the result's remedy, which names a missing path if that is the cause.",
+    ],
     'final-mean-worse': [
       "The final mean was much worse on this site's data, so the site kept its own model.",
       'Compare it with `refused-mean/` on data of all sites.',
@@ -332,6 +339,10 @@ export const WARNINGS = {
     'local-state-missing': [
       "A rollback or restart did not find this site's expert, local tensors or declared state from that model's time.",
       'They adapt as training goes on. Otherwise go back to a model that every site has kept, such as the best one.',
+    ],
+    'round-unreadable': [
+      'An earlier round cannot be read, so it is not deleted although it is old. It may hold the model in service.',
+      "Check the folder's permissions, or delete it yourself.",
     ],
     'checkpoint-failed': [
       'A checkpoint could not be written. Training goes on.',

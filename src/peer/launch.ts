@@ -165,8 +165,13 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     )
   const quorum = Math.max(init.quorum ?? 1, init.minSites ?? 1)
   if (!key || !announcer() || (await readRound(directory.paths.root))?.model) return await train({ quorum }, signal)
-  await pruneRounds(directory.paths.root, init.keepRounds)
-  await leadRound({ announcer: announcer()!, paths: directory.paths, key }, { ...init, lastEnd }, train, signal)
+  const unreadable = await pruneRounds(directory.paths.root, init.keepRounds)
+  await leadRound(
+    { announcer: announcer()!, paths: directory.paths, key },
+    { ...init, lastEnd, unreadable },
+    train,
+    signal,
+  )
 }
 
 /**

@@ -268,6 +268,16 @@ test.serial('old rounds are deleted, but not the current one or the one in servi
   await murmur('use', '3', '-d', 'a')
   await pruneRounds('a', 1)
   t.deepEqual(readdirSync('a/rounds'), ['1', '3', '5'])
+  // A round that cannot be read may be either of those.
+  for (const name of readdirSync('a/rounds/3/checkpoints'))
+    writeFileSync(join('a/rounds/3/checkpoints', name), 'damaged')
+  rmSync('a/rounds/1/run.yaml')
+  const messages = await pruneRounds('a', 1)
+  t.deepEqual(readdirSync('a/rounds'), ['1', '3', '5'])
+  t.deepEqual(
+    messages.map(message => /rounds.(\d) is not deleted/.exec(message)?.[1]),
+    ['1', '3'],
+  )
 })
 
 test.serial('a privacy budget lasts for its rounds, and the one after them fails', async t => {

@@ -94,8 +94,9 @@ async function listen(announcer: Announcer, init: AwaitRoundInit, signal: AbortS
   let tried = { at: -Infinity, sequence: 0 }
   let pruned: number | undefined
   const pruneOnce = async (sequence: number): Promise<void> => {
-    if (sequence !== pruned)
-      await pruneRounds(paths.root, init.keepRounds).catch((error: Error) => onNews(error.message))
+    if (sequence === pruned) return
+    const messages = await pruneRounds(paths.root, init.keepRounds).catch((error: Error) => [error.message])
+    for (const message of messages) onNews(message)
     pruned = sequence
   }
   let judged = ''

@@ -57,12 +57,13 @@ type Lead = Pick<RunPeerInit, 'quorum' | 'currentQuorum' | 'minSites' | 'waitTim
 
 /**
  * Announces the founder's round once it can be joined, waits for the enrolled sites that can train, and announces the end.
+ * @param init `unreadable` has the messages of `pruneRounds`
  * @param train runs the founder's peer with these settings
  * @throws MurmurError `RUN_MISMATCH` if another holder of the key announces a later round; `TIMED_OUT` if too few sites finish; see `train`
  */
 export async function leadRound(
   organizer: Organizer,
-  init: Lead & { lastEnd: RoundEnd | undefined },
+  init: Lead & { lastEnd: RoundEnd | undefined; unreadable?: readonly string[] },
   train: (lead: Lead & Pick<RunRole, 'onRecording'>, signal: AbortSignal) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -87,6 +88,7 @@ export async function leadRound(
   }
   const onRecording: RunRole['onRecording'] = telemetry => {
     if (lastEnd?.isSigned === false) warn(telemetry, 'round-unsigned', lastEnd.text)
+    for (const message of init.unreadable ?? []) warn(telemetry, 'round-unreadable', message)
     const look = async (): Promise<void> => {
       const { round: newest } = (await readAnnouncement(paths)) ?? {}
       const message = `Another holder of the key has announced round ${newest?.number}, which replaces this one`

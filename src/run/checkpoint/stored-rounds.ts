@@ -44,17 +44,21 @@ export async function earlierRoundNames(root: string): Promise<string[]> {
 
 /**
  * Reads the round that a directory itself holds. Needs no lock.
+ * @param onUnreadable gets the error of a checkpoint that cannot be read, and may throw it @default such a round names no model
  * @returns undefined if the directory holds no run
  * @throws MurmurError `FORMAT_TOO_NEW`, `SPECIFICATION_INVALID`
  */
-export async function readRound(directory: string): Promise<StoredRound | undefined> {
+export async function readRound(
+  directory: string,
+  onUnreadable: (error: unknown) => undefined = unlessTooNew,
+): Promise<StoredRound | undefined> {
   const paths = runPaths(directory)
   const specification = await readRunSpecification(paths)
   if (!specification) return undefined
   const [newest] = await listCheckpoints(paths.checkpoints)
   const checkpoint = newest && join(paths.checkpoints, newest.name)
   // A checkpoint may be damaged, or just have made room for the next. Whoever opens it reports that.
-  const found = checkpoint === undefined ? undefined : await readProgress(checkpoint).catch(unlessTooNew)
+  const found = checkpoint === undefined ? undefined : await readProgress(checkpoint).catch(onUnreadable)
   const run = runId(specification)
   const model = found?.runId === run ? found.progress?.result?.model : undefined
   return { round: specification.round ?? 1, directory: paths.root, run, specification, checkpoint, model }
