@@ -227,6 +227,27 @@ def test_spoilt_weights_never_leave_a_site_which_gets_the_common_model_back(algo
     assert ("site-diverged" if fault == "nan" else "reload-refused") in heard
 
 
+@pytest.mark.filterwarnings("ignore:The loop has skipped")
+def test_a_site_whose_batches_all_overflow_is_named_to_its_partner():
+    models = [torch.nn.Linear(8, 1), torch.nn.Linear(8, 1)]
+    optimizers = [torch.optim.Adam(model.parameters()) for model in models]
+    with mesh(models, EAGER, optimizers, total_steps=24) as swarms:
+
+        def train(index):
+            scaler = torch.amp.GradScaler("cpu", init_scale=8)
+            for inputs in swarms[index].batches(torch.ones(3, 4, 8) * (torch.nan if index else 1)):
+                scaler.scale(loss := models[index](inputs).square().mean()).backward()
+                scaler.step(optimizers[index])
+                scaler.update()
+                optimizers[index].zero_grad()
+                swarms[index].step(loss)
+
+        together(train, [0, 1])
+    assert spread(*models) == 0
+    assert "updates-skipped" in [event["reason"] for event in events(swarms[0].directory, "warning")]
+    assert "keeps skipping its updates" in swarms[0].result.remedy
+
+
 def test_pruning_and_steps_without_hooks_are_training():
     models = [network(), network()]
     optimizers = [torch.optim.Adam(model.parameters()) for model in models]

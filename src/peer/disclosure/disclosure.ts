@@ -12,6 +12,7 @@ const READINGS: Record<Reading['measure'], CategoryName> = {
 }
 
 const CONCERNS: Record<Concern, CategoryName> = {
+  skips: 'training',
   spike: 'training',
   answers: 'validation',
   overfitting: 'training',

@@ -451,6 +451,7 @@ export class ExternalHost implements PeerTrainer {
     const { wallMs = now - this.#previousEnd!, stepMs = wallMs } = report
     this.#previousEnd = now
     this.readings = report.readings ?? []
+    this.notes.skippedInARow = report.skipped ? (this.notes.skippedInARow ?? 0) + 1 : 0
     this.paged.step = step
     this.description.tokensPerStep += (tokens - this.description.tokensPerStep) / ++this.#reports
     return { step, loss, tokens, learningRate, gradientNorm, stepMs, wallMs }

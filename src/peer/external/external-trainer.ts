@@ -71,6 +71,8 @@ export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
   Partial<StepReport> & {
     /** What the loop measured in this step, for the sites to compare (docs/reference/mistakes.md). @default none */
     readings?: readonly Reading[] | undefined
+    /** Whether the loop left out this step's update, as after an overflow. @default false */
+    skipped?: boolean | undefined
     /** @deprecated Ignored. */
     conflict?: number | undefined
   }

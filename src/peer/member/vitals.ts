@@ -33,7 +33,7 @@ export const readingsSchema = z
 const difference = subject.extend({ ratio: size, isLeftOut: z.boolean() })
 
 /** What a site can find wrong with the common model, the most specific first. */
-export const CONCERNS = ['spike', 'answers', 'overfitting', 'reload'] as const
+export const CONCERNS = ['skips', 'spike', 'answers', 'overfitting', 'reload'] as const
 
 /** A fingerprint of the tensors that are neither averaged nor local, by which sites check that those are equal. */
 export const fingerprintSchema = z.object({
@@ -80,6 +80,8 @@ export interface LoopNotes {
   wantsToStop?: boolean | undefined
   /** Whether the loop has loaded other weights, which were refused. */
   hasReloaded?: boolean | undefined
+  /** The number of its latest steps whose updates the loop has skipped. */
+  skippedInARow?: number | undefined
   /** Whether the loop will go on from any step that the peer names. */
   followsSteps?: boolean | undefined
   /** Whether the loop trains with differential privacy, so that the peer sends only what a private site may. */

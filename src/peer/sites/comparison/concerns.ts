@@ -5,6 +5,10 @@ import { CONCERNS, type Concern } from '../../member/vitals.ts'
 import type { Roster, Site } from '../roster.ts'
 
 const WORDS: Record<Concern, { reason: WarningReason; text: string }> = {
+  skips: {
+    reason: 'updates-skipped',
+    text: 'the loop keeps skipping its updates, so it learns nothing: its loss or gradients overflow or are NaN. Try bfloat16 or a lower learning rate there, and check the data',
+  },
   spike: {
     reason: 'loss-spike',
     text: 'the training loss has spiked, and has not recovered. Check learning rates and data',

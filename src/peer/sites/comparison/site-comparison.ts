@@ -22,6 +22,9 @@ import { differenceText, findDifference, hasEnded, mayBeLeftOut } from './differ
 import { FrozenTensors } from './frozen-tensors.ts'
 import { StopVote } from './stop-vote.ts'
 
+/** The number of skipped updates in a row that loss scaling does not explain: it halves a scale of 2^16 with each. */
+const LONG_SERIES = 20
+
 /** The longest time, in milliseconds, for which a site withholds its work while the others' first steps are missing. */
 const DOUBT_MS = 120_000
 
@@ -119,6 +122,10 @@ export class SiteComparison {
   onStep(loss: number): void {
     const { trainer, reports, member, disclosure } = this.#c
     if (trainer.notes?.wantsToStop) this.stopVote.count()
+    const skipped = trainer.notes?.skippedInARow ?? 0
+    this.concerns.set('skips', skipped >= LONG_SERIES)
+    // A skipped update has no readings, and must not use up the first steps, by which the site is judged.
+    if (skipped > 0 && skipped < LONG_SERIES) return
     if (member.isLeftOut) this.#considerReturn()
     if (!trainer.readings || member.isLeftOut) return
     if (this.#difference?.isLeftOut) this.#beginAgain()
