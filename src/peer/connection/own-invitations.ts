@@ -20,7 +20,7 @@ export interface OwnInvitationsInit {
  *
  * A relay precedes a direct address of the same reach, which may be behind a firewall: joiners go on to a direct
  * connection where there is one. The first invitation also names the introducers, so that it works after this peer has
- * left, and both IP versions.
+ * left, both IP versions, and this peer's other addresses as far as they fit.
  */
 export async function ownInvitations(
   transport: Pick<Transport, 'addresses' | 'relayedAddresses' | 'connected'>,
@@ -42,6 +42,7 @@ export async function ownInvitations(
     ...[...relayed, ...own].filter(isHttps).slice(0, 1),
     ...introducers.slice(0, 2).map(fromUrl),
     ...ofEachFamily,
+    ...direct,
   ])
   return [...new Set([first, ...own].map(address => formatInvitation(address, run, ticket)))]
 }

@@ -4,7 +4,7 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { PEER_NAME } from '../../core/peer-name.ts'
+import { PEER_NAME, withoutMarks } from '../../core/peer-name.ts'
 import { declareProtocol } from '../../core/protocols.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { checkCredential, makeCredential } from '../../network/access/credential.ts'
@@ -52,6 +52,8 @@ const card = z.object({
   credential: z.base64().max(256),
   /** The site's name. Absent from a command that only visits. */
   name: z.string().regex(PEER_NAME).optional(),
+  /** The name with its combining marks, if it has any. Sites up to release 0.8.0 would refuse those in `name`. */
+  fullName: z.string().regex(PEER_NAME).optional(),
   address: z.string().max(512).optional(),
   relayed: z.string().max(512).optional(),
   state: siteState.optional(),
@@ -293,7 +295,8 @@ export class Announcer implements AsyncDisposable {
     const addresses = transport.addresses()
     return {
       ...visitor,
-      name,
+      name: withoutMarks(name),
+      ...(withoutMarks(name) !== name && { fullName: name }),
       address: plainAddressOf(transport.id, addresses),
       relayed: plainAddressOf(
         transport.id,
@@ -313,7 +316,8 @@ export class Announcer implements AsyncDisposable {
 
   /** Checks and stores another site's card. @returns the same as `judge` */
   async #meet(peer: PeerId, theirs: Card): Promise<string | null | undefined> {
-    const { credential, name, signature, state = { kind: 'outdated' }, finished, departures = [] } = theirs
+    const { credential, signature, state = { kind: 'outdated' }, finished, departures = [] } = theirs
+    const name = theirs.fullName ?? theirs.name
     const serial = await this.judge(peer, credential)
     if (!serial) this.#shown.delete(peer)
     if (!serial) return serial

@@ -61,6 +61,22 @@ test('the first invitation is the one that most others can use', async t => {
   t.is(await first(home, [], at('192.168.1.3', 'founder')), home)
 })
 
+test("the first invitation names as many of a peer's addresses as fit", async t => {
+  const own = ['10.1.0.2', '10.2.0.2', '10.3.0.2', '10.4.0.2', '10.5.0.2', '127.0.0.1'].map(
+    ip => `/ip4/${ip}/tcp/1/p2p/me`,
+  )
+  const firstOf = async (addresses: string[]) => {
+    const [first] = await ownInvitations(
+      { addresses: () => addresses, connected: () => [] },
+      { run: 'run' },
+      new AbortController().signal,
+    )
+    return first!.match(/(?<=ip4\/)[\d.]+/g)
+  }
+  t.deepEqual(await firstOf(own), ['10.1.0.2', '10.2.0.2', '10.3.0.2', '10.4.0.2'])
+  t.deepEqual(await firstOf(own.slice(-2)), ['10.5.0.2'])
+})
+
 test('users are told when an invitation cannot work from another network', t => {
   const said = (ip: string): string => {
     const lines: string[] = []
