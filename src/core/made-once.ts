@@ -43,7 +43,7 @@ export async function madeOnce<T>(clock: Clock, file: MadeOnce<T>, signal?: Abor
 async function makeAlone<T>({ path, find, make }: MadeOnce<T>, signal?: AbortSignal): Promise<T | undefined> {
   const directory = dirname(path)
   await makeDirectory(directory).catch((error: unknown) => {
-    throw storageError('create the cache folder, which XDG_CACHE_HOME sets,', directory, error)
+    throw storageError('create the cache folder (set XDG_CACHE_HOME to choose another)', directory, error)
   })
   const lock = await tryLock(lockOf(path), { mayBeLost: true, signal })
   if (!lock) return undefined

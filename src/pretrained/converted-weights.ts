@@ -63,7 +63,7 @@ export async function convertedWeights(
     if (existsSync(path)) onWarning?.(`The cached weights ${path} are damaged: converting them again`)
     await replaceFile(path, write).catch((error: unknown) => {
       signal.throwIfAborted()
-      throw storageError('write to the cache folder, which XDG_CACHE_HOME sets,', folder, error)
+      throw storageError('write to the cache folder (set XDG_CACHE_HOME to choose another)', folder, error)
     })
     return file
   }

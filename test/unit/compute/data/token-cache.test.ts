@@ -202,6 +202,6 @@ test('the error for a cache that cannot be created is one line', async t => {
   const { open, texts } = place(t)
   await t.throwsAsync(open(countingTokenizer(), { directory: join(texts, 'under-a-file') }), {
     code: 'STORAGE_FAILED',
-    message: /cache folder, which XDG_CACHE_HOME sets, .*under-a-file/,
+    message: /cache folder \(set XDG_CACHE_HOME to choose another\) .*under-a-file/,
   })
 })
