@@ -96,7 +96,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'peer/rounds/announcer': {
     protocol:
-      'credential name address relayed state finished departures sequence signature wantsTicket refused bytes ticket',
+      'credential name fullName address relayed state finished departures sequence signature wantsTicket refused bytes ticket',
   },
   'peer/rounds/site-state': {
     protocol: 'sequence run round sites',
@@ -161,8 +161,8 @@ export const FIELDS: Record<string, Classified> = {
   'peer/transfer/result-protocol': { protocol: 'report heard isBusy' },
   'peer/transfer/models/model-protocol': { protocol: 'type sha256 begin bytes reason' },
   'peer/member/site-report': {
-    protocol: `version plan progress progress.step progress.isStepping progress.done model vitals isOrdered wait
-      delivery dropped departures peer signature parts finalShards result result.missing
+    protocol: `version plan progress progress.step progress.onlyHere progress.isStepping progress.done model vitals isOrdered wait
+      delivery dropped unreachable departures peer signature parts finalShards result result.missing
       result.missing.peer result.missing.name result.quorum result.scores run follow report same deltas
       doneWithin isFull`,
     amount: 'plan.steps plan.examples plan.weight',
@@ -185,7 +185,7 @@ export const FIELDS: Record<string, Classified> = {
     statistics: 'skipped',
   },
   'peer/member/claim': {
-    protocol: 'version lineage step tolerance wasLevel hasRestarted isStepping generation',
+    protocol: 'version lineage step tolerance wasLevel hasRestarted restored isStepping generation',
     decisions: 'refuses',
     model: 'checksum steppedFrom',
   },

@@ -28,6 +28,8 @@ test.serial('sites that hear of each other but find no way are named', async t =
   const said = (id: string) => run.all(id, 'warning').filter(({ reason }) => reason === 'unreachable')
   t.deepEqual([said('a').length, said('b').length, said('c').length], [0, 1, 1])
   t.regex(said('b')[0]!.message, /^c is in the run.*murmur bootstrap/)
+  // The site in the middle reaches both, and learns of the missing path from their reports.
+  for (const id of 'abc') t.regex(run.result(id).remedy!, /no path between b and c\. Open a TCP port/, id)
 })
 
 test.serial("the founder's --wait-for holds a joiner until the last site comes, or the founder gives up", async t => {

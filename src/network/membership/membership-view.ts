@@ -132,6 +132,11 @@ export class MembershipView {
     return entry?.answers === false ? entry.receivedAt - entry.answersSince! : undefined
   }
 
+  /** Lists the peers that have announced themselves since they failed to answer. */
+  silent(): PeerId[] {
+    return [...this.#entries.keys()].filter(peer => (this.silentFor(peer) ?? 0) > 0)
+  }
+
   /** The peer's latest status. */
   get(peer: PeerId): Readonly<Status> | undefined {
     return this.#entries.get(peer)?.status

@@ -136,6 +136,8 @@ export class Membership {
   readonly #own: OwnStatus
   readonly #probing = new Set<PeerId>()
   readonly #namedUnreachable = new Set<PeerId>()
+  /** The names of those among them that have not answered since. */
+  readonly #withoutPath = new Map<PeerId, string | undefined>()
   readonly #stopped = new AbortController()
   readonly #listeners = new Set<(change: MembershipChange) => void>()
   readonly #dropped: Record<string, number> = {}
@@ -335,6 +337,7 @@ export class Membership {
         this.#probing.delete(peer)
         const wasSilent = this.#view.silentFor(peer) !== undefined
         this.#view.answered(peer, answers)
+        if (answers) this.#withoutPath.delete(peer)
         // Finding the relay may have used up the time.
         const isNewlySilent = !wasSilent && this.#view.silentFor(peer) !== undefined
         if (isNewlySilent && this.#transport.pathTo?.(peer) === 'relayed') this.#ask(peer)
@@ -345,11 +348,28 @@ export class Membership {
       .catch(() => {}) // this peer has left
   }
 
+  /**
+   * Lists some members whose heartbeats arrive through others, but to which this peer has no path. Those that are
+   * `isCertain` have been warned of, and stay listed after they have left. The others may just have stopped.
+   */
+  unreachable(): { peer: PeerId; name: string | undefined; isCertain: boolean }[] {
+    const peers = [...new Set([...this.#withoutPath.keys(), ...this.#view.silent()])]
+    return peers
+      .filter(peer => !this.#transport.connected().includes(peer))
+      .slice(0, UNREACHABLE.mostNamed)
+      .map(peer => ({
+        peer,
+        name: this.#withoutPath.get(peer) ?? this.#view.get(peer)?.name,
+        isCertain: this.#withoutPath.has(peer),
+      }))
+  }
+
   #warnIfUnreachable(peer: PeerId): void {
     const named = this.#namedUnreachable
     if ((this.#view.silentFor(peer) ?? 0) < UNREACHABLE.ms || this.#transport.connected().includes(peer)) return
     if (named.has(peer) || named.size >= UNREACHABLE.mostNamed) return
     named.add(peer)
+    this.#withoutPath.set(peer, this.#view.get(peer)?.name)
     const message = `${this.#view.get(peer)?.name ?? peer} is in the run, but this site cannot reach it, directly or through a member, and so does not count it. Open a TCP port at either site, run \`murmur bootstrap\` where both reach it, or check for --no-relay, --deny and older releases`
     warn(this.#telemetry, 'unreachable', message)
   }

@@ -14,6 +14,7 @@ import { assembledHash } from '../shards/hosting/assemble.ts'
 import type { Site } from '../sites/roster.ts'
 import { concludeRefusals, type Refusals } from './refusals.ts'
 import { remedyFor } from './remedy.ts'
+import { aloneText, failedJoiners, missingPathsText } from './shortfalls.ts'
 import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
 
 /**
@@ -141,10 +142,17 @@ export async function conclude(
   // What people have decided needs no warning.
   const lost = found.missing.filter(({ reason }) => reason !== 'left' && reason !== 'removed')
   const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
-  const advice = comparison.remedy ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
+  const alone = init.kept || earlier ? undefined : aloneText(found, roster, init.quorum)
+  const isDivided = found.notSharedWith.length > 0
+  const paths = ending.expectsMean
+    ? missingPathsText({ self: transport.id, roster, membership: member.membership }, isDivided)
+    : undefined
+  const advice =
+    comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
   const remedy = advice && partitionText(views, init) + advice
   const result = { ...found, remedy }
-  if (ending.expectsMean && found.notSharedWith.length > 0) {
+  if (alone && lost.length === 0) warn(telemetry, 'site-missing', remedy)
+  if (ending.expectsMean && isDivided) {
     const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
     warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
   }
@@ -176,12 +184,23 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
   return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
 
-function missingOthers(member: SwarmMember, { roster, history }: ConcludeInit, refusals: Refusals): MissingSite[] {
+function missingOthers(
+  member: SwarmMember,
+  { roster, history, quorum }: ConcludeInit,
+  refusals: Refusals,
+): MissingSite[] {
+  const failed = failedJoiners(roster, quorum)
   return roster.withData.flatMap(site => {
     const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
     const refused = isRefused ? 'not-averaged' : undefined
-    const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : refused
+    const reason = isLeftOut(site)
+      ? 'differs'
+      : lack
+        ? (site.gone?.reason ?? lack)
+        : failed.includes(site)
+          ? 'absent'
+          : refused
     return reason ? { ...roster.named(site.peer), reason } : []
   })
 }

@@ -32,6 +32,8 @@ export const claimSchema = z.object({
    * only the steps in it show.
    */
   hasRestarted: z.boolean().optional(),
+  /** If the site's model goes on from its checkpoint: the receiver's steps that this checkpoint held. */
+  restored: z.int().min(0).optional(),
   /** The lineages of the models that failed this site's check. */
   refuses: z.array(lineage).max(MOST_REFUSED),
   /** Under all-reduce, where models must be equal: a checksum of the resumed model and all gradients since. */

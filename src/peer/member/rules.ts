@@ -26,6 +26,8 @@ export interface AveragingRules {
   allowsWithdrawal: boolean
   /** Whether a site that most others refuse starts again from their model. */
   rejoinsOutcasts: boolean
+  /** Whether a staleness policy lowers the weight of late exchanges, so that a low weight is no sign of distrust. */
+  dampsStale: boolean
   /** Steps between two exchanges. */
   period: number
 }
@@ -53,6 +55,7 @@ export function rulesOf({ averaging }: { averaging: Averaging }): AveragingRules
     weighsSites: weights,
     allowsWithdrawal: weights && !synchronous,
     rejoinsOutcasts,
+    dampsStale: 'staleness' in averaging && ['polynomial', 'hinge'].includes(averaging.staleness.policy),
     period: every === 'auto' ? USUAL_PERIOD : every,
   }
 }

@@ -37,6 +37,8 @@ export const siteReport = z.object({
   progress: z
     .object({
       step: z.int().min(0).optional(),
+      /** The site's latest steps that no exchange has passed on yet. Absent if they are few. */
+      onlyHere: z.int().min(0).optional(),
       /** Under a deadline: milliseconds from one step to the next. */
       stepMs: z.number().min(0).optional(),
       /** Whether the site stands still until its exchanges are through. */
@@ -76,6 +78,8 @@ export const siteReport = z.object({
   delivery: deliverySchema.optional().catch(undefined),
   /** The absent sites that the site has stopped waiting for. */
   dropped: z.array(peerId).max(MOST_LISTED).optional(),
+  /** Members to which the site has no path, although their heartbeats arrive. */
+  unreachable: z.array(peerId).max(MOST_LISTED).optional().catch(undefined),
   /** The sites that have left for good. */
   departures: z.array(departure).max(MOST_LISTED).optional(),
   /** In a large swarm: all sites fewer than so many hops away have finished, and wait for nobody. */
@@ -97,7 +101,7 @@ export const siteReport = z.object({
             peer: peerId,
             name: z
               .string()
-              .regex(/^[\p{L}\p{N}._ -]{1,128}$/u)
+              .regex(/^[\p{L}\p{M}\p{N}._ -]{1,128}$/u)
               .optional()
               .catch(undefined),
             reason: missingReason.catch('absent'),

@@ -70,11 +70,13 @@ export class Lag {
   #isOutcast(): boolean {
     const others = this.#c.roster.followed().filter(site => !isLeftOut(site))
     const { refused, acceptance } = this.#c.member.averaging
+    const { rejoinsOutcasts, dampsStale } = rulesOf(this.#run)
     return (
-      rulesOf(this.#run).rejoinsOutcasts &&
+      rejoinsOutcasts &&
       others.length >= 2 &&
       this.#c.plan.done - this.#rejoinedAt > this.tolerance &&
-      (acceptance < OUTCAST || 2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
+      ((acceptance < OUTCAST && !dampsStale) ||
+        2 * others.filter(({ peer }) => refused.has(peer)).length > others.length)
     )
   }
 }

@@ -19,6 +19,7 @@ type OwnReportComponents = Pick<
   | 'waiting'
   | 'deliveries'
   | 'roster'
+  | 'history'
 >
 
 /** Composes the report that this site sends to the others. */
@@ -50,15 +51,19 @@ export class OwnReport {
     const { plan, member, policy, common, earlyEnd, scaler, comparison, divergences, waiting, deliveries, roster } =
       this.#c
     const { steps, examples, weight } = plan
+    const onlyHere = Math.round(this.#c.history.onlyHere)
     const progress = !member.life.hasModel
       ? undefined
       : {
           step: member.progress.step,
+          ...(onlyHere > 0 && { onlyHere }),
           ...policy.progress(),
           ...common.stepping,
         }
     const { start, reloadedAt, validation, finalShards, doneWithin, result } = this.#told
     const { stoppedAt, isOrdered } = earlyEnd
+    // A large swarm's reports are frequent, and there a site probes only its neighbours.
+    const unreachable = roster.isLarge ? [] : member.membership.unreachable().map(({ peer }) => peer)
     return {
       version: 1,
       plan: { steps, examples, weight },
@@ -74,6 +79,7 @@ export class OwnReport {
       wait: waiting.value,
       delivery: deliveries.own,
       ...roster.absences(),
+      ...(unreachable.length > 0 && { unreachable }),
       parts: member.hosting.versions?.claims(),
       finalShards,
       ...(roster.isLarge && { doneWithin }),

@@ -62,7 +62,7 @@ export class ModelVersionTracker {
   rolledBackTo = 1
   /**
    * Under `pairwise`: the number of this site's steps that no exchange has passed on yet. Other sites count them as
-   * part of their models all the same.
+   * part of their models for as long as this site stays.
    */
   unshared: number | undefined
   /**
@@ -157,6 +157,12 @@ export class ModelVersionTracker {
   credit(peer: PeerId, steps: number): void {
     const entry = this.#entry(peer)
     entry.steps = Math.min(2 ** 39, Math.max(entry.steps, steps))
+  }
+
+  /** Takes back the count of a site's latest `steps`, which were still on their way when it went away. */
+  discount(peer: PeerId, steps: number): void {
+    const entry = this.#entry(peer)
+    entry.steps = Math.max(0, entry.steps - steps)
   }
 
   /**

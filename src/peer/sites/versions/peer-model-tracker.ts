@@ -59,10 +59,12 @@ interface Met extends Holder {
   /** The number of steps since the comparison whose sums lacked the site's gradient. */
   unsummed?: number
   /**
-   * The number of this site's steps in the other's model, if that was more than this site knew of when the two met, as
-   * after a restart. It is stored because this site's own count may pass it before the two have averaged.
+   * The number of this site's steps in the other's model, if that held some that this site has forgotten in a
+   * restart. It is stored because this site's own count may pass it before the two have averaged.
    */
   forgotten?: number
+  /** The number of the site's steps that this one has counted, although they had not left that site yet. */
+  underWay?: number | undefined
 }
 
 /**
@@ -77,6 +79,8 @@ export class PeerModelTracker {
   readonly #init: SwarmMemberInit
   /** The latest comparison with each site; undefined for a site that did not answer. */
   readonly #met = new Map<PeerId, Met | undefined>()
+  /** The sites that this one has compared itself with, or tried to, since it started. */
+  readonly #contacted = new Map<PeerId, true>()
   readonly #asking = new Map<PeerId, Promise<void>>()
   readonly #checking = new Set<PeerId>()
   /** When each site was last level with this one, and `ModelVersionTracker.newSteps` then. */
@@ -86,6 +90,8 @@ export class PeerModelTracker {
   #refuses: string[] = []
   /** The model's version when this lineage began. */
   #first!: ModelVersion
+  /** Whether the model goes on from this site's checkpoint, with no other one adopted since. */
+  #isRestored = false
   #isSurveying = false
   /** Whether most sites refuse this one's updates, so that its model cannot prevail. */
   #isRefused = false
@@ -94,8 +100,9 @@ export class PeerModelTracker {
     this.#c = components
     this.#init = init
     this.beginLineage()
+    this.#isRestored = init.resumed !== undefined
     this.lineage = init.resumed?.progress?.result?.model ?? this.lineage
-    components.member.membership.watch(({ change, peer }) => change === 'joined' || this.forget(peer))
+    components.member.membership.watch(({ change, peer }) => change === 'joined' || this.#onGone(peer))
   }
 
   /**
@@ -123,6 +130,7 @@ export class PeerModelTracker {
       step: member.progress.step,
       tolerance: tolerance(),
       wasLevel: this.#met.get(peer)?.isNear ?? false,
+      ...(this.#isRestored && { restored: stepsOf(this.#first, peer) }),
       refuses: this.#refuses,
       ...common.claim(),
     }
@@ -150,6 +158,7 @@ export class PeerModelTracker {
     const { clock, transport, history } = this.#c
     this.lineage = sha256Of(`${this.lineage} ${transport.id} ${clock.date()}`).slice(0, 12)
     this.#first = history.version
+    this.#isRestored = false
     this.#levelAt.clear()
     this.forget()
   }
@@ -158,6 +167,12 @@ export class PeerModelTracker {
   forget(peer?: PeerId): void {
     if (peer) this.#met.delete(peer)
     else this.#met.clear()
+  }
+
+  #onGone(peer: PeerId): void {
+    const underWay = this.#met.get(peer)?.underWay
+    if (underWay) this.#c.history.discount(peer, underWay)
+    this.forget(peer)
   }
 
   /** Remembers that a model has failed this site's check. This site's claims tell the others. */
@@ -175,7 +190,8 @@ export class PeerModelTracker {
   }
 
   onStatus(peer: PeerId, status: Status, hasRestarted: boolean): void {
-    if (hasRestarted || !isEstablished(status)) this.#met.delete(peer)
+    if (hasRestarted) this.#onGone(peer)
+    else if (!isEstablished(status)) this.#met.delete(peer)
     this.#credit(peer, status.step)
     if (!this.#c.roster.isLarge && isEstablished(status) && status.state !== 'leaving' && status.shards.length > 0)
       this.check(peer)
@@ -185,7 +201,7 @@ export class PeerModelTracker {
     const wasApart = this.isApart(peer)
     if (!report.progress || isLeftOut({ report })) this.#met.delete(peer)
     else if (report.model) this.#judge(peer, report.model)
-    this.#credit(peer, report.progress?.step ?? 0)
+    if (this.#credit(peer, report.progress?.step ?? 0)) this.#met.get(peer)!.underWay = report.progress?.onlyHere
     // Heartbeats of a large swarm are rare, so there the neighbours' reports lead to comparisons.
     const { roster } = this.#c
     const isDue =
@@ -368,7 +384,16 @@ export class PeerModelTracker {
       rollbacks: 0,
       done: (done && Math.max(done, this.#c.history.done)) || undefined,
     }
-    return { ...own, version, step, lineage: peer.slice(-12), refuses: [], hasRestarted: false, generation: 0 }
+    return {
+      ...own,
+      version,
+      step,
+      lineage: peer.slice(-12),
+      refuses: [],
+      restored: 0,
+      hasRestarted: false,
+      generation: 0,
+    }
   }
 
   /** Stores a site's claim, and decides whether its model is level with this one's. */
@@ -389,11 +414,23 @@ export class PeerModelTracker {
     )
     const { id } = this.#c.transport
     if (stepsOf(claim.version, id) > stepsOf(own, id)) met.forgotten = stepsOf(claim.version, id)
+    else if (this.#holdsEarlierSteps(peer, claim)) met.forgotten = claim.restored!
     this.#note(peer, met)
     if (!this.#c.common.branches) this.#merge(met)
   }
 
+  /**
+   * Whether a site's checkpoint held steps that this site has since made anew, after going back to an older checkpoint.
+   * Both have the same numbers, so the counts do not show it. But a site that this one meets for the first time since its
+   * start can only have the earlier ones. That is not so in a large swarm, where steps arrive through neighbours.
+   */
+  #holdsEarlierSteps(peer: PeerId, { restored = 0 }: Claim): boolean {
+    const { roster, transport } = this.#c
+    return !roster.isLarge && !this.#contacted.has(peer) && restored > stepsOf(this.#first, transport.id)
+  }
+
   #note(peer: PeerId, met: Met | undefined): void {
+    remember(this.#contacted, peer, true, this.#init.specification.limits.peers)
     remember(this.#met, peer, met, this.#init.specification.limits.peers)
   }
 
