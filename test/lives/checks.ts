@@ -17,6 +17,9 @@ const LEAD = 32
 /** Steps by which sites may differ and still count as level. */
 const LEVEL = 70
 
+/** The part of a fair share by which a site's share may be off. A neighbour learns only in the next exchange that it was clipped. */
+const SHARE_ERROR = 0.15
+
 /** Seconds in which most sites notice that one is away. */
 const NOTICED = 20
 
@@ -222,6 +225,19 @@ const CHECKS: Record<string, Check> = {
       .map(id => median(weights.filter((_, i) => play.marks[i]!.site === id)))
       .reduce((sum, weight) => sum + weight, 0)
     if (isCalm(play.life) && Math.abs(total - 1) > 0.25) yield `the sites' weights add up to ${total.toFixed(2)}`
+  },
+
+  *'each site has its share'(play) {
+    const { life, marks, models } = play
+    const ids = Object.keys(life.sites)
+    // Above eight sites, neighbours differ in degree. Under a deadline, sites are weighted by their steps.
+    if (!isCalm(life) || life.hasDeadline || (life.algorithm !== 'pairwise' && life.algorithm !== 'fragments')) return
+    for (const id of ids) {
+      const own = marks.filter(({ site }) => site === id)
+      const share =
+        (ids.length * own.reduce((sum, mark) => sum + weightIn(models.a!, mark) * mark.steps, 0)) / stepsOf(own)
+      if (Math.abs(share - 1) > SHARE_ERROR) yield `${id} has ${share.toFixed(2)} of a fair share of the model`
+    }
   },
 
   *'true report'(play) {

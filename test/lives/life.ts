@@ -61,7 +61,13 @@ export interface Fault {
 
 export interface Life {
   seed: number
-  algorithm: (typeof ALGORITHMS)[number]
+  algorithm: (typeof ALGORITHMS)[number] | 'fragments'
+  /** Under gossip: `averaging.every`. @default 4 */
+  every?: number | 'auto'
+  /** Under gossip: `averaging.staleness`. */
+  staleness?: { policy: string } | undefined
+  /** A site's date is wrong by so many seconds. That must change nothing, so no check takes it for a fault. */
+  clockJump?: { site: string; at: number; to: number; by: number } | undefined
   /** Steps, or seconds under a deadline. The organizer ends a longer run some time after the last fault. */
   length: number
   /** Of all-reduce. The algorithm `secure` is masked local SGD. */
@@ -375,6 +381,8 @@ export function* simplerLives(life: Life): Generator<Life> {
         ids.map(id => [id, { ...sites[id], step, up: undefined, down: undefined, latency: undefined }]),
       ),
     }
+  if (life.clockJump) yield { ...life, clockJump: undefined }
+  if (life.staleness) yield { ...life, staleness: undefined }
   if (life.hasSmallStore) yield { ...life, hasSmallStore: false }
   if (life.hasDeadline) yield { ...life, hasDeadline: false }
 }

@@ -5,6 +5,7 @@ import { findingsOf } from './checks.ts'
 import { drawLargeLife, drawLife, type Life } from './life.ts'
 import { Play } from './play.ts'
 import { printEvents } from './print-events.ts'
+import { withSettings } from './settings.ts'
 import { explain } from './shrink.ts'
 
 async function replay(life: Life): Promise<void> {
@@ -15,7 +16,7 @@ async function replay(life: Life): Promise<void> {
 }
 
 const [wanted = '0-99', ...flags] = process.argv.slice(2)
-const draw = flags.includes('--large') ? drawLargeLife : drawLife
+const draw = (seed: number): Life => withSettings(flags.includes('--large') ? drawLargeLife(seed) : drawLife(seed))
 if (wanted.startsWith('{')) await replay(JSON.parse(wanted))
 else if (/^\d+$/.test(wanted)) await replay(draw(Number(wanted)))
 else {

@@ -62,13 +62,19 @@ const isSecure = ({ algorithm, isMasked = false }: Life): boolean => algorithm =
 
 function specificationOf(life: Life): RunSpecification {
   const { algorithm, split, length, hasDeadline, checkpointEvery, ballast } = life
+  // Under `fragments`, these are the defaults of a new run.
+  const gossip = {
+    every: life.every ?? 4,
+    staleness: life.staleness,
+    ...(algorithm === 'fragments' && { weight: 0.5, sliced: false }),
+  }
   if (split)
     return parseSpecification(
       JSON.stringify({
         ...(split.kind === 'stage' ? { stages: split.count } : { model: { experts: split.count } }),
         data: { paths: ['unused.txt'] },
         steps: length,
-        averaging: { algorithm, every: 4 },
+        averaging: { algorithm, ...gossip },
         checkpoint: { every: checkpointEvery },
         heartbeat: { interval: HEARTBEAT, timeout: 20 },
       }),
@@ -76,7 +82,12 @@ function specificationOf(life: Life): RunSpecification {
   const settings = {
     'averaging.algorithm': algorithm === 'secure' ? 'local-sgd' : algorithm,
     ...(isSecure(life) && { 'averaging.secure': true }),
-    ...(algorithm !== 'all-reduce' && { 'averaging.every': algorithm === 'secure' ? 10 : 4 }),
+    ...(algorithm === 'secure' && { 'averaging.every': 10 }),
+    ...(algorithm !== 'all-reduce' &&
+      algorithm !== 'secure' &&
+      Object.fromEntries(
+        Object.entries(gossip).flatMap(([key, value]) => (value === undefined ? [] : [[`averaging.${key}`, value]])),
+      )),
     ...(hasDeadline && { time: length }),
     'sites.pace': 'together',
     ...(life.sites.a!.examples && { 'sites.weights': 'examples' }),
@@ -177,6 +188,12 @@ export class Play {
 
   get now(): number {
     return this.#time.now() / 1000
+  }
+
+  #dateAt(site: string): number {
+    const { clockJump: jump } = this.life
+    const isWrong = jump?.site === site && jump.at <= this.now && this.now < jump.to
+    return this.#time.date() + (isWrong ? 1000 * jump.by : 0)
   }
 
   #at(seconds: number, task: () => void): void {
@@ -297,7 +314,7 @@ export class Play {
     const introducer = resumed || site === ids[0] ? undefined : ids.find(id => this.running.has(id))
     if (!resumed && site !== ids[0] && !introducer) return
     const [death, stop] = [new AbortController(), new AbortController()]
-    const clock = abortableClock(this.#time, death.signal)
+    const clock = { ...abortableClock(this.#time, death.signal), date: () => this.#dateAt(site) }
     let isOver = false
     const record = (event: TelemetryEvent): void => {
       if (death.signal.aborted) return

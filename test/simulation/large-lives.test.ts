@@ -1,11 +1,19 @@
 import test from 'ava'
 import { findingsOf } from '../lives/checks.ts'
-import { drawLargeLife, LINGER } from '../lives/life.ts'
+import { drawLargeLife, drawLife, LINGER } from '../lives/life.ts'
 import { Play } from '../lives/play.ts'
 import { explain } from '../lives/shrink.ts'
 
 for (const life of [0, 1, 5, 49, 105].map(drawLargeLife))
   test.serial(`large life ${life.seed}: ${Object.keys(life.sites).length} sites under ${life.algorithm}`, async t => {
+    t.is(await explain(life, { shrinks: false }), undefined)
+  })
+
+// This life is calm. One of its 24 sites has ten neighbours and an uplink of 2 Mb/s, so its shards arrive an exchange late.
+for (const policy of ['none', 'polynomial'])
+  test.serial(`under fragments with the staleness policy ${policy}, a site on a slow uplink has its share`, async t => {
+    const life = { ...drawLife(1042), algorithm: 'fragments', staleness: { policy } } as const
+    t.like(life, { faults: [undefined], sites: { f: { up: 2 } } })
     t.is(await explain(life, { shrinks: false }), undefined)
   })
 
