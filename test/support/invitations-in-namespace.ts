@@ -83,6 +83,8 @@ const dialledItself = await routed.transport
   .dial(`/ip4/172.17.0.1/tcp/4002/p2p/${home.transport.id}`, signal)
   .catch(error => error.message)
 const announced = routed.transport.addresses().map(address => address.split('/')[2])
+const chosen = await started({ listen: ['/ip4/172.17.0.1/tcp/0', '/ip4/192.168.7.2/tcp/0'] })
+const keepsChosen = chosen.addresses().some(address => address.startsWith('/ip4/172.17.0.1/'))
 os.networkInterfaces = () => {
   throw new Error('uv_interface_addresses returned Unknown system error 97')
 }
@@ -96,6 +98,6 @@ const addresses = {
   founder: founder.invitation.address,
 }
 process.stdout.write(
-  JSON.stringify({ addresses, announced, dialledItself, joined: { direct, relayed, afterFounder } }),
+  JSON.stringify({ addresses, announced, keepsChosen, dialledItself, joined: { direct, relayed, afterFounder } }),
   () => process.exit(0),
 )

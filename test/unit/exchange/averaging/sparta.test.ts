@@ -23,6 +23,7 @@ test('an exchange averages its coordinates exactly and leaves the others as they
     [...b!.values.keys()].filter(i => b!.values[i] !== b!.initial[i]),
   )
   t.true(swarm.peers[0]!.averager.counters.bytesSent < 50 * 4 + 600)
+  for (const { events } of swarm.peers) t.like(events, [{ type: 'exchange', covered: 0.05 }])
   await swarm.stop()
 })
 

@@ -57,6 +57,11 @@ test('a decimal comma in a further column is not taken for the delimiter', async
   await t.throwsAsync(read(fileWith('a.tsv', 'Where?\tHere, now\nWhen?\tNow\t0,55\n')), { message: /line 2: found 3/ })
 })
 
+test('semicolons within the cells of a table with commas are text', async t => {
+  const path = fileWith('a.csv', 'Colours?,red;green;blue\nSizes?,S;M;L\n')
+  t.deepEqual(await read(path), ['Colours?|red;green;blue', 'Sizes?|S;M;L'])
+})
+
 test('rows may end in their delimiter, and a .tsv without tabs may have another one', async t => {
   for (const [name, text] of [
     ['a.tsv', 'Where?\tHere\t\nWhen?\tSoon, today\t\n'],
