@@ -63,6 +63,14 @@ test('an announcement reaches a site through another, and an older one does not 
   t.is(await readAdmission(c.paths, '2'.repeat(32)), undefined, 'only a holder of the key admits')
 })
 
+test('a site is enrolled under its name with combining marks', async t => {
+  const site = sites(t)
+  const a = await site('a', { hasKey: true })
+  await site('दिल्ली', { knows: ['a'] })
+  await until(async () => (await readEnrolledSites(a.paths)).length > 0)
+  t.like(await readEnrolledSites(a.paths), [{ name: 'दिल्ली' }])
+})
+
 test("a stranger's ticket, or one for a single run, hears nothing", async t => {
   const site = sites(t)
   await announce((await site('a', { hasKey: true })).paths, key, roundOf('1'))
