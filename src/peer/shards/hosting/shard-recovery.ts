@@ -1,6 +1,6 @@
 import { MurmurError } from '../../../core/errors.ts'
 import { isExpert } from '../../../core/expert-layout.ts'
-import { lowerMedian } from '../../../core/median.ts'
+import { lowerMedian, median } from '../../../core/median.ts'
 import { warn } from '../../../core/telemetry.ts'
 import type { PeerId } from '../../../network/transport.ts'
 import { MISSED_STEPS, newestFirst, type ShardState, standsIn } from '../../../run/checkpoint/shard-claims.ts'
@@ -66,15 +66,20 @@ export class ShardRecovery {
     return taken.length > 0 || names.some(name => states.get(name) !== before.get(name))
   }
 
-  /** Whether averaging these values with the shard's other hosts would set most of them back. */
-  lagsHosts(name: string, own: ShardState | undefined): boolean {
+  /**
+   * Whether averaging these values with the shard's other hosts would set most of them back.
+   * @param isArriving whether the peer has yet to average with them. It then believes the further half: the hosts of a stage
+   * share its micro-batches, so one that has served few holds more steps than it counts.
+   */
+  lagsHosts(name: string, own: ShardState | undefined, isArriving = false): boolean {
     const {
       parts,
       member: { membership },
     } = this.#c
     const hosts = membership.hosts(name).filter(peer => (parts.heldBy(peer, name)?.version ?? 0) === own?.version)
     if (!own || hosts.length === 0) return false
-    const steps = lowerMedian(hosts.map(peer => membership.get(peer)!.step))
+    const counts = hosts.map(peer => membership.get(peer)!.step)
+    const steps = isArriving && !isExpert(name) ? median(counts) : lowerMedian(counts)
     return steps - own.steps > MISSED_STEPS || !standsIn(own, { ...own, steps })
   }
 
@@ -129,7 +134,7 @@ export class ShardRecovery {
     for (;;) {
       const isHosted = member.membership.hosts(name).length > 0
       const current = own && own.version >= parts.known(name).version ? own : undefined
-      if (current && isHosted && !this.lagsHosts(name, current)) return current
+      if (current && isHosted && !this.lagsHosts(name, current, true)) return current
       if (isHosted) await this.#watch.survey([name], signal)
       if (!own && !this.#isTrained(name)) return { version: 0, steps: 0 }
       const found = (await this.#takeNewer(name, current, signal)) ?? current
