@@ -86,7 +86,8 @@ export class AveragedModel implements FamilyModel {
 
   /** Resumes an outer optimizer. After catching up, the other sites have a newer state of it, and hand that over. */
   async onJoined(): Promise<void> {
-    const [{ outer }, { step }] = [this.averager, this.c.member.progress]
+    const { outer } = this.averager
+    const { step } = this.c.member.progress
     const saved = outer && step === this.init.resumed?.step && (await this.c.checkpoints.outer?.read())
     if (saved) outer.resume(saved, saved.step === step)
   }
@@ -114,7 +115,8 @@ export class AveragedModel implements FamilyModel {
   }
 
   async saveWith(write: () => Promise<number>): Promise<void> {
-    const [{ outer }, store] = [this.averager, this.c.checkpoints.outer]
+    const { outer } = this.averager
+    const store = this.c.checkpoints.outer
     if (!outer || !store) await write()
     else await outer.hold(async state => await store.write(state, await write()))
   }

@@ -56,7 +56,8 @@ export class Lockstep {
    * and its lone model would prevail. The wait is bounded, because the site learns of its return only by trying.
    */
   async #awaitGroup(since: number, signal: AbortSignal): Promise<void> {
-    const [{ clock }, { roster, plan, waits }] = [this.#c, this.#progress]
+    const { clock } = this.#c
+    const { roster, plan, waits } = this.#progress
     const began = clock.now()
     const isAhead = (): boolean =>
       roster.followed().filter(({ done = 1, hasFinished }) => !hasFinished && done < plan.done).length > 1
@@ -70,7 +71,8 @@ export class Lockstep {
    * and its download costs them about as much as two steps.
    */
   async #holdStill(since: number, signal: AbortSignal): Promise<void> {
-    const [{ clock, member }, { models, roster, pacer, plan, waiting, waits }] = [this.#c, this.#progress]
+    const { clock, member } = this.#c
+    const { models, roster, pacer, plan, waiting, waits } = this.#progress
     // A newcomer does not know the absent sites for which the others wait.
     const awaitsThird = (peer: PeerId): boolean =>
       roster.followed().some(site => site.peer === peer && site.report?.wait?.reason === 'away')

@@ -49,9 +49,11 @@ export class ReplicatedModel extends AveragedModel {
   }
 
   override async freeze(own?: ModelState): Promise<FrozenModel> {
-    const [{ trainer }, replica] = [this.c, this.#replica]
+    const { trainer } = this.c
+    const replica = this.#replica
     if (replica.isBehindTrainer) return await super.freeze(own)
-    const [{ paged }, { final }] = [trainer, replica]
+    const { paged } = trainer
+    const { final } = replica
     if (final)
       return {
         ...(paged ? bareState(paged.step) : (own ?? (await trainer.save()))),
@@ -155,7 +157,9 @@ export class ReplicatedModel extends AveragedModel {
 
   /** Ends the run without a final mean. The sites only make sure that all hold the same updates. */
   override async finish(actions: EndingActions, signal: AbortSignal): Promise<Ending> {
-    const [{ trainer, member }, replica, ms] = [this.c, this.#replica, lingerMs(this.init)]
+    const { trainer, member } = this.c
+    const replica = this.#replica
+    const ms = lingerMs(this.init)
     const expectsMean = this.init.finalMean !== false
     // Sites that are through sooner must not give this one up.
     await replica.flush(signal, Math.max(ms, 1000 * this.init.specification.heartbeat.timeout) / 2)

@@ -36,7 +36,8 @@ export class CommonStatistics {
    */
   overlap(start: number, values: Float32Array, visit: (part: Float32Array, common: Float32Array) => void): void {
     for (const { offset, common } of this.#ranges) {
-      const [from, to] = [Math.max(start, offset), Math.min(start + values.length, offset + common.length)]
+      const from = Math.max(start, offset)
+      const to = Math.min(start + values.length, offset + common.length)
       if (from < to) visit(values.subarray(from - start, to - start), common.subarray(from - offset, to - offset))
     }
   }

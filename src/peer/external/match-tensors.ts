@@ -92,7 +92,8 @@ export function matchFixed(run: ExternalModel, own: ExternalModel): Record<strin
  */
 export function matchMeanings(run: ExternalModel, own: ExternalModel): string[] {
   return (['labels', 'features'] as const).flatMap(key => {
-    const [expected, found] = [run[key], own[key]]
+    const expected = run[key]
+    const found = own[key]
     if (!expected && !found) return []
     if (!expected || !found)
       return `Only ${found ? 'this site' : 'the run'} declares its ${key}, so their order cannot be checked: pass \`${key}\` at every site`

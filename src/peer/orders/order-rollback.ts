@@ -34,7 +34,8 @@ export async function orderRollback(
   const features = runFeatures(specification)
   if (features.stages || features.slices || features.experts || features.mixture || !rulesOf(specification).averages)
     refuse('A rollback needs sites that all hold the whole model, and average it')
-  const [expected, best] = [{ runId: run }, join(paths.root, 'best')]
+  const expected = { runId: run }
+  const best = join(paths.root, 'best')
   const last = (await latestPaged(paths.checkpoints, expected))?.state
   if (last?.progress?.result || (await readRevocations(paths))?.revoked.includes(endOf(run)))
     refuse(`The run has ended. If its sites validated, its best model is in ${best}`)

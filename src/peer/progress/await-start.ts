@@ -152,7 +152,8 @@ async function awaitOwnQuorum(
       waitedMs: clock.now() - began,
       limitMs: end - began,
     })
-    const [ms, before] = [specification.heartbeat.interval * 500, baseBytesSent?.() ?? 0]
+    const ms = specification.heartbeat.interval * 500
+    const before = baseBytesSent?.() ?? 0
     await clock.sleep(ms, signal)
     const sent = baseBytesSent?.() ?? 0
     const isComing = sent > before || member.membership.peers().some(({ state }) => state === 'joining')

@@ -204,7 +204,8 @@ export class Pacer {
    */
   async #await(awaited: () => Site[], signal: AbortSignal, progress?: () => number): Promise<void> {
     const { clock, roster, onWait, waiting } = this.#c
-    let [reached, waitedMs] = [progress?.() ?? 0, 0]
+    let reached = progress?.() ?? 0
+    let waitedMs = 0
     const blamed = this.#blamed
     while (!signal.aborted) {
       const sites = awaited().filter(site => this.#goesOnWaiting(site, blamed.get(site) ?? 0))

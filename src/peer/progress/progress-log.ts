@@ -48,7 +48,9 @@ export class ProgressLog {
    */
   note({ away, now = false }: { away?: Site | undefined; now?: boolean } = {}): void {
     const { clock, telemetry, plan, roster } = this.#c
-    const [at, last, { done, steps }] = [clock.now(), this.#last, plan]
+    const at = clock.now()
+    const last = this.#last
+    const { done, steps } = plan
     if (last && !now && (done < 1 || last.done === 1) && at - last.at < MS.every) return
     const ms = last && !away ? at - last.at : 0
     const recentMs = this.#recentMs + ms

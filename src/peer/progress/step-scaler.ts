@@ -100,7 +100,8 @@ export class StepScaler {
    * for a mere heartbeat.
    */
   #pooledSites(others: readonly Site[]): number {
-    const [{ plan, roster, reputation }, { averaging }] = [this.#c, this.#run]
+    const { plan, roster, reputation } = this.#c
+    const { averaging } = this.#run
     if (!('secondMoment' in averaging) || averaging.secondMoment !== 'pooled' || plan.pace.sites !== 'needed') return 1
     const partners = others.filter(site => reputation.isProven(site.peer) && !roster.isApart(site))
     const weights = relativeWeights([plan.weight, ...partners.map(({ report }) => report?.plan.weight)])

@@ -223,7 +223,8 @@ export class Recovery {
   /** Carries out the replacement that is due: a rollback if one is ordered, or else a catch-up. */
   async #replace(signal: AbortSignal): Promise<void> {
     await this.#c.member.averaging.drain(signal)
-    const [order, { reason }] = [this.#order, this.#due.signal]
+    const order = this.#order
+    const { reason } = this.#due.signal
     this.#due = new AbortController()
     this.#order = undefined
     let isDone = false

@@ -78,7 +78,8 @@ export async function excludeFromRun(directory: string, who: string): Promise<vo
  * @throws MurmurError `USAGE` if the directory lacks the key
  */
 export async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: string }> {
-  const [key, specification] = [await readRunKey(paths), await readRunSpecification(paths)]
+  const key = await readRunKey(paths)
+  const specification = await readRunSpecification(paths)
   if (key) return { key, run: specification ? runId(specification) : meshId(key) }
   const message = specification
     ? `${paths.root} lacks the key of its run: only the peer that started a private run can invite and revoke, or end the run`

@@ -63,7 +63,8 @@ export class SitePlan {
     if (saved?.isCut) this.#cut.abort('the run is over')
     const { totalSteps } = components.trainer.description
     if (!this.#hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
-    const [pace, { stage, slice }] = [paceOf(run, this.steps !== undefined), components.trainer]
+    const pace = paceOf(run, this.steps !== undefined)
+    const { stage, slice } = components.trainer
     this.pace = (stage ?? slice)?.index ? servingPace(pace) : pace
     if (saved?.done !== undefined && (this.#hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
       this.#origin = { done: saved.done, step: components.step() }

@@ -40,7 +40,9 @@ export async function fetchMean(
   const { clock } = components
   const ms = PEER_MS + (4 * layout.length) / SLOWEST_LINK
   const mean = sharedFloats(layout.length)
-  const [own, taken, failures] = [sharedFloats(layout.length), [] as PeerId[], [] as SourceFailure[]]
+  const own = sharedFloats(layout.length)
+  const taken = [] as PeerId[]
+  const failures = [] as SourceFailure[]
   let furthest: Pick<FetchedState, 'step' | 'tokens' | 'counts'> = { step: 0, tokens: 0, counts: {} }
   for (const peer of peers) {
     const candidates = () => [peer]

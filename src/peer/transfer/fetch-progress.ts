@@ -15,7 +15,8 @@ export function fetchProgress(clock: Pick<Clock, 'now'>, report: (text: string, 
   let samples: { time: number; done: number }[] = []
   return (done, total) => {
     const time = clock.now()
-    const [first, last] = [samples[0], samples.at(-1)]
+    const first = samples[0]
+    const last = samples.at(-1)
     // A transfer may resume in the middle, or start over with another source.
     if (!first || !last || done <= last.done) samples = [{ time, done }]
     else if (time - last.time >= EVERY_MS) {

@@ -49,7 +49,8 @@ export class Mirrors {
 
   async #run(peer: PeerId, mirror: Mirror): Promise<void> {
     const { transport, layout, wanted } = this.#c
-    const [receiver, { signal }] = [new ShardReceiver(this.#c), mirror.over]
+    const receiver = new ShardReceiver(this.#c)
+    const { signal } = mirror.over
     let channel: Channel | undefined
     try {
       channel = await transport.open(peer, STATE_PROTOCOL.id, signal, 4 * layout.length)

@@ -116,7 +116,10 @@ export class ShardReceiver {
     signal: AbortSignal,
   ): Promise<void> {
     const { clock, hashes, into, onBytes } = this.#c
-    const [{ peer }, { snapshot }, { sha256 }, last] = [channel, manifest, offerOf(manifest, shard)!, this.partial]
+    const { peer } = channel
+    const { snapshot } = manifest
+    const { sha256 } = offerOf(manifest, shard)!
+    const last = this.partial
     const resumes = snapshot !== undefined && last?.shard === shard && last.peer === peer && last.sha256 === sha256
     const begin = resumes ? Math.floor(last.bytes / 4) : 0
     const partial = { shard, peer, snapshot, sha256, bytes: 4 * begin }

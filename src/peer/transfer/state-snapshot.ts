@@ -199,7 +199,8 @@ export async function describeShards({
   const shards: Manifest['shards'] = []
   let finite = true
   for (const { name, offset, length } of layout.shards) {
-    const [known, hash] = [knownHash(values, { offset, length }), startSha256()]
+    const known = knownHash(values, { offset, length })
+    const hash = startSha256()
     for await (const [, page] of pagesOf(values, { offset, length }))
       for (let at = 0; at < page.length; at += SLICE) {
         const slice = page.subarray(at, at + SLICE)

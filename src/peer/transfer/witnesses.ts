@@ -183,7 +183,8 @@ function drawRows(shards: readonly Shard[], random: Random): [number, number][] 
 }
 
 function relativeDistance(a: readonly number[], b: readonly number[]): number {
-  let [squares, size] = [0, 0]
+  let squares = 0
+  let size = 0
   for (const [i, value] of a.entries()) {
     squares += (value - b[i]!) ** 2
     size += value ** 2 + b[i]! ** 2

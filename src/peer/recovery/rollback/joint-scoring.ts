@@ -210,7 +210,8 @@ export class JointScoring {
     known: Evaluation | undefined,
   ): Promise<void> {
     const { member, history, clock } = this.#c
-    const [{ step }, { version }] = [known ?? member.progress, history]
+    const { step } = known ?? member.progress
+    const { version } = history
     const origin = known ? {} : await this.#c.candidates.copyCandidate(parameters, {}, this.#stopped.signal)
     const model = await hashLong(parameters, clock)
     const offer = { run: runId(this.#run), model, rollbacks: version.rollbacks, ...origin }
@@ -252,7 +253,9 @@ export class JointScoring {
   /** Fetches and scores another site's candidate, and learns all sites' scores. */
   async #answer(channel: Channel, offer: Offer, values: LongVector, signal: AbortSignal): Promise<void> {
     const { member, history, common, roster, clock, trainer, transport } = this.#c
-    const [{ step }, { version }, { model }] = [member.progress, history, offer]
+    const { step } = member.progress
+    const { version } = history
+    const { model } = offer
     this.#passed = 0
     const origin = await this.#c.candidates.copyCandidate(values, offer, signal)
     const holds = !origin ? 'nothing' : (await hashLong(values, clock)) === model ? 'all' : 'some'

@@ -146,7 +146,8 @@ export class RestorePoints implements SiteService {
     if (best && best.model === bestModel) return this.#adviseBest(best.step, true)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
     const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
-      const [loss, weight] = [curve.at(-1)?.[1], weightOf(this.#run, examples)]
+      const loss = curve.at(-1)?.[1]
+      const weight = weightOf(this.#run, examples)
       return otherModel || !after || loss === undefined ? [] : { peer: id, loss, weight, before: before?.loss }
     })
     if (!this.#best.current && this.#scoring.wasTooCostly)
@@ -176,7 +177,8 @@ export class RestorePoints implements SiteService {
   /** Sets aside the site's local state that belongs to the rollback's model, before later writes replace it. */
   async reserveState(): Promise<void> {
     const { checkpoints, transport } = this.#c
-    const [rollbacks, before] = [this.#ordered, this.#reserved]
+    const rollbacks = this.#ordered
+    const before = this.#reserved
     const reserve = async (): Promise<void> => {
       await before.done
       await checkpoints.kept?.siteState?.reserve(rollbacks, transport.orders?.rollbackTarget?.())
@@ -222,7 +224,8 @@ export class RestorePoints implements SiteService {
     const { parameters, step } = await common.freeze()
     try {
       const model = outcome.result?.model ?? (await hashLong(parameters, clock))
-      const [{ version }, evaluation] = [history, this.#c.scorecard.latest]
+      const { version } = history
+      const evaluation = this.#c.scorecard.latest
       await this.#saveInTime({ parameters, model, step, version, evaluation, isFinal: true }, standing)
     } finally {
       release(parameters)

@@ -70,7 +70,8 @@ export class Trunk {
     const { parts, member, clock, telemetry } = this.#c
     this.#leads.clear()
     for (const name of parts.names) this.#compare(name)
-    const [name, began] = [this.#due(), clock.now()]
+    const name = this.#due()
+    const began = clock.now()
     const objection = name && (await this.#take(name, signal).catch(messageOf))
     signal.throwIfAborted()
     this.onStep()

@@ -37,7 +37,8 @@ export class FrozenTensors {
    * that only one of the two has quantized.
    */
   agreesWith({ report }: Site): boolean {
-    const [own, other] = [this.#c.own(), report?.vitals?.fingerprint]
+    const own = this.#c.own()
+    const other = report?.vitals?.fingerprint
     if (own?.values.length === 0 || other?.values.length === 0) return false
     if (!own || own.of !== other?.of) return true
     const tolerance = EXACT + (own.types === other.types ? 0 : own.rounding + other.rounding)

@@ -117,7 +117,8 @@ export class CheckpointWriter {
 
   /** Has the loop save its own state, and lets it go on as soon as its parameters have been read. */
   async #withLoop(state: SiteCheckpoint, loop: HeldLoop): Promise<SiteCheckpoint> {
-    const [{ step }, { parameters }] = [loop, state]
+    const { step } = loop
+    const { parameters } = state
     await this.#c.restoring()
     await this.#c.checkpoints.kept?.siteState?.saveFor?.(step)
     await loop.saveOwnState()

@@ -144,7 +144,8 @@ export class Scorecard implements SiteService {
   }
 
   onStep({ isInModel }: FinishedStep): void {
-    const [{ scores }, { weight }] = [this, this.#member.averaging.averager]
+    const { scores } = this
+    const { weight } = this.#member.averaging.averager
     if (isInModel) scores.steps!++
     if (isInModel && weight !== undefined)
       scores.weight = weight + ((scores.weight ?? weight) - weight) * (1 - 1 / scores.steps!)

@@ -61,7 +61,8 @@ export async function obtainStage(
     const wanted = shards.filter(({ name }) => names.includes(name))
     const report = progress(`${base.file} (stage-${stage})`)
     for (const [i, shard] of wanted.entries()) {
-      const [before, total] = [bytesOf(wanted.slice(0, i)), bytesOf(wanted)]
+      const before = bytesOf(wanted.slice(0, i))
+      const total = bytesOf(wanted)
       await obtain(fileOf(shard), cache.shards, done => report(before + done, total))
     }
   }
