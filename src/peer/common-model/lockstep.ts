@@ -11,7 +11,7 @@ type Progress = Pick<RunProgress, 'plan' | 'roster' | 'models' | 'pacer' | 'wait
 
 interface LockstepComponents {
   clock: Clock
-  member: SwarmMember
+  member: Pick<SwarmMember, 'membership'>
   site(): { progress: Progress }
 }
 

@@ -15,7 +15,7 @@ const LOOK_MS = 500
  */
 export async function finishLeftOut(
   components: SwarmMemberComponents,
-  member: SwarmMember,
+  member: Pick<SwarmMember, 'life'>,
   init: FinishSettings,
   signal: AbortSignal,
 ): Promise<Ending> {

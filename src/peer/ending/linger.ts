@@ -29,7 +29,7 @@ export interface LingerInit
  */
 export async function linger(
   { clock, trainer }: SwarmMemberComponents,
-  member: SwarmMember,
+  member: Pick<SwarmMember, 'averaging' | 'hosting' | 'life' | 'unfinished'>,
   init: LingerInit & { ms: number; onAnnounced?(): Promise<void> },
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -99,7 +99,10 @@ function stepWatch(sites: () => readonly Site[], steps = 0): () => boolean {
 }
 
 /** Whether a peer is yet to finish that the pacer does not wait for. */
-function isIncomplete(member: SwarmMember, init: LingerInit): boolean {
+function isIncomplete(
+  member: Pick<SwarmMember, 'averaging' | 'hosting' | 'life' | 'unfinished'>,
+  init: LingerInit,
+): boolean {
   const { plan, roster } = init
   if (plan.pace.sites !== 'needed') return member.unfinished() > 0 || (!plan.cut.aborted && member.hosting.lacksHost())
   const awaitsHost = roster.sites.some(site => site.hostsLaterShard && roster.isPresent(site) && !site.hasFinished)

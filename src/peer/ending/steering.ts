@@ -9,7 +9,7 @@ import { isGenuineDeparture } from '../sites/departure.ts'
 import type { CheckpointWriter } from '../training/recording/checkpoint-writer.ts'
 
 interface SteeringComponents extends SwarmMemberComponents, Pick<RunProgress, 'roster' | 'reports' | 'ownProgress'> {
-  member: SwarmMember
+  member: Pick<SwarmMember, 'membership'>
   writer: CheckpointWriter
 }
 

@@ -88,7 +88,8 @@ export async function leaveRun(directory: string, given: Invitation | undefined,
 
 /** Withdraws an enrolled site from the training round that is under way, and from all later ones. */
 export async function endEnrolment(paths: RunPaths, enrolment: Enrolment, signal: AbortSignal): Promise<Told> {
-  const [{ round } = {}, present] = [await readAnnouncement(paths), await readRound(paths.root)]
+  const { round } = (await readAnnouncement(paths)) ?? {}
+  const present = await readRound(paths.root)
   // The process of an announced training round may be starting, and not have written its run yet.
   for (const id of [enrolment.group, round?.run, present?.run]) if (id) await markLeft(paths.root, id)
   if ((await isLocked(paths.lock)) || (await isLocked(stayLock(paths)))) return null

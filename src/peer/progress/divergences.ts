@@ -10,7 +10,7 @@ import type { SiteReports } from '../sites/site-reports.ts'
 type Divergence = NonNullable<SiteReport['diverged']>
 
 interface DivergencesComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry'> {
-  member: SwarmMember
+  member: Pick<SwarmMember, 'established'>
   roster: Roster
   reports: SiteReports
   pace: Pace

@@ -18,7 +18,7 @@ const OVERRUN_STEPS = 110
 interface EarlyEndComponents {
   self: PeerId
   telemetry: Telemetry
-  member: SwarmMember
+  member: Pick<SwarmMember, 'progress'>
   plan: SitePlan
   roster: Roster
   onEnded: () => void

@@ -36,7 +36,7 @@ interface PolicyComponents {
   roster: Roster
   pacer: Pacer
   mixing: Mixing
-  member: SwarmMember
+  member: Pick<SwarmMember, 'progress'>
   common: CommonModel
 }
 

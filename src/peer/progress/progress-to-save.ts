@@ -20,7 +20,7 @@ interface SiteProgress {
 /** Returns what a checkpoint stores about a site's place in its run; undefined where its step says it all. */
 export function progressToSave(
   progress: SiteProgress,
-  member: SwarmMember,
+  member: Pick<SwarmMember, 'hosting' | 'isLeftOut'>,
   isAlone: boolean | undefined,
 ): SavedProgress | undefined {
   const { history, models, result } = progress

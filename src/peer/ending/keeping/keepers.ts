@@ -22,7 +22,7 @@ type KeepersComponents = SwarmMemberComponents & Pick<RunProgress, 'roster' | 'e
 /** A site's dealings with members that do not train: it leaves the final model with them, or gets it there if it missed the end. */
 export class Keepers {
   readonly #c: KeepersComponents
-  readonly #member: SwarmMember
+  readonly #member: Pick<SwarmMember, 'life' | 'membership'>
   readonly #run: RunSpecification
   readonly #stopped = new AbortController()
   /** The keepers that this site has heard of, including those that seem lost, as all do to a site that has slept. */
@@ -31,7 +31,7 @@ export class Keepers {
   #offered: RunReport | undefined
   #isAsking = false
 
-  constructor(components: KeepersComponents, member: SwarmMember, run: RunSpecification) {
+  constructor(components: KeepersComponents, member: Pick<SwarmMember, 'life' | 'membership'>, run: RunSpecification) {
     this.#c = components
     this.#member = member
     this.#run = run

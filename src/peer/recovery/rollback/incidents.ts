@@ -33,7 +33,7 @@ const withAdvice = ({ reason, message }: Standing): Standing => ({
 })
 
 interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer' | 'transport'> {
-  member: SwarmMember
+  member: Pick<SwarmMember, 'hasText' | 'isLeftOut' | 'membership' | 'progress'>
   concerns: Concerns
   scores: SiteScores
 }

@@ -19,7 +19,7 @@ const CHECKPOINTS = { ms: 300_000, share: 0.05 }
 
 interface WriterComponents extends SwarmMemberComponents, Pick<RunProgress, 'common' | 'saveProgress'> {
   checkpoints: CheckpointStore
-  member: SwarmMember
+  member: Pick<SwarmMember, 'hasGoneBack' | 'hosts' | 'others' | 'progress'>
   scorecard: Scorecard
   /** Resolves when the trainer has been given the site's own state that belongs to a rollback. */
   restoring(): Promise<void> | undefined

@@ -20,7 +20,7 @@ export interface TimedEvaluation {
 }
 
 interface ValidationComponents extends Pick<SwarmMemberComponents, 'trainer' | 'clock' | 'telemetry'> {
-  member: SwarmMember
+  member: Pick<SwarmMember, 'hasText' | 'progress'>
   plan: SitePlan
   common: Pick<TrainingSteps, 'nextRound'>
   /** Returns a result for the starting parameters, if there is one, which then replaces the first validation. */
