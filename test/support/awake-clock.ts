@@ -17,9 +17,9 @@ export function awakeClock(speed = () => 1): Clock {
   return {
     now: look,
     date: () => begun + Math.floor(look()),
-    async sleep(ms, signal) {
+    async sleep(ms, signal, options) {
       const end = look() + ms
-      do await systemClock.sleep(Math.min(end - now, AWAKE_MS / 4) / speed(), signal)
+      do await systemClock.sleep(Math.min(end - now, AWAKE_MS / 4) / speed(), signal, options)
       while (look() < end)
     },
     turn: () => systemClock.turn(),
