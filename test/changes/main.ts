@@ -1,4 +1,5 @@
-// npm run check:changed [-- --watch]   checks types, lint, import rules and the nearest tests of what differs from HEAD
+// npm run check:changed [-- --watch --no-tests]
+// Checks types, lint, import rules and the nearest tests of what differs from HEAD.
 import { spawn } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,6 +23,9 @@ const BIOME = 'node_modules/@biomejs/biome/bin/biome'
 const DEPCRUISE = 'node_modules/dependency-cruiser/bin/dependency-cruiser.mjs'
 const AVA = 'node_modules/ava/entrypoints/cli.mjs'
 
+const options = { watch: { type: 'boolean' }, tests: { type: 'boolean', default: true } } as const
+const { values } = parseArgs({ options, allowNegative: true })
+
 function checksOf(changed: readonly string[]): Map<string, string[]> {
   const files = changed.filter(file => existsSync(join(ROOT, file)))
   const sources = files.filter(file => /^src\/.*\.ts$/.test(file))
@@ -34,7 +38,8 @@ function checksOf(changed: readonly string[]): Map<string, string[]> {
   if (files.length > 0)
     checks.set('lint', [BIOME, 'check', '--error-on-warnings', '--no-errors-on-unmatched', ...files])
   if (sources.length > 0) checks.set('import rules', [DEPCRUISE, '--max-depth', '1', ...sources])
-  return checks.set('tests', [AVA, '--config', 'test/suites/changed.config.js'])
+  if (values.tests) checks.set('tests', [AVA, '--config', 'test/suites/changed.config.js'])
+  return checks
 }
 
 /** Runs one check, and prints its output in one piece, since the checks run side by side. @returns whether it passed */
@@ -56,7 +61,10 @@ async function passes(name: string, args: readonly string[]): Promise<boolean> {
   return hasPassed
 }
 
-const { values } = parseArgs({ options: { watch: { type: 'boolean' } } })
+if (!existsSync(join(ROOT, TSGO))) {
+  console.error('The native TypeScript compiler is not installed. Run `npm ci`.')
+  process.exit(1)
+}
 const since = process.env.MURMUR_TEST_SINCE || 'HEAD'
 let checked: string | undefined
 // Asking Git, unlike watching folders, works alike on every system and leaves out what the tests write.

@@ -31,7 +31,7 @@ export interface SiteService {
   onStatus?(peer: PeerId, status: Status): void
   /** Called when the site has taken the model that the organizer went back to. */
   onRollback?(): void
-  /** Called after the last step. */
+  /** Called after the last step. A site that is stopped, fails, moves or ends during a pause gets only `stop`. */
   onFinished?(): void
   /** Called before the site leaves, even if `start` never was. */
   stop?(hasFailed: boolean): Promise<void> | void
