@@ -63,9 +63,16 @@ const CHECKS: Record<string, Check> = {
 
   *'true verdict'(play) {
     const results = new Map(play.all('result').map(result => [result.by, result]))
+    // A site that is killed while its disk is full loses the model with which it had ended.
+    const hasLost = (peer: string, model: string): boolean =>
+      has(play.life, 'full-disk') &&
+      play
+        .all('result', peer)
+        .some(result => result.model === model && absences(play.life, peer, peer).some(({ at }) => at > result.at))
     for (const [id, { model, sharedWith }] of results)
       for (const { peer } of sharedWith)
-        if ((results.get(peer)?.model ?? model) !== model) yield `${id} says wrongly that ${peer} has its model`
+        if ((results.get(peer)?.model ?? model) !== model && !hasLost(peer, model))
+          yield `${id} says wrongly that ${peer} has its model`
     if (!endsTogether(play)) return
     const namedBy = (id: string): string =>
       (play.all('result', id).at(-1)?.missing ?? []).map(({ peer }) => peer).join('')
