@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { setTimeout } from 'node:timers/promises'
 import type { Worker } from 'node:worker_threads'
 import test, { type ExecutionContext } from 'ava'
 import type { Trainer } from '../../../../src/compute/trainer/trainer.ts'
@@ -71,4 +72,20 @@ test.serial('saved state is in shared memory', async t => {
   for (const values of [parameters, ...Object.values(optimizer).map(vector => vector.values)]) {
     t.true(values.buffer instanceof SharedArrayBuffer)
   }
+})
+
+test.serial('each step waits for the reducer in the main thread, and goes on with its gradient', async t => {
+  const { trainer } = await trainerAndWorker(t)
+  const heard: string[] = []
+  await trainer.run(
+    2,
+    ({ step, gradientNorm }) => heard.push(`step ${step} has ${gradientNorm}`),
+    never,
+    async (gradient, step) => {
+      await setTimeout(20)
+      gradient.fill(0)[0] = 3 + step
+      heard.push(`reduced ${step}`)
+    },
+  )
+  t.deepEqual(heard, ['reduced 0', 'step 1 has 3', 'reduced 1', 'step 2 has 4'])
 })
