@@ -437,21 +437,28 @@ test('a host that reports progress for ever is given up', async t => {
   t.regex(warningsOf(swarm.of('a')).join(), /^b-liar .* on its way for too long$/)
 })
 
-test('calls that fail together are not sent again together', async t => {
+test('failures reduce the calls in flight to one, and successes restore them', async t => {
   const { time, network } = disturbedNetwork({ kind: 'uniform', latency: 5 })
   const { of } = await time.run(pipeline(t, ['a', 'b'], time, network))
-  const head = of('a').stage
-  const { pass } = head
-  // The way back carries one call at a time, and loses all that overlap.
-  const open = new Set<{ isLost: boolean }>()
-  head.pass = async (...call) => {
-    const own = { isLost: false }
-    if (open.add(own).size > 1) for (const each of open) each.isLost = true
+  const host = of('b').stage
+  const { pass } = host
+  const seen: { at: number; open: number }[] = []
+  let open = 0
+  host.pass = async (...call) => {
+    seen.push({ at: time.now(), open: ++open })
     await time.sleep(1000)
-    open.delete(own)
-    if (own.isLost) throw new Error('lost')
-    return await pass.apply(head, call)
+    open--
+    if (time.now() < 20_000) throw new Error('failed')
+    return await pass.apply(host, call)
   }
-  const all = Promise.all(Array.from({ length: 4 }, () => send(of('a'))))
-  t.is(await time.run(Promise.race([all.then(({ length }) => length), time.sleep(60_000)])), 4)
+  await time.run(
+    Promise.all(
+      Array.from({ length: 8 }, async () => {
+        for (let i = 0; i < 4; i++) await send(of('a'))
+      }),
+    ),
+  )
+  const mostBetween = (from: number, to: number) =>
+    Math.max(...seen.filter(({ at }) => at >= from && at < to).map(each => each.open))
+  t.deepEqual([mostBetween(0, 1000), mostBetween(10_000, 19_000), mostBetween(22_000, Infinity)], [4, 1, 4])
 })
