@@ -160,4 +160,4 @@ def test_a_failure_of_the_device_is_not_blamed_on_the_cache(monkeypatch):
 
 def test_tracing_needs_no_memory_for_the_weights():
     """Each block has 6 GB of experts."""
-    assert trace_blocks({"model_type": "mixtral", "num_hidden_layers": 8}, [4]).width == 4096
+    assert trace_cut({"model_type": "mixtral", "num_hidden_layers": 8}, [4]).width == 4096
