@@ -58,9 +58,9 @@ export async function planStages(
   })
   const gpu = known.includes(undefined) && mayHaveGpu() ? await probePytorch(signal) : undefined
   const own = gpu?.freeBytes ?? freeMemory()
-  const { context } = run.model as AdapterSettings
+  const { context, rank } = run.model as AdapterSettings
   const memory = known.map(bytes => bytes ?? own)
-  const stages = fitStages(model, { memory, batch: run.batch, context, blocks: run.stageBlocks })
+  const stages = fitStages(model, { memory, batch: run.batch, context, rank, blocks: run.stageBlocks })
   const lacking = stages.findIndex(({ weights }) => weights === null)
   const rows = stages.map(({ blocks, memory, needs, weights }, i) => [
     splitShardName('stage', i),

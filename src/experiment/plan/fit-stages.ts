@@ -12,6 +12,9 @@ type Format = keyof typeof FORMATS
 /** The share of a device's memory that the weights may take in bfloat16. A PyTorch worker quantizes a larger base. */
 const WEIGHTS_SHARE = 0.75
 
+/** A stage's device holds the adapter, its gradient, their sum, and the current and the predicted weights. */
+const ADAPTER_COPIES = 5
+
 /** How one pipeline stage fits the GPU of its host. */
 export interface StageFit {
   blocks: number
@@ -28,6 +31,8 @@ interface FitStagesInit {
   memory: readonly number[]
   batch: number
   context: number
+  /** The rank of the adapter, which is counted on all linear layers. @default none is counted */
+  rank?: number
   /** The number of blocks of each stage. @default they are chosen */
   blocks?: readonly number[] | undefined
 }
@@ -58,7 +63,7 @@ function relieve(base: SequenceModel, init: FitStagesInit, stages: StageFit[], f
 }
 
 /** Estimates each stage's memory, as `make_plan` in python/src/murmur_mesh/_worker/device.py does on the device. */
-function estimate(base: SequenceModel, { memory, batch, context, blocks: given }: FitStagesInit): StageFit[] {
+function estimate(base: SequenceModel, { memory, batch, context, rank = 0, blocks: given }: FitStagesInit): StageFit[] {
   const waiting = slotsFor(memory.length, batch) - 1
   return baseStages(base, memory.length, given).map((parts, i) => {
     const parameters = base.parameters.filter(({ part }) => parts.some(({ name }) => name === part))
@@ -71,10 +76,11 @@ function estimate(base: SequenceModel, { memory, batch, context, blocks: given }
     const width = parts.at(-1)!.input.shape.at(-1)!
     const activations =
       4 * passLimits(context, batch).capacity * (units * Math.min(1, 2 / blocks) + waiting * blocks * width + logits)
+    const others = activations + 4 * ADAPTER_COPIES * rank * units
     const bytesIn = (format: Format): number => FORMATS.bfloat16 * (all - linear) + FORMATS[format] * linear
     const needs = {
-      bfloat16: Math.ceil(Math.max(bytesIn('bfloat16') + activations, bytesIn('bfloat16') / WEIGHTS_SHARE)),
-      nf4: Math.ceil(bytesIn('nf4') + activations),
+      bfloat16: Math.ceil(Math.max(bytesIn('bfloat16') + others, bytesIn('bfloat16') / WEIGHTS_SHARE)),
+      nf4: Math.ceil(bytesIn('nf4') + others),
     }
     const weights = (['bfloat16', 'nf4'] as const).find(format => needs[format] <= memory[i]!) ?? null
     return { blocks, memory: memory[i]!, needs, weights }

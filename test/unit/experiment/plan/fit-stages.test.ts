@@ -24,3 +24,9 @@ test('stages are quantized where no cut fits otherwise, and a given cut stays', 
   t.deepEqual(planned([24, 8], [2, 30]), ['2 bfloat16', '30 nf4'])
   t.throws(() => planned([8, 8], [2, 3]), { message: /add up to 32, the layers of the base, got 5/ })
 })
+
+test("the adapter's copies count towards a stage's memory", t => {
+  const needs = (rank: number) =>
+    fitStages(llama8b, { memory: [24e9, 24e9], batch: 8, context: 512, rank })[1]!.needs.nf4
+  t.true(needs(64) - needs(0) > 1e9)
+})
