@@ -283,6 +283,19 @@ def test_a_backward_pass_shrinks_although_its_forward_pass_fitted(monkeypatch):
     assert error(gradient(expected, 10**9), gradient(found, 300_000)) < 1e-4
 
 
+def test_a_backward_pass_that_runs_out_of_memory_midway_counts_once(monkeypatch):
+    """The error is raised here, because one that the emulated device raises inside autograd aborts the process."""
+    expected, backward = large_pass(with_adapters(stages(CPU))), torch.autograd.backward
+
+    def with_room_for_one_example(output, gradient):
+        backward(output, gradient)
+        if output.shape[1] > 32:
+            raise torch.OutOfMemoryError
+
+    monkeypatch.setattr(torch.autograd, "backward", with_room_for_one_example)
+    assert all(each < 1e-4 for each in map(error, large_pass(with_adapters(stages(CPU))), expected))
+
+
 def test_a_stage_fails_only_if_one_example_does_not_fit(monkeypatch):
     first = with_adapters(stages(OLD))[0]
     leave_free(monkeypatch, 20_000)
