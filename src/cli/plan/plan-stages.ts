@@ -36,7 +36,7 @@ function timeLines({ steps = 0 }: RunSpecification, { seconds, smallBatchSeconds
   if (smallBatchSeconds === null) return [own]
   const small = `Batches of ${TUNING_BATCH} take ${formatDuration(1000 * smallBatchSeconds)} for the same examples`
   return steps >= STAGED_BATCH.leastSteps
-    ? [`${own} ${small}, and should reach about the same loss if the learning rate follows the batch.`]
+    ? [`${own} ${small}, and should learn about as much if the learning rate follows the batch.`]
     : [`${own} ${small}, but so few steps are likely to end at a higher loss: leave out --batch.`]
 }
 
