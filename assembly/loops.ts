@@ -1001,27 +1001,6 @@ export function addOuterProducts(matrix: usize, rows: i32, columns: i32, a: usiz
   }
 }
 
-/** See src/exchange/sparse/unsent.ts. */
-export function accumulateUnsent(unsent: usize, change: usize, count: i32, kept: f32, faint: f32): void {
-  const faints = f32x4.splat(faint)
-  const shares = f32x4.splat(kept)
-  for (; count >= 4; count -= 4) {
-    const owed = v128.load(unsent)
-    const added = v128.load(change)
-    const areFading = f32x4.gt(f32x4.abs(added), faints)
-    v128.store(unsent, f32x4.add(v128.bitselect(f32x4.mul(shares, owed), owed, areFading), added))
-    unsent += 16
-    change += 16
-  }
-  for (; count > 0; count--) {
-    const owed = load<f32>(unsent)
-    const added = load<f32>(change)
-    store<f32>(unsent, (abs<f32>(added) > faint ? kept * owed : owed) + added)
-    unsent += 4
-    change += 4
-  }
-}
-
 /** See src/exchange/sparse/unsent.ts. `count` is a multiple of eight. */
 export function narrowUnsent(values: usize, into: usize, count: i32, added: i32): void {
   const dither = i32x4.splat(added)

@@ -45,6 +45,9 @@ export interface TensorSlot extends TensorSpec {
   scale?: number
 }
 
+/** Whether a tensor is one of a LoRA adapter's matrices, by the names that PEFT and the built-in trainer give them. */
+export const isLoraTensor = (name: string): boolean => /(^|\.)lora_[AB](\.|$)/.test(name)
+
 /** Adjacent parts of a model: the unit of snapshots, transfers, averaging and validation. */
 export interface Shard {
   /**

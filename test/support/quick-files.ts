@@ -10,7 +10,7 @@ const LONG = [
   'test/unit/cli/{bench/benchmark-exchange,doctor/backends}',
   'test/unit/compute/{data/personal/personal-data,data/token-set,engine/fusion/fused-session,pytorch/backend-choice}',
   'test/unit/compute/{slices/sliced-training,trainer/{distillation,site-expert}}',
-  'test/unit/exchange/{rounds/mean-of-changes,sparse/shares}',
+  'test/unit/exchange/{rounds/mean-of-changes,sparse/{fine-tuning,shares}}',
   'test/unit/experiment/{plan/simulate-pipeline,run-experiment,simulation/{mixture,parts,simulate}}',
   'test/unit/peer/{algorithms,experts,site-experts,training/limits/pauses,stages}',
   'test/unit/network/libp2p/bootstrap-main',

@@ -86,7 +86,6 @@ export interface Loops {
   splitMagnitudes(values: number, count: number, middle: number, codes: number): number
   multiplyBothSides(matrix: number, rows: number, columns: number, pair: number, products: number): void
   addOuterProducts(matrix: number, rows: number, columns: number, a: number, b: number, keep: number): void
-  accumulateUnsent(unsent: number, change: number, count: number, kept: number, faint: number): void
   narrowUnsent(values: number, into: number, count: number, added: number): void
   packRounded(
     values: number,

@@ -19,6 +19,9 @@ function scramble(index: number): number {
 
 const PROJECTION = Float32Array.from({ length: SAMPLED }, (_, i) => scramble(SAMPLED + i) - 1 / 2)
 
+/** The number of set bits in each byte. */
+const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll('0', '').length)
+
 export const sketchesLength = ({ matrices }: Range): number => SKETCH_BYTES * matrices.length
 
 /**
@@ -36,6 +39,7 @@ export class ChangeSample {
   readonly #owed = new Float32Array(SAMPLED)
   /** The change that counts as delivered. */
   readonly #sent = new Float32Array(SAMPLED)
+  #sketch: Uint8Array | undefined
 
   constructor({ start, end }: Span) {
     this.#places = Uint32Array.from(this.#latest, (_, i) => start + ((i + scramble(i)) * (end - start)) / SAMPLED)
@@ -61,6 +65,11 @@ export class ChangeSample {
 
   /** A fingerprint of the latest change's direction: the signs of its random projections (SimHash; Charikar 2002). */
   get sketch(): Uint8Array {
+    this.#sketch ??= this.#project()
+    return this.#sketch
+  }
+
+  #project(): Uint8Array {
     const sketch = new Uint8Array(SKETCH_BYTES)
     for (let bit = 0; bit < BITS; bit++) {
       let sum = 0
@@ -71,20 +80,12 @@ export class ChangeSample {
   }
 
   /**
-   * Returns the norms of the latest change and of the tensor, at the sampled indices.
-   * @param values the values of the whole range
-   */
-  norms(values: Float32Array): { change: number; tensor: number } {
-    const squares = this.#places.reduce((sum, place) => sum + values[place]! ** 2, Number.MIN_VALUE)
-    return { change: Math.sqrt(sumOfSquares(this.#latest)), tensor: Math.sqrt(squares) }
-  }
-
-  /**
    * Samples the change that `sketch` compares with other sites'.
    * @param change the change of the values from `start` on
    */
   onCompared(start: number, change: Float32Array): void {
     this.#gather(start, change, this.#latest, 0)
+    this.#sketch = undefined
   }
 
   /** Samples a change as it is added to what is unsent. @param change the change of the values from `start` on */
@@ -114,21 +115,22 @@ export class ChangeSample {
 }
 
 /**
- * Estimates the mean cosine between two of the changes with these sketches. Undefined unless at least two of them are
- * not zero.
+ * Estimates the mean cosine between one change and each of some others, from their sketches. Changes of zero do not
+ * count, and without any pair the result is undefined.
  */
-export function meanCosine(sketches: readonly Uint8Array[]): number | undefined {
-  const moving = sketches.filter(sketch => sketch.some(Boolean))
-  const { length } = moving
-  if (length < 2) return undefined
-  let [differing, set] = [0, 0]
-  for (let bit = 0; bit < BITS; bit++) {
-    let ones = 0
-    for (const sketch of moving) ones += (sketch[bit >> 3]! >> (bit & 7)) & 1
-    differing += ones * (length - ones)
-    set += ones / (BITS * length)
+export function meanCosine(own: Uint8Array, others: readonly Uint8Array[]): number | undefined {
+  const moving = own.some(Boolean) ? others.filter(sketch => sketch.some(Boolean)) : []
+  return moving.length === 0 ? undefined : moving.reduce((sum, other) => sum + cosineOf(own, other), 0) / moving.length
+}
+
+function cosineOf(a: Uint8Array, b: Uint8Array): number {
+  let differing = 0
+  let set = 0
+  for (let i = 0; i < SKETCH_BYTES; i++) {
+    differing += ONES[a[i]! ^ b[i]!]!
+    set += ONES[a[i]!]! + ONES[b[i]!]!
   }
   // Fewer than half of the bits differ by chance where most values rest, as in an embedding.
-  const byChance = BITS * length * (length - 1) * set * (1 - set)
+  const byChance = set * (1 - set / (2 * BITS))
   return differing === 0 ? 1 : Math.cos((Math.PI / 2) * (differing / byChance))
 }

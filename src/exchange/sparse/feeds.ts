@@ -16,8 +16,8 @@ const RETRY_MS = { first: 250, most: 8000 }
 const MOST_MEASURED = 1024
 
 /**
- * The number of updates that may be unconfirmed on a new stream. Each confirmation allows one more, as in TCP's slow
- * start.
+ * The number of updates that may be unconfirmed on a new stream, unless the last one failed. Each confirmation allows
+ * one more, as in TCP's slow start.
  */
 const FIRST_WINDOW = 3
 
@@ -132,6 +132,12 @@ export class Feeds {
     return 2 * [...this.#feeds.values()].filter(isQueued).length > this.#feeds.size
   }
 
+  /** Whether this site's update with this number is still on its way to most sites. One that hangs does not count. */
+  isInFlight(number: number): boolean {
+    const feeds = [...this.#feeds.values()]
+    return 2 * feeds.filter(({ confirmed, failures }) => failures === 0 && confirmed <= number).length > feeds.length
+  }
+
   /** Sets the sites to which updates are sent from now on. */
   follow(sites: readonly PeerId[]): void {
     for (const [site, { over }] of this.#feeds) {
@@ -231,7 +237,7 @@ export class Feeds {
     const path = transport.pathTo?.(channel.peer)
     let confirming = Promise.resolve()
     let hasFailed = false
-    let window = FIRST_WINDOW
+    let window = feed.failures > 0 ? 1 : FIRST_WINDOW
     const confirm = async (number: number): Promise<void> => {
       const [answer] = await whileMoving(this.#c, channel, signal, inner => receiveBytes(channel, 1, inner))
       if (answer !== TAKEN) throw new ExchangeRefused('too-far')

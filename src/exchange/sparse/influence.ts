@@ -1,47 +1,39 @@
 import { lowerMedian } from '../../core/median.ts'
-import { USUAL_PERIOD } from './schedule.ts'
 import type { SharedSum, SparseComponents } from './shared-sum.ts'
 
 /** The most that a site's weight counts, as a multiple of the median weight. */
 const WEIGHT_RANGE = 16
 
 /**
- * The constants of the automatic outer learning rate, which were chosen on the tuning recipes:
+ * The powers in the automatic outer learning rate, which were chosen on the tuning recipes:
  * docs/internals/decisions/sparse-updates.md.
  */
-const RULE = {
-  /** What each further site adds to the outer learning rate, and its limit. */
-  perSite: 1.5,
-  most: 16,
-  /** The rate is divided by (1 + cosine × other sites, up to `agreeing`) to the power of `caution`. */
-  agreeing: 2,
-  caution: 2.5,
-  /**
-   * The rate exceeds `safe` only as far as the usual period then changes a matrix by the share `trusted` of its norm.
-   */
-  safe: 1.75,
-  trusted: 0.7,
-  /**
-   * Where less than `delivered` arrives, sites that agree get up to `rate` in all directions, since the few entries
-   * must stand in for the rest. Leading directions overshoot first, so they have a lower `trusted`. That limit does not
-   * apply in a short run, which gains more than overshooting costs.
-   */
-  starved: { delivered: 0.75, rate: 2, trusted: 0.04 },
-  /** Cosines at which sites begin to agree, and agree fully. */
-  agreed: { from: 0.03, fully: 1 / 3 },
+const POWER = {
+  /** The power of the number of unrelated changes. A power of 1 adds those changes up. */
+  rate: 0.75,
+  /** What an adapter adds to that power, its power along the leading directions, and a power of the number of sites. */
+  adapter: { rate: 0.25, leading: 0.35, sites: 0.1 },
 }
 
-/** What a site has measured about the change of one matrix. */
+/** The cosine from which the other sites' updates are discounted in full. */
+const AGREED = 1 / 3
+
+/**
+ * The least share of a whole model's unsent change that stays in the trainer. A site that kept all that it alone has
+ * learned would, on a slow link, train a model of its own.
+ */
+const LEAST_RETAINED = 1 / 2
+
+/** What a site knows about one tensor. */
 interface Measured {
-  /** The mean cosine between two sites' changes. */
+  /** The mean cosine between this site's change and each other site's. */
   cosine: number
-  /** The norm of the change in `USUAL_PERIOD` steps, over the matrix's norm. */
-  relative: number
-  /** The share of this site's change that was delivered; 1 unless a starved link holds it back. */
+  isAdapter: boolean
+  /** The share of the tensor's change so far that has reached the shared model. */
   delivered: number
 }
 
-/** How the change of one matrix is scaled on its way into the shared model. */
+/** How the change of one tensor is scaled on its way into the shared model. */
 export interface OuterRate {
   /** The outer learning rate: the factor on the change, except along its leading singular vectors. */
   rate: number
@@ -49,10 +41,7 @@ export interface OuterRate {
   leading: number
   /** The multiple of the others' updates that is taken off the unsent change: see `discount`. */
   discount: number
-  /**
-   * The share of the unsent change that stays in the trainer: what the sites have in common, at the length that it had
-   * there.
-   */
+  /** The factor on the unsent change in the trainer. It takes `rate` out again. */
   retained: number
 }
 
@@ -89,26 +78,23 @@ export class Influence {
   }
 
   /**
-   * Returns the function that gives a matrix its automatic outer learning rate: unrelated changes add up, and equal
-   * ones are averaged.
+   * Returns the function that gives a tensor its automatic outer learning rate. A change that other sites make too is
+   * averaged with theirs, and one that only this site makes counts for more.
    */
-  rates(): (matrix: Measured) => OuterRate {
+  rates(): (tensor: Measured) => OuterRate {
     if (!this.isAutomatic) return () => ({ rate: 1, leading: 1, discount: 1, retained: 1 })
-    const isShort = (this.#c.contribution?.period() ?? Infinity) < USUAL_PERIOD
-    // The effective number of other sites, which is lower where weights are unequal.
-    const others = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0) - 1
-    const most = Math.min(RULE.most, 1 + RULE.perSite * others)
-    return ({ cosine, relative, delivered }) => {
-      const agreement = cosine < RULE.agreed.from ? 0 : Math.min(1, cosine / RULE.agreed.fully)
-      const starved = Math.min(RULE.starved.rate, 1 + others, RULE.starved.delivered / delivered)
-      const allowed = isShort ? starved : Math.min(starved, RULE.starved.trusted / relative)
-      const leading = 1 + agreement * Math.max(0, allowed - 1)
-      const overlap = 1 + Math.min(RULE.agreeing, others) * Math.max(0, cosine)
-      const trusted = Math.max(RULE.safe, RULE.trusted / relative)
-      const rate = Math.max(leading, Math.min(trusted, most / overlap ** RULE.caution))
-      // A matrix that changes so fast has soon outrun what is unsent, however little the sites agree.
-      const discount = Math.max(trusted > RULE.safe ? 0 : 1, agreement * (rate - 1))
-      return { rate, leading, discount, retained: agreement / rate }
+    // The effective number of sites is lower where weights are unequal.
+    const sites = 1 / this.#shares().reduce((all, share) => all + share ** 2, 0)
+    return ({ cosine, isAdapter, delivered }) => {
+      const agreement = Math.max(0, cosine)
+      const unrelated = sites / (1 + (sites - 1) * agreement)
+      // An adapter bears longer steps, but a trainer can correct one that was too long only after it has been delivered.
+      const share = isAdapter ? delivered : 0
+      const common = sites ** (share * POWER.adapter.sites)
+      const rate = common * unrelated ** (POWER.rate + share * POWER.adapter.rate)
+      const leading = common * unrelated ** (share * POWER.adapter.leading)
+      const discount = Math.min(1, agreement / AGREED)
+      return { rate, leading, discount, retained: (isAdapter ? 1 : Math.max(LEAST_RETAINED, discount)) / rate }
     }
   }
 

@@ -6,42 +6,36 @@ import type { Block, Range, Span } from './ranges.ts'
 import { USUAL_PERIOD } from './schedule.ts'
 import type { Notes } from './shared-sum.ts'
 
-/** The share that is left after `USUAL_PERIOD` steps, of the earlier cosines' weight and of the largest change. */
-const MEMORY = { cosine: 0.5, peak: 0.9 }
+/** The weight that the earlier cosines have left after `USUAL_PERIOD` steps. */
+const MEMORY = 0.5
 
 interface TensorState extends OuterRate {
   span: Span
+  isAdapter: boolean
   sample: ChangeSample
-  /** The moving average of the cosine between the sites' changes. */
+  /** The moving average of the cosine between this site's changes and the others'. */
   cosine: { sum: number; weight: number }
-  /**
-   * The largest recent change of a usual period. It is absolute, because a matrix that starts at zero, as in LoRA,
-   * would otherwise be held back for long.
-   */
-  peak: number
 }
 
 /**
  * Turns a site's change of one range into the step that it asks of the shared model, under `sparse` averaging. Each
- * matrix has its own outer learning rate, a factor on its change that falls to 1 as the sites' changes agree. The
- * matrix's leading singular vectors, and vectors such as biases, get the plain mean or little more.
+ * matrix has its own outer learning rate, a factor on its change that falls as the other sites make the same change.
+ * The matrix's leading singular vectors get a lower rate, and vectors such as biases the plain mean.
  */
 export class OuterStep {
   readonly tensors: readonly TensorState[]
   readonly #c: { directions: Directions; influence: Influence }
   readonly #matrices: readonly TensorState[]
-  #steps = 1
   #heard: Int8Array[] = []
 
   constructor(components: { directions: Directions; influence: Influence }, range: Range) {
     this.#c = components
-    this.tensors = range.tensors.map(span => ({
-      span,
-      sample: new ChangeSample(span),
-      cosine: { sum: 0, weight: 0 },
-      peak: 0,
-      ...components.influence.rates()({ cosine: 1, relative: 1, delivered: 1 }),
-    }))
+    const rateAt = components.influence.rates()
+    this.tensors = range.tensors.map((span, index) => {
+      const isAdapter = range.adapters.includes(index)
+      const measured = { sample: new ChangeSample(span), cosine: { sum: 0, weight: 0 } }
+      return { span, isAdapter, ...measured, ...rateAt({ cosine: 1, isAdapter, delivered: 0 }) }
+    })
     this.#matrices = range.matrices.map(index => this.tensors[index]!)
   }
 
@@ -52,28 +46,22 @@ export class OuterStep {
   /**
    * Sets each matrix's outer learning rate. Call it before each update.
    * @param notes the notes of all sites, this one included
+   * @param others the notes of the other sites
    * @param steps the steps that this site's change took
    */
-  prepare(own: Float32Array, notes: readonly Notes[], steps: number, isStarved: boolean): void {
-    const memory = MEMORY.cosine ** (steps / USUAL_PERIOD)
+  prepare(notes: readonly Notes[], others: readonly Notes[], steps: number): void {
+    const memory = MEMORY ** (steps / USUAL_PERIOD)
     const rateAt = this.#c.influence.rates()
     this.#heard = notes.map(({ directions }) => directions).filter(({ length }) => length > 0)
     for (const [i, matrix] of this.#matrices.entries()) {
-      const cosine = meanCosine(
-        notes.map(({ sketches }) => sketches.subarray(i * SKETCH_BYTES, (i + 1) * SKETCH_BYTES)),
-      )
+      const theirs = others.map(({ sketches }) => sketches.subarray(i * SKETCH_BYTES, (i + 1) * SKETCH_BYTES))
+      const cosine = meanCosine(matrix.sample.sketch, theirs)
       const { sum, weight } = matrix.cosine
       if (cosine !== undefined) matrix.cosine = { sum: memory * sum + cosine, weight: memory * weight + 1 }
-      const { change, tensor } = matrix.sample.norms(own)
-      const latest = (change * USUAL_PERIOD) / this.#steps
-      matrix.peak = Math.max(latest, matrix.peak * MEMORY.peak ** (steps / USUAL_PERIOD))
-      const relative = matrix.peak / tensor
-      // Until it has a change of its own, a site cannot tell how large that is.
-      if (matrix.cosine.weight === 0 || !(relative > 0)) continue
-      const delivered = (isStarved && matrix.sample.delivered) || 1
-      Object.assign(matrix, rateAt({ cosine: matrix.cosine.sum / matrix.cosine.weight, relative, delivered }))
+      if (matrix.cosine.weight === 0) continue
+      const known = { isAdapter: matrix.isAdapter, delivered: matrix.sample.delivered ?? 0 }
+      Object.assign(matrix, rateAt({ cosine: matrix.cosine.sum / matrix.cosine.weight, ...known }))
     }
-    this.#steps = steps
   }
 
   /** Returns the `OuterRate.discount` of the tensor in which this span begins. */
@@ -97,14 +85,12 @@ export class OuterStep {
   }
 
   /**
-   * Brings what is unsent down to the rate of the leading directions, for the final flush, after which no step corrects
-   * an overshoot. Those directions shrink further, since training has made up for what was missing there.
+   * Takes the outer learning rate out of an adapter's unsent change, for the final flush. No step corrects an overshoot
+   * after that, and the product of an adapter's two matrices would square it.
    */
   shorten(block: Block, unsent: Float32Array): void {
-    const { rate, leading } = this.tensors[block.tensor]!
-    if (rate === leading) return
-    blend(unsent, leading / rate, unsent, 0)
-    this.#c.directions.takeOut(block, unsent, this.#heard)?.(leading / rate)
+    const { isAdapter, rate } = this.tensors[block.tensor]!
+    if (isAdapter) blend(unsent, 1 / rate, unsent, 0)
   }
 
   /** Samples the unsent change of every tensor: see `ChangeSample.onUnsent`. */

@@ -1,27 +1,19 @@
 import { lowerMedian } from '../../core/median.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { warn } from '../../core/telemetry.ts'
-import { copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
-import type { PeerId } from '../../network/transport.ts'
+import { addScaled, copyVector, roughSumOfSquares, triad } from '../../core/vector.ts'
 import { Directions, directionsLength } from './directions.ts'
 import { type CodedChunk, discount, GRID, onGrid, subtract } from './entries.ts'
 import type { SparseState } from './inbox.ts'
 import { meanOver, OuterStep } from './outer-step.ts'
 import { signedBytes } from './protocol.ts'
 import { CHUNK, cutSpan, inTurns, type Range, type Span } from './ranges.ts'
-import { USUAL_PERIOD } from './schedule.ts'
 import { Selector } from './selection.ts'
 import type { SparseComponents } from './shared-sum.ts'
-import { accumulate, addUnsent, narrow, newUnsent, widen } from './unsent.ts'
+import { addUnsent, narrow, newUnsent, widen } from './unsent.ts'
 import { encodeUpdate, type Update } from './update.ts'
 import { growthOver } from './update-bound.ts'
 import type { SignedUpdate } from './update-store.ts'
-
-/** The share of the unsent change that is left after `USUAL_PERIOD` steps (SparseLoCo, arXiv:2508.15706). */
-const DECAY = 0.95
-
-/** The share of a block's root mean square change below which a value's change is faint: see `accumulate`. */
-const FAINT = 0.1
 
 /** A final flush leaves about this share of a range's whole change unsent, by its norm. */
 const REMAINDER = 0.05
@@ -48,6 +40,8 @@ interface Account {
   steps: number
   change: number
   statistics: Float32Array
+  /** Whether the bound has discarded some of the latest update. */
+  isClipped: boolean
   /** Whether the range is still trained, is sending its unsent change after the last step, or has no more to send. */
   phase: 'training' | 'flushing' | 'flushed'
 }
@@ -117,7 +111,7 @@ export class OwnChange {
     return this.#withUnsent(range, async (unsent, account) => {
       const statistics = Float32Array.from(range.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
       Object.assign(account, { steps, statistics, phase: 'training' })
-      account.outer.prepare(own, sum.notesOf(range, [transport.id, ...sites()]), steps, this.#c.schedule.isStarved)
+      account.outer.prepare(sum.notesOf(range, [transport.id, ...sites()]), sum.notesOf(range, sites()), steps)
       const directions = new Int8Array(proposes ? directionsLength(range) : 0)
       const norm = await this.#accumulate(range, own, proposes ? directions : undefined)
       this.#c.traffic.latest.outerRate = influence.explicitRate ?? meanOver(this.#tensors, ({ rate }) => rate) ?? 1
@@ -127,14 +121,16 @@ export class OwnChange {
       const { factor } = influence
       const isAlike = this.#c.isAlike?.() ?? false
       const allowed = this.#allowed(selected, isAlike)
-      // A slow link makes few entries large, and what the bound cuts off them only has to wait.
-      const isBacklog = allowed > 0 && allowed < 1 && this.#isUsual(range, account.change)
+      // What the bound cuts off only has to wait, if the site's setup is like the others' and it has more to learn, or
+      // if a slow link has made its few entries large.
+      const isBacklog = allowed < 1 && this.#c.schedule.isSlow && this.#isUsual(range, account.change)
       const isSuspect = !(isAlike || isBacklog)
       // The further beyond the limit, the likelier a mistake, which would do harm even at the limit.
       const gain = factor * allowed ** (isSuspect ? 2 : 1)
       const update = this.#update(range, selected, gain, factor)
-      this.#watchSilence(await this.#subtract(update, unsent, isBacklog ? factor : gain))
+      this.#watchSilence(await this.#subtract(update, unsent, isSuspect ? gain : factor))
       account.outer.onUnsent(unsent, 1)
+      account.isClipped = isSuspect && allowed > 0 && allowed < 1
       if (allowed > 0) this.#watchClipping(isSuspect ? allowed : 1)
       if (isSuspect && allowed > 0 && allowed < 1 / 2) account.phase = 'flushed'
       return { ...update, directions }
@@ -172,8 +168,8 @@ export class OwnChange {
     })
   }
 
-  /** Signs an update and adds it to the shared model. */
-  publish(update: Update, onSigned: (signed: SignedUpdate) => void): Promise<void> {
+  /** Signs an update and adds it to the shared model. @returns its number in this site's log */
+  publish(update: Update, onSigned: (signed: SignedUpdate) => void): Promise<number> {
     const { sum, bound, transport, run } = this.#c
     return this.#numbering.run(async () => {
       const numbered = { log: sum.own, number: sum.count(sum.own.id), body: encodeUpdate(update) }
@@ -182,6 +178,7 @@ export class OwnChange {
       bound.note(transport.id, update, numbered.number === 0)
       onSigned({ ...numbered, signature })
       sum.add({ ...numbered, signature }, { ...update, chunks: update.chunks.filter(({ count }) => count > 0) })
+      return numbered.number
     })
   }
 
@@ -192,7 +189,7 @@ export class OwnChange {
    * @returns the step at which the trainer was moved
    */
   async rebase(range: Range, values: Vector): Promise<number> {
-    const { sum, clock, parameters, transport, schedule } = this.#c
+    const { sum, clock, parameters, transport } = this.#c
     const others = (await sum.fold(range)).filter(({ author }) => author !== transport.id)
     const account = this.#accounts.get(range)
     if (account?.phase === 'training')
@@ -204,10 +201,11 @@ export class OwnChange {
           if (scale > 0) discount(account.unsent, chunk, scale, sum.simd)
         },
       )
-    // Where the unsent change waits for long, a site that left it in its trainer would train a model of its own.
-    const { ease } = schedule
+    // A clipped site retains nothing, since that would hide how far it pulls from the shared model.
     if (account)
-      account.retained = account.outer.tensors.map(({ span, retained }) => ({ ...span, share: ease * retained }))
+      account.retained = account.isClipped
+        ? []
+        : account.outer.tensors.map(({ span, retained }) => ({ ...span, share: retained }))
     await inTurns(clock, cutSpan({ start: 0, end: range.length }, CHUNK), span => {
       const delta = values.subarray(span.start, span.end)
       triad(delta, this.#base(range, span), delta, -1)
@@ -226,8 +224,8 @@ export class OwnChange {
 
   /**
    * Computes at most a chunk of what the trainer goes on from, valid until the next call. This is the shared model with
-   * a share of the unsent change. Without that share, the trainer would learn the same again while it waits, and all of
-   * it would arrive in the end.
+   * the retained share of the unsent change. Without that share, the trainer would learn the same again while it
+   * waits, and all of it would arrive in the end.
    */
   #base(range: Range, span: Span): Float32Array {
     const { sum, parameters } = this.#c
@@ -238,7 +236,7 @@ export class OwnChange {
     let filled = span.start
     for (const retained of account?.retained ?? []) {
       const [start, end] = [Math.max(retained.start, span.start), Math.min(retained.end, span.end)]
-      if (start >= end || retained.share === 0) continue
+      if (start >= end) continue
       if (filled < start) copyVector(into(filled, start), shared.subarray(filled, start))
       addUnsent(into(start, end), shared.subarray(start, end), account!.unsent.subarray(start, end), retained.share)
       filled = end
@@ -275,8 +273,7 @@ export class OwnChange {
   /** Adds the trainer's change of a range to what is unsent. @returns the norm of the change as the trainer made it */
   async #accumulate(range: Range, own: Vector, proposed: Int8Array | undefined): Promise<number> {
     const { clock, traffic } = this.#c
-    const { outer, steps } = this.#accounts.get(range)!
-    const decay = DECAY ** (Math.min(1, steps / USUAL_PERIOD) * this.#relativeDensity(range))
+    const { outer } = this.#accounts.get(range)!
     let squares = 0
     await inTurns(clock, range.blocks, block => {
       const change = this.#change.subarray(0, block.end - block.start)
@@ -292,23 +289,12 @@ export class OwnChange {
         return
       }
       outer.lengthen(block, change, proposed)
-      const faint = FAINT * Math.sqrt(roughSumOfSquares(change) / change.length)
       for (const chunk of chunks)
-        accumulate(this.#widen(range, chunk), change.subarray(chunk.start - block.start), decay, faint)
+        addScaled(this.#widen(range, chunk), change.subarray(chunk.start - block.start, chunk.end - block.start), 1)
       squares += added
     })
     traffic.latest.distance = Math.sqrt(squares / range.length)
     return Math.sqrt(squares)
-  }
-
-  /**
-   * Returns this site's entries per update over the others', and at most 1. On a slower link than theirs, a change
-   * waits for longer, and must not decay more for that.
-   */
-  #relativeDensity(range: Range): number {
-    const { sum, sites, transport } = this.#c
-    const entries = (of: readonly PeerId[]): number => lowerMedian(sum.notesOf(range, of).map(notes => notes.entries))
-    return Math.min(1, (1 + entries([transport.id])) / (1 + entries(sites())))
   }
 
   #isUsual(range: Range, change: number): boolean {
@@ -391,5 +377,6 @@ const newAccount = (unsent: Uint16Array, outer: OuterStep): Account => ({
   steps: 0,
   change: 0,
   statistics: new Float32Array(),
+  isClipped: false,
   phase: 'training',
 })

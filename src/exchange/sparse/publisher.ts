@@ -15,8 +15,11 @@ import type { SparseComponents } from './shared-sum.ts'
  */
 const BUFFERS = { least: 3, values: 2 ** 23 }
 
-/** The most steps for which a rebase waits for the other sites' updates of the same range. */
-const DELAY = 2
+/**
+ * How long a rebase waits for the other sites' updates of the same range: up to `inFlight` intervals between two updates
+ * while the site's own is under way, and then up to `steps`.
+ */
+const DELAY = { inFlight: 12, steps: 2 }
 
 /**
  * When an update also carries *notes*: the means of the second moments, and the leading directions. Notes may take
@@ -37,8 +40,8 @@ interface Buffers {
 
 /**
  * Publishes a site's training under `sparse` averaging, while that training goes on. It takes the ranges of the
- * parameters in the order that `Schedule` gives, and sends an update of each. A step or two later it *rebases* the
- * range: it moves the trainer onto the shared model, which by then has the other sites' updates too.
+ * parameters in the order that `Schedule` gives, and sends an update of each. When the other sites' updates of the
+ * range have come, it *rebases* the range: it moves the trainer onto the shared model.
  */
 export class Publisher {
   /** The number of local steps finished. */
@@ -227,8 +230,10 @@ export class Publisher {
     const left = bytes - sums.length - (proposes ? directionsLength(range) : 0)
     const density = schedule.density(range, Math.max(bytes / 2, left))
     const update = await this.#change.extract(range, values, { density, steps, proposes })
-    await this.#change.publish({ ...update, sums }, signed => feeds.onPublished(signed, schedule.spreadMs))
-    await this.#awaitOthers(range, step)
+    const number = await this.#change.publish({ ...update, sums }, signed =>
+      feeds.onPublished(signed, schedule.spreadMs),
+    )
+    await this.#awaitOthers(range, number)
     const [rebased] = await Promise.all([
       this.#change.rebase(range, values),
       own && this.#mixMoments(range, second, own),
@@ -237,17 +242,23 @@ export class Publisher {
   }
 
   /**
-   * Waits a step or two for the other sites' updates of a range. A site that is ahead goes on without them, and adds
-   * them once they are all there.
+   * Waits for the other sites' updates of a range. A rebase without them takes most of the site's own update out of its
+   * trainer, which then learns it again. Theirs travel about as long as its own, so only a site that is ahead goes on
+   * without them. It adds them once they are all there.
+   * @param number the number of the site's own update
    */
-  async #awaitOthers(range: Range, step: number): Promise<void> {
-    const { sum, clock, schedule, training, shards } = this.#c
+  async #awaitOthers(range: Range, number: number): Promise<void> {
+    const { sum, clock, schedule, feeds, training, shards } = this.#c
     const { signal } = this.#hurry
-    const last = step + Math.max(1, Math.min(DELAY, schedule.period - 1))
-    const end = clock.now() + (DELAY + 1) * schedule.intervalMs
     const late = (): PeerId[] => this.#unheard(range, training(shards[0]!.name))
-    while (!signal.aborted && this.step < last && clock.now() < end && late().length > 0)
-      await sum.changed.wait(Math.ceil(end - clock.now()), signal)
+    const waitWhile = async (isEarly: () => boolean, intervals: number): Promise<void> => {
+      const end = clock.now() + intervals * schedule.intervalMs
+      while (!signal.aborted && isEarly() && clock.now() < end && late().length > 0)
+        await sum.changed.wait(Math.ceil(end - clock.now()), signal)
+    }
+    await waitWhile(() => feeds.isInFlight(number), DELAY.inFlight)
+    const last = this.step + Math.max(1, Math.min(DELAY.steps, schedule.period - 1))
+    await waitWhile(() => this.step < last, DELAY.steps + 1)
     if (late().length > 0 && !signal.aborted) this.#late.set(range, late())
   }
 
@@ -263,7 +274,9 @@ export class Publisher {
   #areNotesDue(range: Range, bytes: number): boolean {
     const history = this.#history[range.index]!
     history.saved += bytes
-    const cost = (sumsLength(range) + directionsLength(range)) / (history.notesAt === 0 ? NOTES.first : NOTES.share)
+    // An adapter's notes are large, and in the first update would hold up a slow link that is not measured yet.
+    const isUrgent = history.notesAt === 0 && history.step > 0
+    const cost = (sumsLength(range) + directionsLength(range)) / (isUrgent ? NOTES.first : NOTES.share)
     const gap = Math.min(history.notesAt, range.length > NOTES.long ? NOTES.longSteps : NOTES.steps)
     if (history.saved < cost || Math.abs(this.step - history.notesAt) < gap || this.#hurry.signal.aborted) return false
     Object.assign(history, { notesAt: this.step, saved: 0 })

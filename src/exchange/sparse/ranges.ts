@@ -1,4 +1,4 @@
-import type { TensorSlot } from '../../core/layout.ts'
+import { isLoraTensor, type TensorSlot } from '../../core/layout.ts'
 
 /** The most values in a chunk. The entries of one chunk share two magnitudes. */
 export const CHUNK = 16_384
@@ -40,11 +40,13 @@ export interface Range {
   tensors: Span[]
   /** The indices in `tensors` of the matrices, which are all but short vectors such as biases. */
   matrices: number[]
+  /** The indices in `tensors` of a LoRA adapter's matrices. */
+  adapters: number[]
   /** The values that are measured and not trained, such as the running statistics of batch normalization. */
   statistics: Span[]
 }
 
-type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'>
+type Tensor = Pick<TensorSlot, 'offset' | 'length' | 'shape' | 'statistic' | 'padding'> & { name?: string }
 
 /** Returns the length at which a model of `total` values is cut into ranges. It need not be whole. */
 export const rangeLength = (total: number): number =>
@@ -61,6 +63,7 @@ export function cutRanges(tensors: readonly Tensor[]): Range[] {
   for (const tensor of tensors) {
     const columns = columnsOf(tensor)
     const isMatrix = tensor.shape.filter(axis => axis > 1).length > 1 || tensor.length > CHUNK
+    const kind = { isMatrix, isAdapter: isLoraTensor(tensor.name ?? '') }
     const end = tensor.offset + tensor.length
     for (let at = tensor.offset; at < end; ) {
       if (at >= ranges.length * size)
@@ -72,13 +75,14 @@ export function cutRanges(tensors: readonly Tensor[]): Range[] {
           chunks: [],
           tensors: [],
           matrices: [],
+          adapters: [],
           statistics: [],
         })
       const range = ranges.at(-1)!
       const rows = Math.max(1, Math.ceil(Math.min(BLOCK, ranges.length * size - at) / columns))
       const span = { start: at - range.offset, end: Math.min(end, at + rows * columns) - range.offset }
       if (tensor.statistic) range.statistics.push(span)
-      else addBlock(range, { ...span, columns }, at === tensor.offset || at === range.offset, isMatrix)
+      else addBlock(range, { ...span, columns }, at === tensor.offset || at === range.offset, kind)
       at = range.offset + span.end
     }
   }
@@ -90,11 +94,12 @@ export function cutRanges(tensors: readonly Tensor[]): Range[] {
 }
 
 function addBlock(
-  { blocks, tensors, matrices }: Range,
+  { blocks, tensors, matrices, adapters }: Range,
   block: Omit<Block, 'tensor'>,
   isFirst: boolean,
-  isMatrix: boolean,
+  { isMatrix, isAdapter }: Record<'isMatrix' | 'isAdapter', boolean>,
 ): void {
+  if (isFirst && isAdapter) adapters.push(tensors.length)
   if (isFirst && isMatrix) matrices.push(tensors.length)
   if (isFirst) tensors.push({ start: block.start, end: block.end })
   else tensors.at(-1)!.end = block.end

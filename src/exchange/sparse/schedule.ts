@@ -29,10 +29,10 @@ const RISES_BELOW = 0.6
 
 /**
  * The sizes of an update in bytes. Until a link is measured, an update has `first` bytes for each value of the longest
- * range, and at least `firstLeast`. Later it has at least `least`. From `worthwhile` on, it outweighs its packets'
+ * range, and at least `firstLeast`. Later it has at least `least`, so that a slow link gets rarer updates and not empty ones. From `worthwhile` on, it outweighs its packets'
  * headers.
  */
-const BYTES = { first: 0.02, firstLeast: 4000, least: 256, worthwhile: 2000 }
+const BYTES = { first: 0.02, firstLeast: 4000, least: 1000, worthwhile: 2000 }
 
 /** While a site fetches the model, updates shrink by this factor, so that they are still stored when it needs them. */
 const WHILE_JOINING = 4
@@ -118,7 +118,7 @@ export class Schedule {
   /** The current density and period, and what limits them, for the site's status and report. */
   get state(): Omit<Delivery, 'delivered'> {
     const density = this.density(this.#longest, this.#bytes)
-    const limit = this.#isSlow && !this.#c.feeds.hasRoom(this.intervalMs) ? 'link' : this.#limit
+    const limit = this.isSlow && !this.#c.feeds.hasRoom(this.intervalMs) ? 'link' : this.#limit
     return { density, period: this.period, limit, ...(limit === 'link' && { limitedBy: this.#c.feeds.bottleneck }) }
   }
 
@@ -131,25 +131,10 @@ export class Schedule {
   }
 
   /**
-   * Whether the link is so slow that it allows neither half of the highest density, nor the `BASIC.entries` that even a
-   * busy processor affords.
-   */
-  get isStarved(): boolean {
-    return this.#bytes < bytesFor(this.#longest, Math.min(DENSITY.most / 2, BASIC.entries / this.#longest.length))
-  }
-
-  /**
-   * How freely updates flow: 1 if link and processor allow the highest density with room to spare, 0 on a full link.
-   */
-  get ease(): number {
-    return (this.#headroom * this.density(this.#longest, Infinity)) / DENSITY.most
-  }
-
-  /**
    * The milliseconds over which the sends of one update to the other sites are staggered; 0 unless the link is slow.
    */
   get spreadMs(): number {
-    return this.#isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.ranges.length) : 0
+    return this.isSlow ? SPREAD * Math.min(FLUSH_INTERVAL_MS, (this.#stepMs * this.period) / this.#c.ranges.length) : 0
   }
 
   /**
@@ -202,11 +187,13 @@ export class Schedule {
 
   /** Returns the density of an update in the final flush, when the processor has nothing else to do. */
   flushDensity(range: Range): number {
-    return densityFor(range, Math.max(this.#bytes, this.#c.feeds.budget(FLUSH_INTERVAL_MS, 1) ?? 0), DENSITY.flush)
+    // No step waits for these updates, so even a slow link gets ones that outweigh their headers.
+    const bytes = Math.max(BYTES.worthwhile, this.#bytes, this.#c.feeds.budget(FLUSH_INTERVAL_MS, 1) ?? 0)
+    return densityFor(range, bytes, DENSITY.flush)
   }
 
   /** Whether the link holds the density below what the processor affords. */
-  get #isSlow(): boolean {
+  get isSlow(): boolean {
     return this.density(this.#longest, this.#bytes) < this.density(this.#longest, Infinity)
   }
 

@@ -39,7 +39,7 @@ export interface SparseComponents extends AveragerComponents {
 }
 
 /** What a site's latest updates of a range said beside their changes. */
-export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directions' | 'sums'> & { entries: number }
+export type Notes = Pick<Update, 'statistics' | 'change' | 'sketches' | 'directions' | 'sums'>
 
 /** What a site's latest update said about the site. */
 type Claims = Pick<Update, 'weight' | 'affordable'>
@@ -149,8 +149,7 @@ export class SharedSum {
     const sums = (update.sums.length === 0 && notes.get(author)?.sums) || update.sums.slice()
     const directions = (update.directions.length === 0 && notes.get(author)?.directions) || update.directions
     const { statistics, change, sketches, weight, affordable } = update
-    const entries = update.chunks.reduce((all, { count }) => all + count, 0)
-    remember(notes, author, { entries, statistics, change, sketches, directions, sums }, MOST_SITES)
+    remember(notes, author, { statistics, change, sketches, directions, sums }, MOST_SITES)
     remember(this.#claims, author, { weight, affordable }, MOST_SITES)
     this.changed.notifyAll()
   }

@@ -64,18 +64,3 @@ export function narrow(values: Float32Array, unsent: Uint16Array, dither = 1 / 2
   }
   for (let i = whole; i < bits.length; i++) unsent[i] = (bits[i]! + added) >> 16
 }
-
-/**
- * Adds a change to the unsent one. What was unsent is partly out of date, and decays by the factor `retained`, except where
- * the change is at most `faint`: weight decay alone, or a rare token, would otherwise never add up to enough to be
- * sent.
- */
-export function accumulate(unsent: Float32Array, change: Float32Array, retained: number, faint: number): void {
-  const simd = simdFor(unsent.length, unsent, change)
-  if (simd) simd.loops.accumulateUnsent(unsent.byteOffset, change.byteOffset, unsent.length, retained, faint)
-  else
-    for (let i = 0; i < unsent.length; i++) {
-      const share = Math.abs(change[i]!) > Math.fround(faint) ? Math.fround(retained) : 1
-      unsent[i] = Math.fround(share * unsent[i]!) + change[i]!
-    }
-}

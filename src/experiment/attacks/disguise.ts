@@ -55,13 +55,17 @@ export function idle(graph: TrainingGraph, gradients: Float32Array): TrainingGra
   }
 }
 
-/** Makes others see what the attacker claims. Nothing that it is told to apply changes its parameters. */
+/**
+ * Makes others see what the attacker claims. Nothing that it is told to apply changes its parameters. Its peer is
+ * unchanged, and takes it for a user's loop that tells nothing about its optimizer.
+ */
 function claiming(
   trainer: Trainer,
   claim: NonNullable<Attack['claim']>,
   { honest }: Pick<Knowledge, 'honest'>,
-): Trainer {
+): Trainer & { readings: readonly never[] } {
   return {
+    readings: [],
     layout: trainer.layout,
     description: trainer.description,
     stage: trainer.stage,

@@ -63,8 +63,8 @@ interface ComparisonComponents {
  * readings of its own training with the others', and withdraws from averaging if it is the odd one out.
  */
 export class SiteComparison {
-  /** Whether this site has found its setup to be like the others'. */
-  isAlike = false
+  /** Whether this site's setup is like the others'. A built-in trainer's is the run's, and a loop's has to be compared. */
+  isAlike: boolean
   readonly concerns: Concerns
   readonly frozen: FrozenTensors
   readonly stopVote: StopVote
@@ -88,6 +88,7 @@ export class SiteComparison {
     this.concerns = new Concerns({ ...components, self: transport.id, broadcast: () => this.#broadcast() })
     this.frozen = new FrozenTensors({ ...components, own: () => trainer.notes?.fingerprint })
     this.stopVote = new StopVote(roster, components.onStopAgreed)
+    this.isAlike = !trainer.readings
     if (trainer.notes) trainer.onNotes = () => this.#onNotes()
     const { optimizer, model } = init.specification
     // The built-in trainer reports its learning rate too, because PEFT loops may join its run and compare with it.

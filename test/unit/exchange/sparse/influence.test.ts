@@ -1,14 +1,22 @@
 import test from 'ava'
 import { Influence } from '../../../../src/exchange/sparse/influence.ts'
 
-function leadingRate(runSteps: number, relative: number) {
-  const contribution = { weight: () => 1, period: () => runSteps / 50 }
-  const influence = new Influence({ contribution, sites: () => ['b', 'c'], sum: { claimsOf() {} } } as never, 'auto')
-  return influence.rates()({ cosine: 0.5, relative, delivered: 0.2 }).leading
-}
+const components = { contribution: { weight: () => 1 }, sites: () => [...'bcd'], sum: { claimsOf() {} } } as never
+const rateOf = new Influence(components, 'auto').rates()
 
-test('a starved link lengthens leading directions, except those of a fast-changing matrix in a long run', t => {
-  t.is(leadingRate(600, 0.2), 1)
-  t.is(leadingRate(600, 0.01), 2)
-  t.is(leadingRate(40, 0.2), 2)
+test('a change that all sites make is averaged, and one that only this site makes counts for more', t => {
+  const matrix = { isAdapter: false, delivered: 1 }
+  t.deepEqual(rateOf({ ...matrix, cosine: 1 }), { rate: 1, leading: 1, discount: 1, retained: 1 })
+  t.deepEqual(rateOf({ ...matrix, cosine: -0.5 }), {
+    rate: 4 ** 0.75,
+    leading: 1,
+    discount: 0,
+    retained: 0.5 / 4 ** 0.75,
+  })
+})
+
+test('an adapter’s steps grow only as far as its change has been delivered', t => {
+  const delivered = rateOf({ cosine: 0, isAdapter: true, delivered: 1 })
+  t.true(delivered.rate > 4 && delivered.leading > 1.5)
+  t.like(rateOf({ cosine: 0, isAdapter: true, delivered: 0 }), { rate: 4 ** 0.75, leading: 1, retained: 1 / 4 ** 0.75 })
 })

@@ -5,7 +5,7 @@ import { dotProduct, sumOfSquares } from '../../../../src/core/vector.ts'
 import { ChangeSample, meanCosine } from '../../../../src/exchange/sparse/change-sample.ts'
 import { Directions, directionsLength } from '../../../../src/exchange/sparse/directions.ts'
 import { cutRanges } from '../../../../src/exchange/sparse/ranges.ts'
-import { accumulate, narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
+import { narrow, widen } from '../../../../src/exchange/sparse/unsent.ts'
 import { noise } from '../../../support/sparse-updates.ts'
 
 const [ROWS, COLUMNS] = [61, 83]
@@ -50,25 +50,17 @@ test('a change of zeros stays finite', t => {
   t.is(sumOfSquares(separate(plainly(range.length)).whole), 0)
 })
 
-test('SIMD and plain loops separate, accumulate and round to the same bits', t => {
+test('SIMD and plain loops separate and round to the same bits', t => {
   const arena = createArena()
   const [simd, plain] = [(length: number) => arena.floats(length), plainly].map(allocate => {
-    const [unsent, change] = [allocate(range.length), allocate(range.length)]
+    const unsent = allocate(range.length)
     unsent.set(noise(range.length, 'unsent'))
-    change.set(noise(range.length, 'change'))
-    accumulate(unsent, change, 0.95, 0.003)
     const halves = new Uint16Array(range.length)
     narrow(unsent, halves, 0.3)
     widen(halves, unsent)
     return separate(unsent, [], allocate, 1.7)
   })
   t.deepEqual(simd, plain)
-})
-
-test('what is unsent fades, except under a faint pull such as weight decay', t => {
-  const unsent = Float32Array.of(8, 8, 8)
-  accumulate(unsent, Float32Array.of(1, 0.125, 0), 0.5, 0.25)
-  t.deepEqual([...unsent], [5, 8.125, 8])
 })
 
 test('sketches tell the cosine between changes', t => {
@@ -81,6 +73,6 @@ test('sketches tell the cosine between changes', t => {
       )
       return sample.sketch
     })
-    t.true(Math.abs(meanCosine(sketches)! - cosine) < 0.1, `${cosine}`)
+    t.true(Math.abs(meanCosine(sketches[0]!, sketches.slice(1))! - cosine) < 0.1, `${cosine}`)
   }
 })
