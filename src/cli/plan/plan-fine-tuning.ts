@@ -3,12 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { BackendChoice } from '../../compute/engine/engine.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
+import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { dataConfig } from '../../peer/starting/setup/settle-run.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { identifyTokenizer, storeTokenizer } from '../../run/model/run-tokenizer.ts'
+import { loraOnGpu } from '../../run/specification/default-algorithm.ts'
 import { loadSpecification } from '../../run/specification/load.ts'
 import { requireRoom } from '../../run/specification/peer-limit.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
@@ -69,7 +71,8 @@ export async function planFineTuning(
   )
   const times = await timeSteps(context, config)
   const { description, parameters, stepMs, stepCpuMs } = times
-  const run = resolveDefaults(specification, { start: { parameters } })
+  const isLoraOnGpu = await loraOnGpu(specification, [], () => usesGpu({ backend, threads }, context.signal))
+  const run = resolveDefaults(specification, { start: { parameters, isLoraOnGpu } })
   const isSecure = runFeatures(run).secure
   const described = isSecure && !options.speeds ? { peers: LEAST_MEMBERS, ...options } : options
   const [peers, links] = [plannedPeers(described, undefined), plannedLinks(options, undefined)]

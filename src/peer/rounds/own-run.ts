@@ -1,4 +1,6 @@
+import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
 import { isErrorCode } from '../../core/errors.ts'
+import { isLoraTensor } from '../../core/layout.ts'
 import { registerPeer } from '../../core/machine-share.ts'
 import { readEdition } from '../../run/checkpoint/edition-file.ts'
 import { newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
@@ -11,7 +13,7 @@ import { type FounderInit, founderData } from '../../run/own-data/founder-data.t
 import { sharedSpecification } from '../../run/own-data/shared-specification.ts'
 import type { SiteData } from '../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
-import { dependsOnSize } from '../../run/specification/default-algorithm.ts'
+import { type AlgorithmFacts, dependsOnSize, loraOnGpu } from '../../run/specification/default-algorithm.ts'
 import { withEdition } from '../../run/specification/editions.ts'
 import { frozenModels } from '../../run/specification/frozen-models.ts'
 import { displacedDefaultText } from '../../run/specification/implied-algorithm.ts'
@@ -41,6 +43,8 @@ export interface OwnRunInit extends FounderInit, RoundRequest, Pick<RunPeerInit,
   /** The folder that the tokenizer's path is relative to. @default the working directory */
   tokenizerFolder?: string | undefined
   mayLackData?: boolean
+  /** @default the backend that `auto` chooses, as for a run that `murmur invite` creates */
+  compute?: RunPeerInit['compute']
   /** Whether no other peer starts the same run by itself, so that its id may be random. */
   isUnique?: boolean
   /** Whether the site demands secure aggregation. */
@@ -102,6 +106,12 @@ export async function openOwnRun(
           init.external?.totalParameters ?? 0,
           await countParameters(local, { ...files, folder: here }).catch(() => 0),
         )
+  // Peers that start one run by themselves must arrive at one id, whatever their devices.
+  const isOnGpu = async (): Promise<boolean> => init.isUnique !== false && (await finetunesOnGpu(init, signal))
+  const measure = async (): Promise<Pick<AlgorithmFacts, 'parameters' | 'isLoraOnGpu'>> => ({
+    parameters: await size(),
+    isLoraOnGpu: await loraOnGpu(local, stored, isOnGpu),
+  })
   const isPrivate = !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy)))
   const { isUnique = false, nextRound, trial, announcement } = init
   const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
@@ -111,7 +121,7 @@ export async function openOwnRun(
   const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   requireMasksRetained(local, earlier)
   const start = {
-    parameters: isUnset(local, 'averaging') && dependsOnSize(local, history.runs) ? await size() : 0,
+    ...(isUnset(local, 'averaging') && dependsOnSize(local, history.runs) ? await measure() : { parameters: 0 }),
     isPrivate,
     trained: history.runs,
     predecessor: earlier,
@@ -149,12 +159,19 @@ export async function openOwnRun(
     continues,
     continuedBy,
     dataWarning,
-    averagingWarning: await displacedDefaultText(local, size, { isPrivate }),
+    averagingWarning: await displacedDefaultText(local, measure, { isPrivate }),
     tokenizerSource: { directory: here },
     weights: begun && from ? undefined : weights,
     router,
     files,
   }
+}
+
+/** Whether the founder's trainer computes on a GPU. A user's own loop must also train a LoRA adapter. */
+async function finetunesOnGpu({ external, hosts, compute }: OwnRunInit, signal: AbortSignal): Promise<boolean> {
+  if (!external) return !hosts && (await usesGpu(compute ?? { backend: 'auto' }, signal))
+  const device = /^pytorch (.+)/.exec(external.backend ?? '')?.[1] ?? 'cpu'
+  return device !== 'cpu' && external.tensors.some(({ name }) => isLoraTensor(name))
 }
 
 export async function openDirectory(path: string, resources: AsyncDisposableStack): Promise<RunDirectory> {

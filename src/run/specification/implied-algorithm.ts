@@ -1,7 +1,7 @@
 // Any key under `averaging` turns the automatic choice of an algorithm off. Files of earlier releases rely on that, so
 // the start warns instead.
 import { createAverager } from '../../exchange/averaging/registry.ts'
-import { defaultAveraging, dependsOnSize } from './default-algorithm.ts'
+import { type AlgorithmFacts, defaultAveraging, dependsOnSize } from './default-algorithm.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
 import { isUnset, settingAt } from './unset-keys.ts'
@@ -9,18 +9,18 @@ import { isUnset, settingAt } from './unset-keys.ts'
 /**
  * Returns the warning for a run that would have a better algorithm if its user had not set another key under
  * `averaging`.
- * @param countParameters called only where the answer matters
+ * @param measure is called only where the answer matters
  */
 export async function displacedDefaultText(
   run: RunSpecification,
-  countParameters: () => Promise<number>,
+  measure: () => Promise<Pick<AlgorithmFacts, 'parameters' | 'isLoraOnGpu'>>,
   { isPrivate = false } = {},
 ): Promise<string | undefined> {
   if (!run.choices || !isUnset(run, 'averaging.algorithm') || isUnset(run, 'averaging')) return undefined
   const { secure } = runFeatures(run)
   const { algorithm } = run.averaging
-  const parameters = !secure && dependsOnSize(run) ? await countParameters() : 0
-  const better = secure ? 'all-reduce' : (defaultAveraging(run, { parameters, isPrivate })?.algorithm ?? 'pairwise')
+  const facts = !secure && dependsOnSize(run) ? await measure() : { parameters: 0 }
+  const better = secure ? 'all-reduce' : (defaultAveraging(run, { ...facts, isPrivate })?.algorithm ?? 'pairwise')
   if (better === algorithm) return undefined
 
   const keys = run.choices.averaging
@@ -40,7 +40,7 @@ export async function displacedDefaultText(
 
 const ADVANTAGE = {
   secure: "learns more where the sites' data differs",
-  large: 'suits a model of this size better',
+  large: 'waits less for the network with this model and device',
   private: 'learns more under differential privacy',
 }
 

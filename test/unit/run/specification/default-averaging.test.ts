@@ -1,6 +1,8 @@
 import test from 'ava'
 import { countParameters } from '../../../../src/peer/starting/setup/count-parameters.ts'
+import { loraOnGpu } from '../../../../src/run/specification/default-algorithm.ts'
 import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
+import { EDITIONS, withEdition } from '../../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
@@ -65,4 +67,31 @@ test('a new private run of a fixed length averages gradients, and an earlier one
   t.is(chosen('', 1e8).averaging.algorithm, 'sparse')
   for (const yaml of ['time: 60', 'sites: {pace: free}', 'sites: {weights: examples}', 'averaging: {every: 5}'])
     t.is(chosen(yaml).averaging.algorithm, 'pairwise', yaml)
+})
+
+const LORA = 'base: model.gguf\n'
+
+async function onDevice(
+  yaml: string,
+  isGpu: boolean,
+  { stored = [] as string[], edition = 2, isPrivate = false } = {},
+) {
+  const run = withEdition(parseSpecification(yaml, { isPrivate }), edition)
+  const runs = stored.map(each => parseSpecification(each))
+  const isLoraOnGpu = await loraOnGpu(run, runs, async () => isGpu)
+  return resolveDefaults(run, { start: { parameters: 6e6, isLoraOnGpu, isPrivate } }).averaging.algorithm
+}
+
+test('LoRA on a GPU averages sparsely at any size, where it can and privacy does not choose', async t => {
+  t.is(await onDevice(LORA, true), 'sparse')
+  t.is(await onDevice(LORA, false), 'pairwise')
+  t.is(await onDevice('', true), 'pairwise')
+  t.is(await onDevice(`${LORA}stages: 2`, true), 'pairwise')
+  t.is(await onDevice(LORA, true, { isPrivate: true }), 'all-reduce')
+})
+
+test('a directory retains its algorithm on another device, and one of 0.8.0 its rule', async t => {
+  t.is(await onDevice(LORA, false, { stored: [LORA + SPARSE] }), 'sparse')
+  t.is(await onDevice(LORA, true, { stored: [LORA] }), 'pairwise')
+  t.is(await onDevice(LORA, true, { edition: EDITIONS.first }), 'pairwise')
 })

@@ -13,7 +13,7 @@ const runOf = (yaml: string, ...settings: string[]): RunSpecification =>
   })
 
 const warningOf = async (run: RunSpecification, size = 1e8, isPrivate = false): Promise<string> =>
-  (await displacedDefaultText(run, async () => size, { isPrivate })) ?? ''
+  (await displacedDefaultText(run, async () => ({ parameters: size }), { isPrivate })) ?? ''
 
 const TIMEOUT = 'averaging: {timeout: 300}\n'
 const SECURE = 'averaging: {secure: true}'
