@@ -24,13 +24,14 @@ from virtual_swarm import Loop, VirtualSwarm
 CHECKOUT = Path(__file__).resolve().parents[3]
 # A file of src/exchange/sparse, a text in it, and what replaces that.
 REMOVALS = {
-    "leading directions": ("influence.ts", "return { rate, leading,", "return { rate, leading: rate,"),
+    "kept change": ("own-change.ts", "share: retained", "share: 0"),
+    "wait for the others": ("publisher.ts", "inFlight: 12", "inFlight: 0"),
+    "agreement": ("influence.ts", "Math.max(0, cosine)", "1"),
+    "leading directions": ("outer-step.ts", "putBack(leading, rate)", "putBack(rate, rate)"),
     "joint directions": ("directions.ts", "of heard)", "of [])"),
-    "agreement": ("influence.ts", "caution: 2.5", "caution: 0"),
-    "discount": ("influence.ts", "agreement * (rate - 1)", "0"),
-    "trust region": ("influence.ts", "trusted: 0.7", "trusted: Infinity"),
-    "starved links": ("influence.ts", "delivered: 0.75", "delivered: 0"),
-    "kept change": ("influence.ts", "kept: agreement / rate", "kept: 0"),
+    "discount": ("influence.ts", "Math.min(1, agreement / AGREED)", "0"),
+    "longer adapter steps": ("influence.ts", "isAdapter ? delivered : 0", "0"),
+    "plain final flush": ("outer-step.ts", "if (isAdapter) blend", "if (false) blend"),
 }
 
 

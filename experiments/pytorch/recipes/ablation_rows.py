@@ -1,4 +1,4 @@
-"""Small recipes that had no part in choosing the outer rules. Each rule has one here in which it should matter."""
+"""Small recipes for the ablation of the outer rules. Each rule has one here in which it should matter."""
 
 import csv
 import zlib
@@ -75,5 +75,6 @@ ROWS = {
     "sgd": Row(Recipe(partial(digits), sites=5, data="disjoint", steps=100, batch=16, optimizer=sgd), 0.2, ratio=5),
     "lora": Row(Recipe(partial(transposed, rank=8), sites=4, data="alike", steps=60, batch=32), 1e-2, ratio=0.05),
     "rare": Row(Recipe(partial(digits), sites=4, data="disjoint", steps=240, batch=16), 2e-3, ratio=1, every=30),
+    "lora-odd": Row(Recipe(partial(transposed, rank=8), sites=4, data="odd", steps=60, batch=32), 1e-2, ratio=17),
     "starved": Row(Recipe(partial(transposed), sites=2, data="alike", steps=60, batch=64), 3e-4, ratio=300),
 }

@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Literal
 
 import torch
-from problem import Problem
+from problem import Examples, Problem
 from torch import Tensor
 from torch.optim import SGD, AdamW, Optimizer
 from transformers import get_linear_schedule_with_warmup
 
 
 def adamw(problem: Problem, rate: float) -> Optimizer:
-    return AdamW(problem.trained(), rate, fused=True)
+    return AdamW([each for each in problem.model.named_parameters() if each[1].requires_grad], rate, fused=True)
 
 
 def sgd(problem: Problem, rate: float) -> Optimizer:
@@ -32,7 +32,8 @@ def two_rates(problem: Problem, rate: float) -> Optimizer:
 class Recipe:
     problem: partial[Problem]
     sites: int
-    data: Literal["alike", "disjoint"]
+    data: Literal["alike", "disjoint", "odd"]
+    """With `odd`, the last site alone has its share of the groups, and the other sites draw from the rest."""
     steps: int
     batch: int
     optimizer: Callable[[Problem, float], Optimizer] = adamw
@@ -41,6 +42,9 @@ class Recipe:
         """Identifies stored results, so that a changed recipe is run again."""
         problem = [self.problem.func.__name__, self.problem.keywords]
         return json.dumps(vars(self) | {"problem": problem, "optimizer": self.optimizer.__name__}).replace('"', "")
+
+    def is_odd(self, examples: Examples) -> Tensor:
+        return examples.groups % self.sites == self.sites - 1
 
     def load(self, data: Path, seed: int) -> Problem:
         torch.manual_seed(seed)
@@ -70,11 +74,15 @@ class Training:
             yield loss.item()
 
     def outcome(self) -> dict[str, float]:
-        """The test scores, and signs of two faults that they can hide: lost weight decay, and starved weights."""
+        """The test scores, and signs of two faults that they can hide: lost weight decay, and starved weights.
+
+        With an odd site, only the test examples of its groups count.
+        """
         weights = self._weights()
         unmoved = (weights - self._start).abs() < 3e-7  # sparse rounds the model to a grid of 5e-7
         signs = {"norm": float(weights.norm()), "unmoved": float(unmoved.float().mean())}
-        return self.problem.scores(self.problem.test) | signs
+        test = self.problem.test
+        return self.problem.scores(test[self.recipe.is_odd(test)] if self.recipe.data == "odd" else test) | signs
 
     def _weights(self) -> Tensor:
         return torch.cat([value.detach().flatten() for value in self.problem.trained()])
@@ -82,6 +90,10 @@ class Training:
     def _batches(self, site: int) -> Tensor:
         recipe, examples = self.recipe, self.problem.training
         groups = examples.groups if recipe.data == "disjoint" else torch.arange(len(examples))
-        own = (groups % recipe.sites == site).nonzero()[:, 0]
+        is_own = groups % recipe.sites == site
+        if recipe.data == "odd":
+            is_like = ~recipe.is_odd(examples) & (groups % (recipe.sites - 1) == site)
+            is_own = recipe.is_odd(examples) if site == recipe.sites - 1 else is_like
+        own = is_own.nonzero()[:, 0]
         random = torch.Generator().manual_seed(self._seed * recipe.sites + site)
         return own[torch.randint(len(own), (recipe.steps, recipe.batch), generator=random)]

@@ -1,5 +1,6 @@
 """Results in JSON lines, so that a table resumes, and checkouts share the arms that do not depend on them."""
 
+import hashlib
 import json
 import os
 import sys
@@ -9,6 +10,13 @@ from pathlib import Path
 from typing import Any
 
 Result = dict[str, Any]
+
+
+def source_digest(checkout: Path) -> str:
+    """Unlike a commit, it changes with uncommitted edits, and not with the docs."""
+    folders = [checkout / "python/src/murmur_mesh", checkout / "src", checkout / "assembly"]
+    files = [path for folder in folders for path in sorted(folder.rglob("*")) if path.suffix in (".py", ".ts", ".js")]
+    return hashlib.sha256(b"".join(path.read_bytes() for path in files if path.is_file())).hexdigest()[:8]
 
 
 def stored_or_run(path: Path, key: dict[str, object], run: Callable[[], Result]) -> Result:

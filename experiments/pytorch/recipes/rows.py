@@ -102,4 +102,11 @@ MORE_SITES = {
         rates=[5e-4],
     ),
 }
-ROWS = TUNING | HELD_OUT | MORE_SITES
+ODD_SITE = {
+    "encoder-odd": Row(
+        Recipe(partial(encoder, rank=8), sites=4, data="odd", steps=200, batch=8),
+        Swarm(ratio=17, step_seconds=0.3),
+        rates=[3e-3],
+    ),
+}
+ROWS = TUNING | HELD_OUT | MORE_SITES | ODD_SITE

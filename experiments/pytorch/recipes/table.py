@@ -6,10 +6,10 @@ Needs root, iproute2, Python 3.12, transformers and peft. experiments/README.md 
 """
 
 import argparse
-import hashlib
 import os
 import signal
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import torch
@@ -17,19 +17,13 @@ import transformers
 from comparison import ARMS, Comparison
 from forked import Forked
 from markdown_table import HEADER, line
+from results import source_digest
 from rows import HELD_OUT, ROWS, TUNING
 
 import murmur_mesh
 
 SETS = {"tuning": TUNING, "held-out": HELD_OUT}
 PACKAGE = Path(murmur_mesh.__file__).resolve().parent
-
-
-def source_digest() -> str:
-    """Unlike a commit, it changes with uncommitted edits, and not with the docs."""
-    folders = [PACKAGE, PACKAGE.parents[2] / "src", PACKAGE.parents[2] / "assembly"]
-    files = [path for folder in folders for path in sorted(folder.rglob("*")) if path.suffix in (".py", ".ts", ".js")]
-    return hashlib.sha256(b"".join(path.read_bytes() for path in files if path.is_file())).hexdigest()[:8]
 
 
 def parse_options() -> argparse.Namespace:
@@ -41,6 +35,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--results", type=Path, default=Path("runs/recipes.jsonl"), help="default: %(default)s")
     parser.add_argument("--label", help="names the swarm's results; default: a digest of the checkout's source")
     parser.add_argument("--keep", type=Path, help="a folder in which to keep the sites' run directories")
+    parser.add_argument("--ratio", type=float, help="R, in place of each row's own")
     options = parser.parse_args()
     for folder in options.data, options.keep:
         if folder and not folder.is_dir():
@@ -50,7 +45,7 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> int:
     options = parse_options()
-    label = options.label or source_digest()
+    label = options.label or source_digest(PACKAGE.parents[2])
     print(f"Testing {PACKAGE} as {label}", file=sys.stderr)
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))  # so that namespaces are deleted
     os.environ["TOKENIZERS_PARALLELISM"] = "false"  # thread pools do not survive a fork
@@ -61,6 +56,8 @@ def main() -> int:
 
     lines, has_failed = [HEADER], False
     for name in dict.fromkeys(name for given in options.rows for name in SETS.get(given, [given])):
+        if options.ratio:
+            ROWS[name] = replace(ROWS[name], swarm=replace(ROWS[name].swarm, ratio=options.ratio))
         comparison = Comparison(name, options.data, options.results, label, options.keep)
         seeds, failures = [], []
         for seed in options.seeds:

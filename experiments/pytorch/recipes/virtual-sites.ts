@@ -13,6 +13,7 @@ import type { Contribution } from '../../../src/exchange/averager.ts'
 import { sparse } from '../../../src/exchange/averaging/sparse.ts'
 import { createLinks } from '../../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../../src/network/simulation/simulated-network.ts'
+import { UNMIXED } from '../../../src/peer/progress/mixing.ts'
 import { averagingSwarm } from '../../../test/support/averaging-pair.ts'
 
 const STEP_MS = 500
@@ -20,7 +21,7 @@ const STEP_MS = 500
 interface Job {
   sites: number
   steps: number
-  shapes: number[][]
+  tensors: { name: string; shape: number[] }[]
   /** R: the steps that a link needs to send one byte a parameter. */
   ratio: number
   settings: Parameters<typeof sparse>[0]
@@ -88,8 +89,10 @@ function send(values: Float32Array): void {
   for (let at = 0; at < bytes.length; ) at += writeSync(1, bytes.subarray(at))
 }
 
-async function train({ sites, steps, shapes, ratio, settings }: Job, time: VirtualTime): Promise<void> {
-  const { tensors, length } = layoutParameters(shapes.map((shape, i) => ({ name: `${i}`, part: 'all', shape })))
+async function train(job: Job, time: VirtualTime): Promise<void> {
+  const { sites, steps, ratio, settings } = job
+  const { tensors, length } = layoutParameters(job.tensors.map(tensor => ({ ...tensor, part: 'all' })))
+  const { signal } = new AbortController()
   const ids = Array.from({ length: sites }, (_, i) => `peer-${String(i).padStart(3, '0')}`)
   const loops = ids.map(() => new PipedLoop(length))
   const speed = length / (ratio * STEP_MS)
@@ -121,12 +124,15 @@ async function train({ sites, steps, shapes, ratio, settings }: Job, time: Virtu
     for (const loop of loops) loop.endStep()
     for (const { averager } of peers) averager.onStep(step)
     await time.sleep(STEP_MS)
+    await Promise.all(peers.map(({ averager }) => averager.shared!.overdue(UNMIXED * steps, signal)))
   }
-  await Promise.all(peers.map(({ averager }) => averager.shared!.flush(new AbortController().signal)))
+  await Promise.all(peers.map(({ averager }) => averager.shared!.flush(signal)))
+  const slowdown = time.now() / (steps * STEP_MS)
   const model = new Float32Array(length)
   await peers[0]!.averager.shared!.copy(model)
   await stop()
   send(model)
+  send(Float32Array.of(slowdown))
 }
 
 for (;;) {

@@ -16,6 +16,14 @@ class Loop(NamedTuple):
     optimizer: Optimizer
     steps: Iterator[object]
 
+    def tensors(self) -> list[dict[str, object]]:
+        """Names tell the averager which tensors are an adapter's. An optimizer without them has none."""
+        groups = [group for group in self.optimizer.param_groups if "param_names" in group]
+        names = {
+            value: name for each in groups for value, name in zip(each["params"], each["param_names"], strict=True)
+        }
+        return [{"name": names.get(each, f"{i}"), "shape": each.shape} for i, each in enumerate(self.parameters)]
+
     def second_moments(self) -> list[Tensor]:
         """Zeros without Adam. All sites are at the same step, so no bias needs correcting."""
         return [self.optimizer.state[each].get("exp_avg_sq", torch.zeros_like(each)) for each in self.parameters]
@@ -31,10 +39,10 @@ class VirtualSwarm:
         assert self._process.stdout
         self._input, self._output = self._process.stdin, self._process.stdout
 
-    def train(self, loops: Sequence[Loop], steps: int, ratio: float, settings: Mapping[str, object]) -> None:
-        """Leaves the shared model in the first loop's parameters."""
-        shapes = [each.shape for each in loops[0].parameters]
-        job = json.dumps({"sites": len(loops), "steps": steps, "shapes": shapes, "ratio": ratio, "settings": settings})
+    def train(self, loops: Sequence[Loop], steps: int, ratio: float, settings: Mapping[str, object]) -> float:
+        """Leaves the shared model in the first loop's parameters, and returns the time over that of the steps alone."""
+        link = {"ratio": ratio, "settings": settings}
+        job = json.dumps({"sites": len(loops), "steps": steps, "tensors": loops[0].tensors(), **link})
         self._input.write(len(job).to_bytes(4, "little") + job.encode())
         for loop in loops:
             self._send(loop.parameters)
@@ -44,7 +52,9 @@ class VirtualSwarm:
                 state = loop.parameters + loop.second_moments()
                 self._send(state)
                 self._receive(state)
-        self._receive(loops[0].parameters)
+        slowdown = torch.zeros(1)
+        self._receive([*loops[0].parameters, slowdown])
+        return float(slowdown)
 
     def close(self) -> None:
         self._process.communicate()

@@ -9,7 +9,7 @@ import type { SitePlan } from '../sites/site-plan.ts'
 import type { WaitTimes } from './wait-times.ts'
 
 /** The share of the run after which a paced site waits for an exchange, if it has had none. */
-const UNMIXED = 0.05
+export const UNMIXED = 0.05
 
 /** Exchanging this many values takes a minute, so even a short run makes these steps between two waits. */
 const LARGE = { values: 2 ** 25, steps: 10 }

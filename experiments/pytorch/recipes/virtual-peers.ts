@@ -1,0 +1,111 @@
+// The built-in trainer's row of main_jobs.py: whole peers fine-tune a base with the defaults of a GPU, on simulated links in virtual time.
+//   node virtual-peers.ts <model folder> <Banking77> <seed> <alone | pooled | R>
+// The data is that of odd-site.ts. Prints a line of JSON, with the share of the odd site's test examples that are answered exactly.
+import { mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { TrainerPool } from '../../../src/compute/trainer/trainer-pool.ts'
+import { systemClock } from '../../../src/core/clock.ts'
+import { hashFile } from '../../../src/core/hash-file.ts'
+import { random } from '../../../src/core/random.ts'
+import { VirtualTime } from '../../../src/core/virtual-time.ts'
+import { VirtualPeer } from '../../../src/experiment/simulation/virtual-peer.ts'
+import { createLinks } from '../../../src/network/simulation/links.ts'
+import { simulatedNetwork } from '../../../src/network/simulation/simulated-network.ts'
+import { folderToGguf } from '../../../src/pretrained/gguf/folder-to-gguf.ts'
+import { ggufTokenizerJson } from '../../../src/pretrained/gguf/gguf-tokenizer.ts'
+import { storedBase } from '../../../src/pretrained/gguf/locate-tensors.ts'
+import { trainerConfig } from '../../../src/run/model/trainer-settings.ts'
+import { parseSpecification } from '../../../src/run/specification/parse.ts'
+import { resolveDefaults } from '../../../src/run/specification/resolve-defaults.ts'
+import type { RunSpecification } from '../../../src/run/specification/schema.ts'
+import { writeOddIntents } from '../../training/odd-intents.ts'
+
+const STEP_MS = 500
+const STEPS = 100
+
+interface Outcome {
+  parameters: Float32Array
+  /** The time from the first step to the result, over that of the steps alone. */
+  time: number
+}
+
+const [model = '.', intents = '.', seed = '0', arm = 'alone'] = process.argv.slice(2)
+const { signal } = new AbortController()
+await using folder = await mkdtempDisposable(join(tmpdir(), 'virtual-peers-'))
+const gguf = join(folder.path, 'base.gguf')
+const tokenizerFile = join(folder.path, 'tokenizer.json')
+await folderToGguf(model, gguf, signal)
+await writeFile(tokenizerFile, await ggufTokenizerJson(gguf))
+const base = await storedBase(gguf)
+const tokenizer = { kind: 'file', file: tokenizerFile, sha256: await hashFile(tokenizerFile) } as const
+const { sites: files, test: testFile } = writeOddIntents(intents, folder.path)
+
+const settings = { base: gguf, seed: Number(seed), steps: STEPS, adapter: { context: 128 }, sites: {} }
+// The peers' own validations would cost more than their steps, and change nothing.
+const written = parseSpecification(JSON.stringify({ ...settings, evaluation: { every: 1e6, batches: 1 } }))
+const run = resolveDefaults(written, { start: { parameters: 0, isLoraOnGpu: true } })
+
+function openPool(specification: RunSpecification, data: string[], validation?: string[]): Promise<TrainerPool> {
+  const role = { specification, partition: 0, tokenizer, models: { base } }
+  const config = trainerConfig(role, { data, validation, compute: { threads: 1 } })
+  return TrainerPool.open({ ...config, own: { ...config.own, format: base.format } })
+}
+
+async function withoutSwarm(data: string[]): Promise<Outcome> {
+  const pool = await openPool({ ...run, batch: run.batch * data.length }, data)
+  const { trainer, parameters } = await pool.trainer({ partition: 0, stream: 'alone', clock: systemClock })
+  await trainer.run(STEPS, () => {}, signal)
+  const outcome = { parameters: parameters.slice(), time: 1 }
+  await pool.close()
+  return outcome
+}
+
+async function inSwarm(ratio: number): Promise<Outcome> {
+  const pools: TrainerPool[] = []
+  for (const file of files) pools.push(await openPool(run, [file]))
+  const ids = files.map((_, site) => `site-${site}`)
+  const time = new VirtualTime()
+  const stream = random(`peers ${seed}`)
+  const speed = pools[0]!.layout.length / (ratio * STEP_MS)
+  const links = {
+    ...createLinks({ kind: 'uniform', latency: 10 }, ids, stream.fork('links')),
+    bandwidth: () => ({ up: speed, down: speed }),
+  }
+  const network = simulatedNetwork({ time, random: stream.fork('network'), links })
+  const ends = ids.map(() => Promise.withResolvers<void>())
+  let began = Infinity
+  let ended = 0
+  const peers = ids.map(
+    (id, site) =>
+      new VirtualPeer(
+        { time, network, pool: pools[site]!, random: stream },
+        {
+          ...{ id, specification: run, partition: 0, expert: 0, part: 0, region: 'here', quorum: ids.length },
+          steps: () => () => STEP_MS,
+          keepsCheckpoints: false,
+          onEvent({ type }) {
+            if (type === 'step') began = Math.min(began, time.now() - STEP_MS)
+            if (type === 'result') ended = time.now()
+          },
+          onEnd: error => (error ? ends[site]!.reject(error) : ends[site]!.resolve()),
+        },
+      ),
+  )
+  for (const peer of peers) time.schedule(0, () => time.busy(peer.start()))
+  await time.run(Promise.all(ends.map(({ promise }) => promise)))
+  const outcome = { parameters: peers[0]!.last!.parameters.slice(), time: (ended - began) / (STEPS * STEP_MS) }
+  for (const pool of pools) await pool.close()
+  return outcome
+}
+
+const isSwarm = arm !== 'alone' && arm !== 'pooled'
+const { parameters, time } = await (isSwarm
+  ? inSwarm(Number(arm))
+  : withoutSwarm(arm === 'alone' ? files.slice(0, 1) : files))
+const test = await openPool(run, files, [testFile])
+const scored = await test.trainer({ partition: 0, stream: 'test', clock: systemClock })
+scored.parameters.set(parameters)
+const { loss, metrics, count } = await scored.trainer.evaluate(signal, { answers: Infinity })
+console.log(JSON.stringify({ loss, accuracy: metrics.exactMatch, examples: count, time }))
+await test.close()
