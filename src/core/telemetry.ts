@@ -117,6 +117,8 @@ export interface StepEvent {
   wallMs: number
   /** The time within `wallMs` that was spent waiting; absent if there was none. */
   waited?: Waited | undefined
+  /** The peer id of another site whose slow link makes this one mostly wait. */
+  limitedBy?: string | undefined
   /** Epsilon that the peer has spent on its data, and its budget; absent where it does not protect it. */
   privacy?: { spent: number; of: number } | undefined
 }

@@ -171,7 +171,7 @@ export const WARNINGS = {
       'Look for a peer that keeps restarting, or an unstable link.',
     ],
     'link-limited': [
-      'This site mostly waits for the network.',
+      'This site mostly waits for the network. The message names the link on which transfers take longest.',
       'Use larger batches, or train fewer parameters. Without secure aggregation, `averaging.algorithm=sparse` sends less.',
     ],
     'change-undelivered': [

@@ -156,6 +156,15 @@ export interface AveragingCounters extends ExchangeCounts {
 
 const RECENT_STALENESS = 256
 
+/** Parameters that have passed between this peer and another. */
+export interface Transfer {
+  partner: PeerId
+  /** Whether the time is that of the partner's parameters alone. Otherwise it includes the arrival of this peer's. */
+  isInbound?: boolean
+  bytes: number
+  ms: number
+}
+
 export interface LastStep {
   /** The number of local steps finished. */
   step: number
@@ -216,6 +225,8 @@ export interface AveragerComponents {
   commonMean?: CommonMean | undefined
   /** Called with the cause and duration whenever an averaging round has held training up. */
   onWait?: ((cause: keyof Waited, ms: number) => void) | undefined
+  /** Called when bytes have passed between this peer and another, with the time that they took. */
+  onTransfer?: ((transfer: Transfer) => void) | undefined
   /** How averaging rounds wait for members that still compute. @default that time counts against the round's timeout */
   stragglers?: StragglerPolicy | undefined
   /** Called with the error that broke an averaging round. What it throws ends the training. */

@@ -22,6 +22,8 @@ export interface VirtualSite {
   /** @default all that begin with it */
   waitsFor?: number
   isFirewalled?: boolean
+  /** Mb/s. @default that of all sites */
+  uplink?: number
   sleeps?: [from: number, to: number]
   dies?: number
   restarts?: number
@@ -61,14 +63,16 @@ export async function trainSites(
   )
   const pool = await openPool(specification, { peers: ids.length })
   const [time, stream] = [new VirtualTime(), random('sites')]
-  const links = new DisturbedLinks(
-    time,
-    createLinks(
-      Array.isArray(latency) ? { kind: 'wan', latency } : { kind: 'uniform', latency, up: megabits, down: megabits },
-      ids,
-      stream.fork('links'),
-    ),
+  const equal = createLinks(
+    Array.isArray(latency) ? { kind: 'wan', latency } : { kind: 'uniform', latency, up: megabits, down: megabits },
+    ids,
+    stream.fork('links'),
   )
+  const bandwidth = (id: string) => {
+    const { uplink } = sites[id] ?? {}
+    return { ...equal.bandwidth(id), ...(uplink && { up: 125 * uplink }) }
+  }
+  const links = new DisturbedLinks(time, { ...equal, bandwidth })
   const network = simulatedNetwork({ time, random: stream.fork('network'), links })
   const events: (TelemetryEvent & { by: string; at: number })[] = []
   const ends: Promise<void>[] = []

@@ -51,6 +51,8 @@ interface WaitingShares {
 export interface PeerState {
   /** What to do if the peer mostly waits for the network. */
   linkRemedy?: string
+  /** The name of the other site whose link it mostly waits for, if one is much slower than the rest. */
+  slowLink?: string
   /** A sentence on whether the model overfitted, and whether best/ holds a clearly better one. */
   modelNote?: string
   sites?: SitesState

@@ -88,7 +88,10 @@ function withoutFaults(live: readonly PeerState[], warnings: readonly Alert[]): 
 
 function networkLimit(states: readonly PeerState[]): string | undefined {
   const [first, ...others] = states.filter(({ linkRemedy }) => linkRemedy)
-  return first && `The network limits ${others.length > 0 ? peers(1 + others.length) : first.name}. ${first.linkRemedy}`
+  if (!first) return undefined
+  const slow = states.find(({ slowLink }) => slowLink)?.slowLink
+  const cause = slow === undefined ? 'The network' : `${slow}'s link`
+  return `${cause} limits ${others.length > 0 ? peers(1 + others.length) : first.name}. ${first.linkRemedy}`
 }
 
 const deliversLittle = ({ delivery }: PeerState): boolean => delivery?.isLow ?? false

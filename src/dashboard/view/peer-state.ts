@@ -113,14 +113,17 @@ function stepState(
 
 function waitingState(
   { summary }: PeerRecord,
-  { algorithm, isSecure }: ViewContext,
-): Pick<PeerState, 'waitingShares' | 'linkRemedy'> {
+  context: ViewContext,
+): Pick<PeerState, 'waitingShares' | 'linkRemedy' | 'slowLink'> {
   const shares = summary && waitingShares(summary)
   if (!shares || shares.sites + shares.network === 0) return {}
   const { networkMs = 0, wallMs } = summary.pace
+  if (!isLinkLimited(networkMs, wallMs)) return { waitingShares: shares }
+  const limitedBy = summary.lastStep?.limitedBy
   return {
     waitingShares: shares,
-    ...(isLinkLimited(networkMs, wallMs) && { linkRemedy: linkRemedy(algorithm, isSecure) }),
+    linkRemedy: linkRemedy(context.algorithm, context.isSecure),
+    ...(limitedBy && { slowLink: context.nameOf(limitedBy) }),
   }
 }
 

@@ -63,7 +63,7 @@ export interface IncomingExchangesInit {
 
 type IncomingComponents = Pick<
   AveragerComponents,
-  'clock' | 'processorTime' | 'telemetry' | 'run' | 'reputation' | 'partners' | 'recheck'
+  'onTransfer' | 'clock' | 'processorTime' | 'telemetry' | 'run' | 'reputation' | 'partners' | 'recheck'
 >
 
 /**
@@ -121,7 +121,7 @@ export class IncomingExchanges<Answer> {
     exchange: (accepted: Accepted, report: ExchangeReport, part: PartnersTurn) => Promise<void>,
     terms: object = {},
   ): Promise<void> {
-    const { clock, telemetry } = this.#components
+    const { clock, telemetry, onTransfer } = this.#components
     const begun = clock.now()
     const offered = channel.bytesReceived
     const report: ExchangeReport = { weight: 0, staleness: 0, distance: 0 }
@@ -129,6 +129,7 @@ export class IncomingExchanges<Answer> {
       const { peer: partner, bytesSent, bytesReceived } = channel
       const { id, shard } = offer
       const ms = clock.now() - begun
+      if (outcome === 'ok') onTransfer?.({ partner, bytes: bytesSent + bytesReceived, ms })
       telemetry.record(
         exchangeEvent({ role: 'responder', id, partner, shard, outcome, ...report, bytesSent, bytesReceived, ms }),
       )

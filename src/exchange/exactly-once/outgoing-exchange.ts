@@ -38,7 +38,7 @@ interface OutgoingSubject {
 
 type OutgoingComponents = Pick<
   AveragerComponents,
-  'clock' | 'processorTime' | 'transport' | 'telemetry' | 'run' | 'reputation' | 'partners' | 'recheck'
+  'onTransfer' | 'clock' | 'processorTime' | 'transport' | 'telemetry' | 'run' | 'reputation' | 'partners' | 'recheck'
 >
 
 type Conversation<T> = (channel: MeteredChannel, signal: AbortSignal) => Promise<T>
@@ -160,6 +160,8 @@ export class OutgoingExchange {
     const { id, partner, shard } = this.#subject
     const bytes = { bytesSent: this.#bytesSent, bytesReceived: this.#bytesReceived }
     const ms = clock.now() - this.#begun
+    if (outcome === 'ok' || outcome === 'timed-out')
+      this.#components.onTransfer?.({ partner, bytes: this.#bytesSent + this.#bytesReceived, ms })
     if (outcome === 'ok') reputation.delivered(partner)
     else if (!HARMLESS.has(outcome)) reputation.failed(partner, ms)
     telemetry.record(exchangeEvent({ role: 'initiator', id, partner, shard, outcome, ...this.report, ...bytes, ms }))

@@ -83,6 +83,10 @@ export class FragmentExchanges implements ExchangeProtocol {
       longest: longest.range,
       find: header => this.#find(header),
       onNews: range => this.#onNews(range),
+      onComplete: ({ link, header, content }) => {
+        const ms = components.clock.now() - link.localTime(header.readAt)
+        components.onTransfer?.({ partner: link.peer, isInbound: true, bytes: content.length, ms })
+      },
       onOverflow: dropped => this.#recorder.overflowed(dropped, this.#publisher.count),
       onFailure: (link, { id, shard = components.shards[0]!.name, outcome }) => {
         if (link.mayReport(this.#publisher.count)) this.#recorder.missed(link, { id, shard, ms: 0 }, outcome)

@@ -20,6 +20,8 @@ interface InboxInit {
   find(header: Pick<PublicationHeader, 'shard' | 'start'>): Range | undefined
   /** Called when a neighbour has begun a publication, and again when that is complete. */
   onNews(range: Range): void
+  /** Called with each publication as soon as it is complete. */
+  onComplete(received: Received): void
   /** Called with a complete publication that was dropped because too many wait. */
   onOverflow(dropped: Received): void
   onFailure(link: Link, failure: { id: number; shard: string | undefined; outcome: ExchangeFailure }): void
@@ -91,6 +93,7 @@ export class Inbox {
 
   #hold({ waiting }: Sender, received: Received): void {
     const range = this.#init.find(received.header)!
+    this.#init.onComplete(received)
     if ((waiting.get(range)?.id ?? -1) > received.id) return
     const [oldest] = waiting
     remember(waiting, range, received, MOST_WAITING)

@@ -47,7 +47,7 @@ export class Publisher {
   readonly #changed: Condition
   /** The neighbours that confirmed their latest window. The others, which may be asleep, do not hold up the rest. */
   readonly #prompt = new WeakSet<Link>()
-  #awaited: (Omit<Receipt, 'type'> & { links: Set<Link> }) | undefined
+  #awaited: (Omit<Receipt, 'type'> & { links: Set<Link>; began: number; bytes: number }) | undefined
   /** The size of the next window, in fragments. */
   #window = 1
 
@@ -99,7 +99,8 @@ export class Publisher {
     const { count, size } = cutOf(content.length, this.#fragmentBytes)
     for (let index = 0; index < count; ) {
       const [first, last, began] = [index, Math.min(count, index + this.#window) - 1, clock.now()]
-      this.#awaited = { id, index: last, links: new Set(links.filter(link => link.isReady)) }
+      const bytes = (last + 1 - first) * size
+      this.#awaited = { id, index: last, links: new Set(links.filter(link => link.isReady)), began, bytes }
       for (; index <= last; index++) {
         signal.throwIfAborted()
         const data = encodeFragment({
@@ -120,7 +121,8 @@ export class Publisher {
   onReceipt(link: Link, { id, index }: Receipt): void {
     if (id !== this.#awaited?.id || index !== this.#awaited.index) return
     this.#prompt.add(link)
-    this.#awaited.links.delete(link)
+    const { links, bytes, began } = this.#awaited
+    if (links.delete(link)) this.#c.onTransfer?.({ partner: link.peer, bytes, ms: this.#c.clock.now() - began })
     this.#changed.notifyAll()
   }
 

@@ -217,6 +217,8 @@ export class Mailbox {
         this.arrivedAt = clock.now()
       })
       if (request) this.arrivedAt = clock.now()
+      const transfer = { bytes: channel.bytesReceived - bytesReceived, ms: clock.now() - began }
+      this.#components.onTransfer?.({ partner: channel.peer, isInbound: true, ...transfer })
       this.transferMs += clock.now() - Math.max(began, this.#countedUntil)
       this.#countedUntil = clock.now()
       request?.settled.resolve(header.notes)

@@ -2,6 +2,7 @@ import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import type { Transfer } from '../averager.ts'
 import { sendValues } from '../compression/streaming.ts'
 import type { WireFormat } from '../compression/wire-format.ts'
 import { type MessageHeader, receiveAnswer, sendHeader } from './round-message.ts'
@@ -15,6 +16,7 @@ export interface OutgoingStreamsComponents {
   transport: Transport
   clock: Clock
   run: string
+  onTransfer?: ((transfer: Transfer) => void) | undefined
 }
 
 export interface OutgoingStreamsInit {

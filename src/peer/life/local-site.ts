@@ -143,6 +143,7 @@ export class LocalSite {
       onOtherModel: peer => this.progress.models.forget(peer),
       onReceived: (...received) => this.progress.models.onReceived(...received),
       onExchanged: exchange => this.progress.mixing.onExchanged(exchange),
+      onTransfer: transfer => this.progress.waits.paths.add(transfer),
       onWait: (...wait) => this.progress.waits.add(...wait),
     }
   }

@@ -23,7 +23,7 @@ import { withPaths } from './with-paths.ts'
 export interface AveragingSite
   extends Pick<
     AveragerComponents,
-    'contribution' | 'onWait' | 'stragglers' | 'isHeld' | 'isAlike' | 'checksum' | 'onOtherModel'
+    'contribution' | 'onWait' | 'onTransfer' | 'stragglers' | 'isHeld' | 'isAlike' | 'checksum' | 'onOtherModel'
   > {
   /** Returns a peer's name, for warnings. */
   nameOf(peer: PeerId): string
@@ -156,9 +156,9 @@ export class HostedAveraging {
     const transport = this.#transport
     const random = this.#c.random.fork('averaging')
     const count = this.#count++
-    const { contribution, stragglers, onWait, isAlike, isHeld, checksum, onOtherModel } = this.#c.site
+    const { contribution, stragglers, onWait, onTransfer, isAlike, isHeld, checksum, onOtherModel } = this.#c.site
     return factory({
-      ...{ contribution, stragglers, onWait, isAlike, isHeld, checksum, onOtherModel },
+      ...{ contribution, stragglers, onWait, onTransfer, isAlike, isHeld, checksum, onOtherModel },
       transport,
       parameters: this.#vectors.parameters,
       shards,

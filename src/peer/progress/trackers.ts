@@ -68,12 +68,13 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
   const counters = { step: () => member.progress.step, swarmTokens: () => member.progress.tokens + others.total }
   const disclosure = new Disclosure(components, init, rulesOf(run).isMasked)
   const plan = new SitePlan({ ...components, ...counters, disclosure }, run, saved)
+  const isLive = (peer: PeerId): boolean => membership.get(peer) !== undefined
   const roster: Roster = new Roster(
     {
       self,
       name: init.name,
       clock,
-      isLive: peer => membership.get(peer) !== undefined,
+      isLive,
       isProven: peer => reputation.isProven(peer),
       isApart: peer => models.isApart(peer),
       isCompared: peer => models.hasAsked(peer) || !models.areCompared,
@@ -85,7 +86,7 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     },
   )
   const { pace } = plan
-  const waits = new WaitTimes(components, run)
+  const waits = new WaitTimes({ ...components, self, roster, isLive, delivery: () => common.delivery }, run)
   const sums = new SumTally(telemetry)
   // In a large swarm, waits change all the time, and travel with the next report.
   const onChange = (): void => {

@@ -71,6 +71,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     stepMs: real,
     wallMs: real,
     waited: z.object({ sitesMs: z.number().min(0), networkMs: z.number().min(0) }).optional(),
+    limitedBy: z.string().optional(),
     privacy: z.object({ spent: real, of: real }).optional(),
   }),
   z.object({

@@ -49,11 +49,12 @@ test('a run that mostly waits for its link is not healthy, and names the remedy'
     stepMs: 1000,
     wallMs: 10_000,
   } as const
-  const after = (networkMs: number) =>
+  const after = (networkMs: number, limitedBy?: string) =>
     stateAfter(
       ...Array.from({ length: 20 }, (_, i) => ({
         ...step,
         step: i + 1,
+        limitedBy,
         waited: { networkMs, sitesMs: 9000 - networkMs },
       })),
     )
@@ -61,5 +62,6 @@ test('a run that mostly waits for its link is not healthy, and names the remedy'
   t.is(health.level, 'warning')
   t.regex(health.sentence, /^The network limits .*algorithm=sparse/)
   t.like(totals, { trainingShare: 0.1, waitingShares: { network: 0.8, sites: 0.1 } })
+  t.regex(after(8000, 'b').health.sentence, /^b's link limits .*algorithm=sparse/)
   t.is(after(3000).health.level, 'healthy')
 })
