@@ -263,11 +263,12 @@ export function unknownFields(record: RawRecord, file: DataFile, settings: ReadS
   const found = names.length > 0 ? `the fields ${listSome(names, 8)}` : 'no fields'
   const lists = file.format === 'json' ? nestedLists(record.value) : []
   // Items that only have a text may as well be the turns of a conversation.
-  const examples = lists.find(({ first }) => {
+  const [examples, ...others] = lists.filter(({ first }) => {
     const schema = schemaFor(Object.keys(first), settings)
     return schema && !schema.columns.text
   })
-  if (examples)
+  // Of several lists, such as a data set's splits, the first may be the wrong one.
+  if (examples && others.every(({ key }) => key === examples.key))
     return invalidData(
       record.place,
       `its records lie in the nested list ${listSome([examples.key])}: ${extractionAdvice(examples.key)}`,
