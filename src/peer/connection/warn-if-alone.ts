@@ -17,6 +17,8 @@ export async function warnIfAlone(
   timeout: number,
   signal: AbortSignal,
 ): Promise<void> {
+  // A peer that has met another one knows that the address is right, even if that one leaves again.
+  if (membership.peers().length > 0) return
   await clock.sleep(1000 * timeout, signal)
   if (membership.peers().length > 0) return
   const message =

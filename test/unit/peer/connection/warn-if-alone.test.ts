@@ -23,3 +23,19 @@ test('a peer that finds nobody says so, and one with company does not', async t 
     t.is(events.length, 1 - peers.length)
   }
 })
+
+test('a peer whose only partner leaves again does not doubt the address', async t => {
+  const clock = virtualClock()
+  const events: TelemetryEvent[] = []
+  const peers: Member[] = [{ ...claim(), peer: 'b', receivedAt: 0 }]
+  const components = {
+    clock,
+    telemetry: { record: (event: TelemetryEvent) => void events.push(event) },
+    membership: { peers: () => peers },
+  }
+  const watching = warnIfAlone(components, 10, new AbortController().signal)
+  peers.pop()
+  await clock.advance(10_000)
+  await watching
+  t.deepEqual(events, [])
+})
