@@ -80,7 +80,7 @@ function builtInStage(model: StagedModel, init: StageInit): { read: ReadModel; s
     const remedy = model.hasBase ? 'pass --backend pytorch' : 'leave out --borrow, and collect the stages with --from'
     throw new MurmurError({
       code: 'USAGE',
-      message: `The built-in decoder cannot compute this model's stages: ${remedy}`,
+      message: `The built-in decoder cannot compute this model's stages, as it needs attention heads whose size is a multiple of 16 (8 without RoPE): ${remedy}`,
     })
   }
   const { first, count } = model.own.range
