@@ -90,6 +90,6 @@ test("a peer's invitation names its introducers and both IP versions, but no loo
   const transport = { addresses: () => own, connected: () => [] }
   const introducers = [address, '/ip4/127.0.0.1/tcp/2']
   const [first] = await ownInvitations(transport, { run, introducers }, new AbortController().signal)
-  t.is(first, `${own[0]},${address},${own[1]}#${run}`)
+  t.is(first, `${own[0]},${address},${own[1]},${own[2]}#${run}`)
   t.deepEqual(introducersOf(parseInvitation(first!)), [own[0], address])
 })
