@@ -6,9 +6,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-import torch
-
 import murmur_mesh
+import torch
 
 EVERY, CHECKPOINTS = 2, 3
 

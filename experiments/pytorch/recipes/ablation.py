@@ -72,7 +72,7 @@ def main() -> None:
     parser.add_argument("data", type=Path)
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
     parser.add_argument("--rules", nargs="+", choices=REMOVALS, default=REMOVALS)
-    parser.add_argument("--seeds", nargs="+", type=int, default=[0, 1, 2])
+    parser.add_argument("--seeds", nargs="+", type=int, default=[31, 32, 33])
     options = parser.parse_args()
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)

@@ -76,5 +76,4 @@ ROWS = {
     "lora": Row(Recipe(partial(transposed, rank=8), sites=4, data="alike", steps=60, batch=32), 1e-2, ratio=0.05),
     "rare": Row(Recipe(partial(digits), sites=4, data="disjoint", steps=240, batch=16), 2e-3, ratio=1, every=30),
     "lora-odd": Row(Recipe(partial(transposed, rank=8), sites=4, data="odd", steps=60, batch=32), 1e-2, ratio=17),
-    "starved": Row(Recipe(partial(transposed), sites=2, data="alike", steps=60, batch=64), 3e-4, ratio=300),
 }
