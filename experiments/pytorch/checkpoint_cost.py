@@ -6,8 +6,9 @@ import time
 from pathlib import Path
 from typing import Any
 
-import murmur_mesh
 import torch
+
+import murmur_mesh
 
 EVERY, CHECKPOINTS = 2, 3
 

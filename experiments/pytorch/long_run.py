@@ -18,9 +18,10 @@ from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import Any
 
-import murmur_mesh
 import psutil
 import torch
+
+import murmur_mesh
 
 sys.path.append(str(Path(__file__).parent / "recipes"))
 from image_problems import mlp

@@ -13,10 +13,11 @@ import time
 from contextlib import suppress
 from multiprocessing.queues import Queue
 
-import murmur_mesh
 import psutil
 import torch
 from torch import nn
+
+import murmur_mesh
 
 WIDTH = 1000
 

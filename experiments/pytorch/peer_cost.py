@@ -11,9 +11,10 @@ import time
 from multiprocessing.queues import Queue
 from typing import Any
 
-import murmur_mesh
 import psutil
 import torch
+
+import murmur_mesh
 
 
 def site(index: int, flags: argparse.Namespace, folder: str, invitations: "Queue[Any]") -> None:

@@ -10,13 +10,14 @@ import json
 from typing import Any
 
 import torch
+from torch.utils._python_dispatch import TorchDispatchMode
+
 from murmur_mesh._worker.architecture import linear_layers, skeleton
 from murmur_mesh._worker.cut import stage_skeleton
 from murmur_mesh._worker.device import CPU, Plan
 from murmur_mesh._worker.loading import with_weights
 from murmur_mesh._worker.model import AdaptedModel
 from murmur_mesh._worker.stage import AdaptedStage
-from torch.utils._python_dispatch import TorchDispatchMode
 
 CONFIG = {"model_type": "llama", "num_hidden_layers": 30, "hidden_size": 36, "intermediate_size": 32, "vocab_size": 64}
 CONFIG |= {"num_attention_heads": 9, "num_key_value_heads": 3}

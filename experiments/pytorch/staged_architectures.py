@@ -16,14 +16,15 @@ from typing import Any
 
 import torch
 import transformers
+from safetensors.torch import load_file
+from transformers.models.auto.modeling_auto import MODEL_FOR_CAUSAL_LM_MAPPING_NAMES
+
 from murmur_mesh._worker import Refusal
 from murmur_mesh._worker.architecture import skeleton
 from murmur_mesh._worker.cut import stage_skeleton
 from murmur_mesh._worker.decoding import DecodingStage
 from murmur_mesh._worker.device import CPU, Plan
 from murmur_mesh._worker.loading import with_weights
-from safetensors.torch import load_file
-from transformers.models.auto.modeling_auto import MODEL_FOR_CAUSAL_LM_MAPPING_NAMES
 
 BLOCKS, VOCABULARY, MOST_PARAMETERS = 4, 64, 20e6
 SIZES = {

@@ -7,9 +7,10 @@ from abc import ABC, abstractmethod
 from pathlib import Path
 from typing import Any
 
-import murmur_mesh
 from forked import FORK, Forked
 from swarm_arm import warnings_in
+
+import murmur_mesh
 
 STEP_SECONDS = 0.05
 UNDOING = {"reload-refused", "work-given-up", "site-diverged"}

@@ -5,12 +5,13 @@ from pathlib import Path
 from typing import Any
 
 import datasets
-import murmur_mesh
 import torch
 import transformers
 from healthy_run import Healthy, Member
 from tokenizers import Tokenizer, models, pre_tokenizers
 from trl import DPOConfig, DPOTrainer, GRPOConfig, GRPOTrainer, SFTConfig, SFTTrainer
+
+import murmur_mesh
 
 STEPS, NUMBERS, LENGTH = 80, 30, 4
 

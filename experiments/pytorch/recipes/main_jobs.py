@@ -1,4 +1,4 @@
-"""Trains the main jobs under `sparse` in virtual time, beside a site alone and pooled data, and prints a Markdown table.
+"""Trains the main jobs under `sparse` in virtual time, beside a site alone and pooled data, and prints a table.
 
 python experiments/pytorch/recipes/main_jobs.py <data folder>
 

@@ -13,13 +13,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-import murmur_mesh
 import torch
 import transformers
 from forked import Forked
 from recipe import Training
 from rows import ROWS
 from swarm_arm import Host, SwarmArm, sent_bytes
+
+import murmur_mesh
 
 SETTINGS: dict[str, object] = {"averaging.algorithm": "all-reduce", "averaging.secure": True}
 MID_SUM_BYTES = 10_000

@@ -8,10 +8,11 @@ import time
 from pathlib import Path
 from typing import Any
 
-import murmur_mesh
 from forked import FORK, Forked
 from recipe import Training
 from rows import Swarm
+
+import murmur_mesh
 
 sys.path.append(str(Path(__file__).parents[1] / "wan"))
 from slow_network import Host, slow_network

@@ -12,7 +12,6 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
-import murmur_mesh
 import torch
 import transformers
 from comparison import ARMS, Comparison
@@ -20,6 +19,8 @@ from forked import Forked
 from markdown_table import HEADER, line
 from results import source_digest
 from rows import HELD_OUT, ROWS, TUNING
+
+import murmur_mesh
 
 SETS = {"tuning": TUNING, "held-out": HELD_OUT}
 PACKAGE = Path(murmur_mesh.__file__).resolve().parent

@@ -4,9 +4,10 @@ import os
 import time
 from pathlib import Path
 
-import murmur_mesh
 import torch
 from torch import Tensor, nn
+
+import murmur_mesh
 
 SITE, SITES, SEED, STEPS = (int(os.environ[f"MURMUR_{key}"]) for key in ("SITE", "SITES", "SEED", "STEPS"))
 RATE, DEVICE_SECONDS = float(os.environ["RATE"]), float(os.getenv("DEVICE_SECONDS", "0"))

@@ -16,10 +16,11 @@ import time
 from pathlib import Path
 from typing import Any
 
-import murmur_mesh
 import torch
 import transformers
 from slow_network import slow_network
+
+import murmur_mesh
 
 BASE, PARAMETERS = "sentence-transformers/all-MiniLM-L6-v2", 22.7e6
 SITES, BATCH, TOKENS = 3, 8, 24
