@@ -28,7 +28,7 @@ from virtual_swarm import Loop, VirtualSwarm
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 BUILT_IN = "built-in-odd"
-MAIN_JOBS = [BUILT_IN, "encoder-odd", "encoder-full", "gpt-fast"]
+MAIN_JOBS = ["encoder-odd", "encoder-full", "gpt-fast"]
 RATIOS = [0.05, 5.0, 17.0]
 
 
