@@ -80,6 +80,10 @@ const failures: Record<ErrorCode, ExitCode> = {
     meaning: "The run's settings differ from those that this site agreed to; `murmur accept` agrees to them.",
   },
   PRIVACY_SPENT: { exit: 37, meaning: "This site's privacy budget ran out in a later round, before its last step." },
+  ANSWER_NEEDED: {
+    exit: 38,
+    meaning: 'Only you can decide how to go on, and there is no terminal to ask at. The message names the flag.',
+  },
   BACKEND_UNAVAILABLE: {
     exit: 40,
     meaning: 'The compute backend does not work on this machine; `murmur doctor` says why.',

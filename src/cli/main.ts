@@ -1,8 +1,9 @@
 import { setTimeout as delay, setImmediate as immediate } from 'node:timers/promises'
-import { type Command, CommanderError } from 'commander'
+import { CommanderError } from 'commander'
 import { errorToData, MurmurError, messageOf } from '../core/errors.ts'
 import { countBuffersAsMemory } from '../core/external-memory.ts'
 import { withOperandLast } from './arguments.ts'
+import { terminalOf, withAnswers } from './ask.ts'
 import { runner } from './command.ts'
 import { exitCodeOf, SUCCESS, UNEXPECTED } from './exit-codes.ts'
 import { Interrupt } from './interrupt.ts'
@@ -50,8 +51,10 @@ export async function main(): Promise<void> {
       return interrupt
     },
   })
-  const program = createProgram({ run, output })
-  process.exitCode = await execute(program, args, output)
+  const terminal = output.json ? undefined : terminalOf(process)
+  const command = (words: readonly string[]): Promise<unknown> =>
+    createProgram({ run, output }).parseAsync(withOperandLast(words), { from: 'user' })
+  process.exitCode = await execute(() => withAnswers(command, args, terminal), output)
   await new Promise(written => process.stdout.write('', written))
   await delay(LINGER_MS, undefined, { ref: false })
   process.exit()
@@ -79,9 +82,9 @@ function endBySignal(): void {
   process.kill(process.pid, 'SIGINT')
 }
 
-async function execute(program: Command, args: readonly string[], output: Output): Promise<number> {
+async function execute(command: () => Promise<void>, output: Output): Promise<number> {
   try {
-    await program.parseAsync(withOperandLast(args), { from: 'user' })
+    await command()
     await immediate() // a failed write is reported in the next turn of the event loop
     return brokenPipe(output) ? SUCCESS : checkWritten(output)
   } catch (error) {

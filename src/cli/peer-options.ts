@@ -26,6 +26,7 @@ export interface TrainingOptions extends ComputeOptions, EnergyOptions, Redactio
   privacy?: PrivacyOptions
   shareMetrics?: boolean
   tensorboard?: string
+  migrate?: boolean
 }
 
 /** Further options of commands whose peer joins a swarm. */
@@ -49,6 +50,7 @@ export function addPlaceOptions(command: Command): Command {
     .option('-d, --directory <path>', 'Run directory with identity, records and checkpoints (default: below runs/)')
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
     .option('--rule <file>', "Your copy of the run's own averaging rule (default: what your run.yaml names)")
+    .option('--migrate', 'Go on with a stored run that cannot train exactly as it began; asked at a terminal')
     .option('--tensorboard <folder>', "Write this peer's curves for TensorBoard while it trains")
     .option(
       '--share-metrics',

@@ -13,7 +13,7 @@ const OWN = 'Options'
 const GROUPS: Readonly<Record<string, string>> = {
   [OWN]: 'serve:port serve:host serve:cors quantize:steps quantize:learning-rate export:batch',
   'Model and data':
-    'base data validation partition model rule adapter no-expert variant generate:latency serve:latency start:weights train:weights join:set evaluate:set',
+    'base data validation partition model rule migrate adapter no-expert variant generate:latency serve:latency start:weights train:weights join:set evaluate:set',
   'Run settings (these override run.yaml)':
     'set epochs steps tokens time early-stopping batch learning-rate seed round',
   Sampling: 'generate:tokens generate:seed temperature top-k top-p',

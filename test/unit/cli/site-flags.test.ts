@@ -56,6 +56,7 @@ const OF_PEER: Record<string, Effect> = {
   '--weights=w': { weights: 'w' },
   '--rule=r': { rule: 'r' },
   '--tensorboard=t': { tensorboard: 't' },
+  '--migrate': { migrate: true },
   '--partition=1': { partition: 1 },
   '--data=d': { data: ['d'] },
   '--validation=v': { validation: ['v'] },

@@ -88,6 +88,8 @@ export interface RunPeerInit
   name?: string
   /** The user's own training loop, in place of the built-in trainer. `onReady` is then not called. */
   external?: ExternalTrainer | undefined
+  /** Whether the user agrees to go on with a stored run that cannot train exactly as it began. @default false: it is asked */
+  migrate?: boolean | undefined
   /** A folder for TensorBoard's event file. @default none is written */
   tensorboard?: string | undefined
   /** Sinks that get every event, as the event log does. */
