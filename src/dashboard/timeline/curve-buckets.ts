@@ -251,22 +251,19 @@ export class CurveBuckets {
 
   #addBytes(bucket: Bucket, { role, partner, bytesSent, bytesReceived }: CallsEvent | ExchangeEvent): void {
     // The partner's own records count what it sent back; its heartbeats do not.
-    const both = role === 'initiator' && this.#reporters.reports(partner) && !this.#reporters.records(partner)
+    const both = role === 'initiator' && this.#reporters.hears(partner) && !this.#reporters.records(partner)
     bucket.bytes += bytesSent + (both || this.#isUnheard(partner) ? bytesReceived : 0)
   }
 
   #addExchange(bucket: Bucket, event: Recorded<ExchangeEvent>): void {
     const initiated = event.role === 'initiator'
     this.#addBytes(bucket, event)
-    // Each exchange once: both sides report it, but for partners that publish to all.
-    if (!initiated && (event.partner === ALL_PEERS || this.#reporters.reports(event.partner))) return
+    // Each exchange once: both sides report it, and a publication counts at its receivers.
+    if (!initiated && (event.partner === ALL_PEERS || this.#reporters.hears(event.partner))) return
     const ok = event.outcome === 'ok'
-    // What was published is tried once, however many receive it.
-    if (initiated || !this.#reporters.publishes(event.partner)) {
-      bucket.tried += event.merged ?? 1
-      if (ok) bucket.ok += event.merged ?? 1
-    }
-    if (!ok || event.partner === ALL_PEERS) return
+    bucket.tried += event.merged ?? 1
+    if (!ok) return
+    bucket.ok += event.merged ?? 1
     if (event.shard === ALL_SHARDS && this.#reporters.records(event.by))
       this.#roundDistances.set(event.by, event.distance)
     else addTo(bucket.squaredDistance, event.distance ** 2)

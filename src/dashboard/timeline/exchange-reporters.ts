@@ -1,23 +1,17 @@
-import { isFormerPublication } from '../../run/records/exchange-totals.ts'
 import type { Observation } from './observation.ts'
 
 /** Peers remembered, four times as many as are shown: a malicious peer could invent any number. */
 const MAX_PEERS = 16_384
 
-/**
- * Tracks which peers report the exchanges that they initiate, since their partners' reports of those are duplicates. A
- * peer that publishes to all cannot know its receivers, so they report instead.
- */
+/** Tracks which peers report the exchanges that they initiate, since their partners' reports of those are duplicates. */
 export class ExchangeReporters {
   readonly #seen = new Set<string>()
   readonly #recording = new Set<string>()
-  readonly #publishing = new Set<string>()
 
   note(observation: Observation): void {
     const { by } = observation
     remember(this.#seen, by)
     if (observation.type !== 'heartbeat') remember(this.#recording, by)
-    if (observation.type === 'exchange' && isFormerPublication(observation)) remember(this.#publishing, by)
   }
 
   /** Whether the dashboard has a peer's own records, not only its heartbeats. */
@@ -28,16 +22,6 @@ export class ExchangeReporters {
   /** Whether the dashboard has a peer's records or heartbeats, not only what others recorded of it. */
   hears(peer: string): boolean {
     return this.#seen.has(peer)
-  }
-
-  /** Whether a peer publishes to all. */
-  publishes(peer: string): boolean {
-    return this.#publishing.has(peer)
-  }
-
-  /** Whether a peer reports each exchange with each partner. */
-  reports(peer: string): boolean {
-    return this.#seen.has(peer) && !this.#publishing.has(peer)
   }
 }
 

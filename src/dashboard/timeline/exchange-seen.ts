@@ -20,7 +20,7 @@ export function exchangesSeen(observation: Observation, reporters: ExchangeRepor
 function averagingSeen(observation: Observation, reporters: ExchangeReporters): Exchange[] {
   return pairExchanges(observation).flatMap(exchange => {
     const { by, partner, role, outcome } = exchange
-    if (role === 'responder' && reporters.reports(partner)) return []
+    if (role === 'responder' && reporters.hears(partner)) return []
     const [from, to] = role === 'initiator' ? [by, partner] : [partner, by]
     return {
       kind: 'average',
@@ -41,7 +41,7 @@ function averagingSeen(observation: Observation, reporters: ExchangeReporters): 
 function callsSeen(observation: Observation, reporters: ExchangeReporters): Exchange[] {
   return reportedCalls(observation).flatMap(calls => {
     const { by, partner, role, time, shard, ms } = calls
-    if (role === 'responder' && reporters.reports(partner)) return []
+    if (role === 'responder' && reporters.hears(partner)) return []
     const [from, to] = role === 'initiator' ? [by, partner] : [partner, by]
     return {
       kind: 'calls',

@@ -17,7 +17,7 @@ import {
 import type { Wait } from '../../core/wait.ts'
 import type { Status } from '../../network/membership/status.ts'
 import { addToCurve, type Curve, emptyCurve } from '../../run/records/curve.ts'
-import { addExchange, type ExchangeTotals, emptyTotals, knowsStaleness } from '../../run/records/exchange-totals.ts'
+import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'
 import { type PeerSummary, summarize } from '../../run/records/summary.ts'
 import type { Observation } from './observation.ts'
 import { reportedCalls } from './reported-calls.ts'
@@ -101,7 +101,7 @@ export interface PeerRecord {
   /** The latest warning of each reason since the peer last started, the newest last. */
   readonly warnings?: readonly Recorded<WarningEvent>[]
   /**
-   * The staleness of the peer's latest successful exchanges as initiator, or as receiver if it publishes to all peers.
+   * The staleness of the peer's latest successful exchanges as initiator.
    */
   readonly recentStaleness: readonly number[]
   /** The milliseconds of the peer's latest successful exchanges with one partner, as initiator. */
@@ -228,7 +228,6 @@ function addRecentExchange(record: PeerRecord, event: Extract<Observation, { typ
   const ok = event.outcome === 'ok'
   const initiated = event.role === 'initiator'
   const paired = event.partner !== ALL_PEERS
-  const stale = knowsStaleness(event, record.summary?.publishes ?? false)
   return {
     ...record,
     shards: withShard(record.shards, event.shard),
@@ -241,8 +240,8 @@ function addRecentExchange(record: PeerRecord, event: Extract<Observation, { typ
       !event.windowMs && {
         exchangeSteps: latest(record.exchangeSteps, record.summary?.step ?? record.heartbeat?.status.step ?? 0),
       }),
-    ...(initiated && ok && paired && { recentMs: latest(record.recentMs, event.ms) }),
-    ...(ok && stale && { recentStaleness: latest(record.recentStaleness, event.staleness) }),
+    ...(initiated && ok && { recentMs: latest(record.recentMs, event.ms) }),
+    ...(initiated && ok && { recentStaleness: latest(record.recentStaleness, event.staleness) }),
     ...(ok &&
       paired &&
       Number.isFinite(event.distance) && {

@@ -55,8 +55,7 @@ export const resultSchema = z.object({
 const stamp = { time: z.number(), by: text, merged: count.optional(), windowMs: count.optional() }
 
 /**
- * A line of events.jsonl. Unknown keys are dropped, so that an older reader understands a newer writer. An event of an
- * unknown type counts as a damaged line.
+ * A line of events.jsonl. Unknown keys are dropped, and an event of an unknown type counts as a damaged line.
  */
 export const recordedSchema = z.discriminatedUnion('type', [
   z.object({

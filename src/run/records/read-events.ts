@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs'
 import { storageError } from '../../core/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
+import { migrateEvent } from '../migrations/events.ts'
 import { recordedSchema } from './event-schema.ts'
 
 /**
@@ -40,7 +41,8 @@ export function readEvents(path: string, signal?: AbortSignal): EventReader {
 /** Parses one line of events.jsonl; undefined if it is no valid event. @throws MurmurError `FORMAT_TOO_NEW` */
 export function parseEvent(line: string, path = 'events.jsonl'): Recorded | undefined {
   if (!line.startsWith('{')) return undefined // avoids the cost of an exception: a damaged file may have many such lines
-  return recordedSchema.safeParse(parseStored('events', path, line)).data
+  const event = recordedSchema.safeParse(parseStored('events', path, line)).data
+  return event && migrateEvent(event)
 }
 
 /**

@@ -110,7 +110,7 @@ export const baselineSchema = scoresSchema.omit({ after: true, best: true }).ext
     .optional(),
   /** The site's validation loss with the model in best/, if it withholds that from the others. */
   bestLoss: measured.optional().catch(undefined),
-  /** The model in best/. Releases up to 0.7.0 did not note it, so their runs deliver the final model. */
+  /** The model in best/. Without it, the run delivers the final model. */
   kept: bestSchema
     .pick({ model: true, step: true, loss: true, accuracy: true })
     .extend({ rollbacks: count })

@@ -5,6 +5,7 @@ import { ExchangeReporters } from '../../../../src/dashboard/timeline/exchange-r
 import { exchangesSeen } from '../../../../src/dashboard/timeline/exchange-seen.ts'
 import type { Heartbeat, Observation } from '../../../../src/dashboard/timeline/observation.ts'
 import { emptySwarm, observe } from '../../../../src/dashboard/timeline/swarm-record.ts'
+import { STATUS_VERSION } from '../../../../src/network/membership/status.ts'
 import { merged, swarmEvents } from '../../../support/swarm-events.ts'
 import { exchangeEvent, stepEvent } from '../../run/records/events.ts'
 
@@ -12,7 +13,16 @@ const BEGIN = 1_700_000_000_000
 
 function heartbeat(by: string, tokens: number, time: number): Heartbeat {
   const status: Heartbeat['status'] = {
-    ...{ version: 1, sequence: tokens, startedAt: 1, state: 'training', shards: [], step: 1, tokens, loss: 1 },
+    ...{
+      version: STATUS_VERSION,
+      sequence: tokens,
+      startedAt: 1,
+      state: 'training',
+      shards: [],
+      step: 1,
+      tokens,
+      loss: 1,
+    },
     ...{ staleness: 0, tokensPerSecond: 1, backend: '', addresses: [] },
   }
   return { type: 'heartbeat', by, time, status }
@@ -141,14 +151,14 @@ test('bytes per token wait until all peers have reported their tokens', t => {
   t.is(bytesPerToken.at(-1), null, 'a is still training on its next tokens')
 })
 
-test('what is published to all has no round trip, and its receivers know how stale it was', t => {
+test('a publication counts at its receivers, which know how stale it was', t => {
   const curves = new CurveBuckets()
   const swarm = emptySwarm()
   const publishing = ['a', 'b', 'c'].flatMap(by => [
-    exchangeEvent({ by, partner: '*', distance: 0, staleness: 0, bytesReceived: 0 }),
+    exchangeEvent({ by, partner: '*', role: 'responder', distance: 0, staleness: 0, bytesReceived: 0 }),
     ...['a', 'b', 'c']
       .filter(partner => partner !== by)
-      .map(partner => exchangeEvent({ by, partner, role: 'responder', distance: 2, staleness: 6, bytesSent: 0 })),
+      .map(partner => exchangeEvent({ by, partner, distance: 2, staleness: 6, bytesSent: 0 })),
   ])
   const fresh = (event: Observation) => exchangesSeen(event, reporters)
   const reporters = new ExchangeReporters()
@@ -160,14 +170,14 @@ test('what is published to all has no round trip, and its receivers know how sta
   t.deepEqual([...swarm.peers.keys()].sort(), ['a', 'b', 'c'])
   const edges = [...swarm.edges.values()].map(edgeState)
   t.is(edges.length, 3)
-  for (const edge of edges) t.like(edge, { ok: 2, failed: 0, staleness: 6, consensusDistance: 2, roundTripMs: null })
-  for (const { recentStaleness, recentDistance, recentMs, summary } of swarm.peers.values()) {
-    t.deepEqual([recentStaleness, recentDistance, recentMs], [[6, 6], 2, []])
+  for (const edge of edges) t.like(edge, { ok: 2, failed: 0, staleness: 6, consensusDistance: 2 })
+  for (const { recentStaleness, recentDistance, summary } of swarm.peers.values()) {
+    t.deepEqual([recentStaleness, recentDistance], [[6, 6], 2])
     t.is(summary!.staleness.total, 2)
   }
   t.deepEqual(
     publishing.flatMap(fresh).map(({ from, to }) => from + to),
-    ['ba', 'ca', 'ab', 'cb', 'ac', 'bc'],
+    ['ab', 'ac', 'ba', 'bc', 'ca', 'cb'],
   )
   const { staleness, exchangeSuccess, roundTripMs } = curves.curves().swarm
   t.deepEqual([staleness, exchangeSuccess, roundTripMs], [[6], [1], [null]])
