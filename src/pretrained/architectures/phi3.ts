@@ -27,7 +27,7 @@ export const phi3 = llamaFamily({
   gguf: { name: 'phi3', ropeTensors: ['longrope'], read: storedUniformWindow },
 })
 
-/** Respells the type of LongRoPE, for which the first releases had other names. */
+/** Respells the type of LongRoPE, which the first Phi-3 models name otherwise. */
 function withLongrope(config: Config): Config {
   const type = valueIn(config, 'rope_scaling.rope_type') ?? valueIn(config, 'rope_scaling.type')
   if (type !== 'su' && type !== 'yarn') return config

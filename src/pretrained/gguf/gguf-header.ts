@@ -80,7 +80,7 @@ function readHeader(from: Cursor): GgufHeader {
   if (magic !== MAGIC) throw from.invalid(`expected a GGUF file, found one that begins with ${JSON.stringify(magic)}`)
   const version = from.uint32()
   // A big-endian file has a huge number here.
-  const advice = version > Math.max(...VERSIONS) && version < 256 ? ', which needs a newer release of murmur' : ''
+  const advice = version > Math.max(...VERSIONS) && version < 256 ? ', which needs a newer murmur' : ''
   if (!VERSIONS.includes(version))
     throw from.invalid(`expected GGUF version ${VERSIONS.join(' or ')}, found ${version}${advice}`)
   const [tensorCount, valueCount] = [from.uint64(), from.uint64()]

@@ -8,7 +8,7 @@ import { invalidModel } from '../invalid-model.ts'
 import type { GgufFile, GgufHeader } from './gguf-header.ts'
 
 // A peer that computes some blocks of a model holds only their bytes. So a GGUF file is cut into shards, which are stored under their
-// hashes, beside an index that says where each belongs. Runs pin the index by its hash: the cut must stay the same in later releases.
+// hashes, beside an index that says where each belongs. Runs pin the index by its hash: the cut must never change.
 
 export const INDEX_EXTENSION = '.gguf-index'
 export const SHARD_EXTENSION = '.gguf-shard'

@@ -12,9 +12,9 @@ import type { ModelTokens, SpecialTokenIds } from '../language-model.ts'
 import { readFields } from '../read-fields.ts'
 import { tagWholeFloat } from './config-floats.ts'
 import { withDeclaredTokens } from './declared-tokens.ts'
-import { folderTemplate, readTemplate, templatesIn } from './folder-template.ts'
+import { folderTemplate } from './folder-template.ts'
 import { readJson, readTaggedConfig } from './read-json.ts'
-import { fieldsIn, readTokenSettings, rolesIn, type TokenSettings } from './token-settings.ts'
+import { fieldsIn, readTokenSettings, type TokenSettings } from './token-settings.ts'
 import { withClassSettings } from './tokenizer-class.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -92,24 +92,10 @@ export async function folderTokenizer(
   return { tokenizer: await parseTokenizer(content, file), content, settings }
 }
 
-/** Reads a folder's tokens as releases up to 0.7.0 did. Their runs pin the hash of a base with exactly these tokens. */
-export async function earlierTokens(path: string, config: Json): Promise<ModelTokens> {
-  const file = join(path, 'tokenizer.json')
-  const parsed = await parseImportedTokenizer(await readTokenizer(file), file)
-  const tokenizer = await parseTokenizer(encoded(withinEmbedding(parsed.json(), config.vocab_size)), file)
-  const named = {
-    ...rolesIn(await fieldsIn(path, 'special_tokens_map.json')),
-    ...rolesIn(await fieldsIn(path, 'tokenizer_config.json')),
-  }
-  const template =
-    (await readTemplate(path, 'chat_template.jinja')) ?? (await templatesIn(path, 'tokenizer_config.json'))?.default
-  return await withRoles(path, config, { tokenizer, named, template }, () => true)
-}
-
-const encoded = (json: TokenizerJson): Uint8Array => new TextEncoder().encode(JSON.stringify(json))
+export const encoded = (json: TokenizerJson): Uint8Array => new TextEncoder().encode(JSON.stringify(json))
 
 /** Finds the tokens that begin, end and pad a text. `isEnd` tells whether a declared end token counts. */
-async function withRoles(
+export async function withRoles(
   path: string,
   config: Json,
   { tokenizer, named, template }: Pick<TokenSettings, 'named'> & { tokenizer: Tokenizer; template: string | undefined },
@@ -146,7 +132,7 @@ async function withRoles(
  * Drops the special tokens that have no embedding, so that they become plain text. Text-only Gemma 3, for one, ships
  * the multimodal tokenizer with its image token.
  */
-function withinEmbedding(json: TokenizerJson, rows: unknown): TokenizerJson {
+export function withinEmbedding(json: TokenizerJson, rows: unknown): TokenizerJson {
   if (typeof rows !== 'number') return json
   const added_tokens = json.added_tokens?.filter(({ id, special }) => id < rows || !special)
   return added_tokens?.length === json.added_tokens?.length ? json : { ...json, added_tokens }

@@ -1,12 +1,14 @@
 import { basename, dirname, resolve } from 'node:path'
 import type { TransformersModel } from '../../compute/models/frozen-model.ts'
+import type { ModelOutline } from '../../compute/models/outline.ts'
 import { storageError } from '../../core/storage.ts'
 import { snapshotName } from '../hub/hub-cache.ts'
 import { invalidModel } from '../invalid-model.ts'
+import type { ModelTokens } from '../language-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
 import { outlinedWeights } from '../transformers/packed-folder.ts'
-import { earlierTokens, folderTokens } from './folder-tokens.ts'
+import { folderTokens } from './folder-tokens.ts'
 import { peftFolderOf } from './peft-config.ts'
 import { readJson, readTaggedConfig, readText } from './read-json.ts'
 import { expertMarkOfWeights, findTensors } from './weight-files.ts'
@@ -28,26 +30,38 @@ export async function modelFolderOf(path: string): Promise<string | undefined> {
 /** Returns the name by which clients ask for the model in a folder. */
 export const folderName = (path: string): string => snapshotName(resolve(path)) ?? basename(resolve(path))
 
+/** What is read of a folder beside its weights. Runs pin the hash of the result, so a reader never changes. */
+export interface FolderReader {
+  /** Returns the key under which this reader's result for a folder's fingerprint is cached. */
+  cacheKey(files: unknown): unknown
+  outline(found: ModelOutline): ModelOutline
+  tokens(path: string, config: Readonly<Record<string, unknown>>): Promise<ModelTokens>
+}
+
+export const FOLDER_READER: FolderReader = {
+  cacheKey: files => ({ reader: 2, files }),
+  outline: found => found,
+  tokens: folderTokens,
+}
+
 /**
  * Describes the model in a folder that `save_pretrained` of Hugging Face's transformers wrote, without reading weights.
- * @param isEarlier whether to read it as releases up to 0.7.0 did, whose runs pin the hash of the result
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function describeModelFolder(
   path: string,
   signal?: AbortSignal,
-  isEarlier = false,
+  reader: FolderReader = FOLDER_READER,
 ): Promise<DescribedModel> {
   if (peftFolderOf(path)) {
     const uses = 'pass it to `murmur serve` or `murmur generate`, or train it further with --weights'
     throw invalidModel(path, `expected a whole model, found a PEFT adapter: ${uses}`)
   }
   const config = await readJson(path, CONFIG)
-  const readTokens = isEarlier ? earlierTokens : folderTokens
   const found = await outlineConfig(path, await readTaggedConfig(path), signal)
   if (found) {
-    const outline = isEarlier ? { ...found, declared: undefined } : found
-    const tokens = await readTokens(path, {
+    const outline = reader.outline(found)
+    const tokens = await reader.tokens(path, {
       ...(config.text_config as object),
       ...config,
       vocab_size: outline.vocabulary,
@@ -61,7 +75,7 @@ export async function describeModelFolder(
   return {
     name: folderName(path),
     path,
-    ...(await readTokens(path, config)),
+    ...(await reader.tokens(path, config)),
     ...(await expertMarkOfWeights(path)),
     settings,
     vocabulary,

@@ -19,10 +19,7 @@ export interface AdapterBase {
   /** The path of the base's file. */
   path: string
   sha256: string
-  /**
-   * Returns the hash to compare with the one that a run pins. An earlier release may have given the same base another
-   * hash. @default `sha256`
-   */
+  /** Returns the hash to compare with the one that a run pins: see `convertedFolder`. @default `sha256` */
   hashOf?(pinned: string): Promise<string>
   model: Pick<Model, 'parameters'>
 }

@@ -39,7 +39,7 @@ export async function openAdapters(
   const openRun = async (place: string): Promise<ServedAdapter> => {
     const hashOf = (pinned: string): Promise<string> => modelHash(base.path, signal, pinned)
     const { name, changes, ...run } = await openAdapter(place, { ...base, sha256: current, hashOf }, onProblem, use)
-    // An earlier release may have read other tokens from the same folder.
+    // The conversion of the folder that the run pins may have other tokens.
     const pinned = run.specification.base
     const own = pinned && pinned.sha256 !== current ? await describeBase(pinned) : base
     return {

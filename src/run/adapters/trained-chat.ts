@@ -93,8 +93,8 @@ export function promptWarning(
 }
 
 /**
- * Whether a run trained on examples and not on plain text. Runs of earlier releases do not record that, but their
- * settings and file names tell.
+ * Whether a run trained on examples and not on plain text. A checkpoint that was passed on lacks the site's record of
+ * that, but its settings and file names tell.
  */
 function hasExamples({ paths, system, fields }: TextConfig): boolean {
   if (system !== undefined || placeholderContent(paths) === 'examples') return true

@@ -7,15 +7,20 @@ import { checkTag } from '../../core/stored-formats.ts'
 import { fingerprint } from '../../pretrained/fingerprint.ts'
 import { folderToGguf } from '../../pretrained/gguf/folder-to-gguf.ts'
 import { hashGguf } from '../../pretrained/gguf/gguf-file.ts'
-import { folderName, isModelFolder } from '../../pretrained/huggingface/model-folder.ts'
+import {
+  FOLDER_READER,
+  type FolderReader,
+  folderName,
+  isModelFolder,
+} from '../../pretrained/huggingface/model-folder.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { FIRST_READER } from '../migrations/model-folder.ts'
 import { type FileContent, ModelCache } from './model-cache.ts'
 
 /**
  * Stores a transformers folder as a lossless GGUF file in the cache, so that hashing, transfer and adapters know one
  * kind of file. It is converted again only if one of its files has changed.
- * @param pinned the hashes that stored runs name. Releases up to 0.7.0 read fewer of a folder's files: if converting as
- * they did gives one of these hashes, that conversion is the result.
+ * @param pinned the hashes that stored runs name. A conversion that gives one of them is preferred.
  * @throws MurmurError see `folderToGguf` and `madeOnce`
  */
 export async function convertedFolder(
@@ -25,12 +30,12 @@ export async function convertedFolder(
   pinned: readonly string[] = [],
 ): Promise<FileContent> {
   const files = await fingerprint(folder)
-  const [current, earlier] = [false, true].map(isEarlier => conversion(folder, files, isEarlier, cache, init))
+  const [current, first] = [FOLDER_READER, FIRST_READER].map(reader => conversion(folder, files, reader, cache, init))
   if (pinned.length === 0) return await current!.make()
   const failure = (error: unknown): undefined => {
     if (!isErrorCode(error, 'CHECKPOINT_INVALID') && !isErrorCode(error, 'TOKENIZER_INVALID')) throw error
   }
-  for (const attempt of [earlier!.find, current!.make, earlier!.make]) {
+  for (const attempt of [first!.find, current!.make, first!.make]) {
     const content = await attempt().catch(failure)
     if (content && pinned.includes(content.sha256)) return content
   }
@@ -40,16 +45,15 @@ export async function convertedFolder(
 /**
  * Returns functions that find and make one conversion of a folder.
  * @param files the folder's fingerprint
- * @param isEarlier whether to read the folder as releases up to 0.7.0 did
  */
 function conversion(
   folder: string,
   files: unknown,
-  isEarlier: boolean,
+  reader: FolderReader,
   cache: ModelCache,
   { signal, onProgress }: FetchInit,
 ): { find(): Promise<FileContent | undefined>; make(): Promise<FileContent> } {
-  const note = cache.notePath('conversions', isEarlier ? files : { reader: 2, files })
+  const note = cache.notePath('conversions', reader.cacheKey(files))
   const report = () => onProgress?.({ task: `converting ${folderName(folder)} to GGUF, once` })
   const find = async () => {
     // Without a readable note, the folder is converted again.
@@ -62,7 +66,7 @@ function conversion(
     report()
     const file = `${note}.gguf`
     try {
-      await folderToGguf(folder, file, signal, isEarlier)
+      await folderToGguf(folder, file, signal, reader)
       const content = await cache.adopt(file, signal)
       await writeFile(note, `${content.sha256} ${content.bytes}\n`)
       return content

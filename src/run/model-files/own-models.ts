@@ -4,7 +4,7 @@ import { hasHubPrefix } from '../../pretrained/hub/hub-name.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
-import { withEarlierTokenizer } from '../model/run-tokenizer.ts'
+import { withPinnedTokenizer } from '../migrations/model-folder.ts'
 import { divisionOf } from '../specification/division.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
@@ -59,7 +59,7 @@ export async function fetchOwnModels(
   const { data } = located
   const tokenizer = data.kind === 'text' && data.tokenizer.kind === 'file' ? data.tokenizer.file : undefined
   if (tokenizer && !stored && frozenModels(located).every(({ file }) => file.file !== tokenizer))
-    return await withEarlierTokenizer(specification, before, (await locateModel(tokenizer, init)).path)
+    return await withPinnedTokenizer(specification, before, (await locateModel(tokenizer, init)).path)
   return specification
 }
 

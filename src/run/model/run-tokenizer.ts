@@ -1,5 +1,4 @@
 import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import {
   identifyTokenizerFile,
   openTokenizer,
@@ -9,7 +8,6 @@ import {
   type TokenizerFile,
 } from '../../compute/data/open-tokenizer.ts'
 import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
-import { readTokenizer } from '../../compute/data/read-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { replaceFile } from '../../core/replace-file.ts'
@@ -22,6 +20,7 @@ import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { readJson } from '../../pretrained/huggingface/read-json.ts'
 import { locateModel } from '../../pretrained/locate-model.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { pinnedTokenizer } from '../migrations/model-folder.ts'
 import { ModelCache } from '../model-files/model-cache.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -119,36 +118,9 @@ async function tokensOfModel(
   const folder = await modelFolderOf(path)
   if (folder === undefined) return undefined
   return (
-    (await pinnedFile(folder, sha256)) ?? (await folderTokenizer(folder, await readJson(folder, 'config.json'))).content
+    (await pinnedTokenizer(folder, sha256)) ??
+    (await folderTokenizer(folder, await readJson(folder, 'config.json'))).content
   )
-}
-
-/**
- * Returns a folder's plain tokenizer.json if it has this hash. Releases up to 0.7.0 took that file without those beside
- * it.
- */
-async function pinnedFile(folder: string, sha256: string): Promise<Uint8Array | undefined> {
-  const content = await readTokenizer(join(folder, 'tokenizer.json'))
-  return sha256Of(content) === sha256 ? content : undefined
-}
-
-/**
- * Lets a run that a release up to 0.7.0 began go on with its tokenizer: see `pinnedFile`.
- * @param before the run that its directory holds
- * @param path the path of the tokenizer that the run names
- */
-export async function withEarlierTokenizer(
-  run: RunSpecification,
-  before: RunSpecification | undefined,
-  path: string,
-): Promise<RunSpecification> {
-  const { data } = run
-  const kept = before?.data.kind === 'text' ? before.data.tokenizer : undefined
-  if (kept?.kind !== 'file' || data.kind !== 'text' || data.tokenizer.kind !== 'file' || data.tokenizer.sha256)
-    return run
-  const folder = await modelFolderOf(path)
-  if (folder === undefined || !(await pinnedFile(folder, kept.sha256))) return run
-  return { ...run, data: { ...data, tokenizer: { ...data.tokenizer, sha256: kept.sha256 } } }
 }
 
 /** Returns a run's tokenizer as `storedTokenizer` does; undefined unless the run trains on text. */

@@ -10,6 +10,7 @@ import { planGguf } from '../../../../src/pretrained/gguf/plan-gguf.ts'
 import { writeGguf } from '../../../../src/pretrained/gguf/write-gguf.ts'
 import { describeModelFolder } from '../../../../src/pretrained/huggingface/model-folder.ts'
 import { loadModel } from '../../../../src/pretrained/load-model.ts'
+import { FIRST_READER } from '../../../../src/run/migrations/model-folder.ts'
 import { tinyLlama } from '../../../support/tiny-gguf.ts'
 import { STOP, sentencePieceJson, specialIds, TEMPLATE, tinyModelFolder } from '../../../support/tiny-model-folder.ts'
 import { tinyTokenizerJson } from '../../../support/tiny-tokenizer.ts'
@@ -49,7 +50,7 @@ for (const [name, { bytes, round, sha256, earlier }] of Object.entries(precision
     t.true(before.memory.parameters.every((value, i) => Object.is(value, after.memory.parameters[i])))
     t.is(Math.round((await stat(path)).size / before.memory.layout.length), bytes)
     t.is(await hashFile(path, signal), sha256)
-    await folderToGguf(folder, path, signal, true)
+    await folderToGguf(folder, path, signal, FIRST_READER)
     t.is(await hashFile(path, signal), earlier)
   })
 }
