@@ -7,10 +7,9 @@ export interface LockOwner {
   pid: number
   /** The boot id and the process's start time on Linux, because process ids are reused; empty elsewhere. */
   began: string
-  /** The owner's host name. Like `namespace`, it is absent in the locks of earlier releases. */
-  host?: string
+  host: string
   /** The PID namespace in which the process id is valid. */
-  namespace?: string
+  namespace: string
 }
 
 /**
@@ -27,7 +26,7 @@ export async function thisProcess(): Promise<LockOwner> {
 export function parseOwner(text: string): LockOwner | undefined {
   try {
     const owner = JSON.parse(text) as LockOwner
-    return Number.isSafeInteger(owner.pid) && owner.pid > 0 ? owner : undefined
+    return Number.isSafeInteger(owner.pid) && owner.pid > 0 && typeof owner.host === 'string' ? owner : undefined
   } catch {
     return undefined
   }
@@ -57,7 +56,6 @@ export async function describeOwner(text: string): Promise<string> {
 
 /** Says where the owner runs, as the end of a phrase; empty if its process id is valid here. */
 async function placeOf({ host, namespace }: LockOwner): Promise<string> {
-  if (host === undefined) return ''
   if (host !== hostname()) return ` on ${host}`
   return namespace === (await pidNamespace()) ? '' : ' in another container'
 }

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import test, { type ExecutionContext } from 'ava'
 import { describeHolder, isLocked, tryLock } from '../../../src/core/file-lock.ts'
+import { thisProcess } from '../../../src/core/lock-owner.ts'
 import { processFolder } from '../../support/tiny-text.ts'
 
 const newPath = (): string => join(mkdtempSync(join(processFolder(), 'lock-')), 'lock')
@@ -99,7 +100,7 @@ test('without start times, a reused process id keeps no lock', async t => {
   const { path } = await holder(
     t,
     `Object.defineProperty(process, 'platform', { value: 'darwin' })
-    fs.writeFileSync(process.argv[1], JSON.stringify({ pid: process.ppid, began: '' }))
+    fs.writeFileSync(process.argv[1], JSON.stringify(${JSON.stringify({ ...(await thisProcess()), began: '' })}))
     fs.utimesSync(process.argv[1], 1, 1)`,
   )
   t.not(await describeHolder(path), `process ${process.pid}`)

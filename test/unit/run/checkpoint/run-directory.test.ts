@@ -5,9 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { isErrorCode, MurmurError } from '../../../../src/core/errors.ts'
+import { thisProcess } from '../../../../src/core/lock-owner.ts'
 import { openRunDirectory, readRunSpecification, runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
+
+const here = await thisProcess()
 
 function folder(t: ExecutionContext): string {
   const path = mkdtempSync(join(tmpdir(), 'murmur-run-'))
@@ -97,7 +100,7 @@ test('one of many concurrent openers succeeds, also over the lock of a dead proc
   }
 })
 
-const lockOf = (pid: number) => JSON.stringify({ pid, began: '', token: 't' })
+const lockOf = (pid: number) => JSON.stringify({ ...here, pid, began: '', token: 't' })
 
 async function deadPid(): Promise<number> {
   const child = spawn(process.execPath, ['-e', ''])
@@ -130,7 +133,7 @@ test('a lock that is no lock, or of a process id that is used again, is taken ov
   await (await openRunDirectory(path)).close()
   const locks = ['nonsense', '{"pid":-1}', lockOf(await deadPid())]
   if (process.platform === 'linux') {
-    locks.push(JSON.stringify({ pid: process.pid, began: 'another boot/1', token: 't' }))
+    locks.push(JSON.stringify({ ...here, began: 'another boot/1', token: 't' }))
   }
   for (const lock of locks) {
     writeFileSync(runPaths(path).lock, lock)
