@@ -74,7 +74,7 @@ const failures: Record<ErrorCode, ExitCode> = {
   },
   DOWNLOAD_FAILED: { exit: 33, meaning: 'The Hugging Face Hub cannot be reached, or a download failed its checksum.' },
   MODEL_GATED: { exit: 34, meaning: 'The Hub model is gated: request access on its page, and set `HF_TOKEN`.' },
-  FORMAT_TOO_NEW: { exit: 35, meaning: 'A file or an invitation is from a newer release of murmur.' },
+  FORMAT_TOO_NEW: { exit: 35, meaning: 'A file or an invitation is from a newer murmur.' },
   TERMS_REFUSED: {
     exit: 36,
     meaning: "The run's settings differ from those that this site agreed to; `murmur accept` agrees to them.",

@@ -16,7 +16,6 @@ import { currentRound, readRound } from '../run/checkpoint/stored-rounds.ts'
 import type { RunOrigin } from '../run/model-files/own-models.ts'
 import { founderData } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
-import { readEvents } from '../run/records/read-events.ts'
 import { bringsOwnData, dataFiles } from '../run/specification/data-files.ts'
 import { divisionOf } from '../run/specification/division.ts'
 import { defaultDirectory, loadSpecification } from '../run/specification/load.ts'
@@ -200,14 +199,6 @@ async function inheritedSettings(directory: string, { trial }: StartOptions): Pr
     present?.checkpoint && !present.model && Boolean(present.specification.origin?.trial) === Boolean(trial)
   const source = resumes ? present : ((await currentRound(directory)) ?? present)
   return source && runPaths(source.directory).specification
-}
-
-/** Returns the site's name in its last session, from the event log. Release 0.6.0 stored `--name` nowhere else. */
-export async function lastName(directory: string): Promise<string | undefined> {
-  const { events } = runPaths(directory)
-  let name: string | undefined
-  for await (const event of existsSync(events) ? readEvents(events) : []) if (event.type === 'peer') name = event.name
-  return name
 }
 
 const tokenizerFile = ({ data }: RunSpecification): string | undefined =>

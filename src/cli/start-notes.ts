@@ -69,7 +69,7 @@ export function epochsText(
   const { epochSteps } = trainer.description
   if (!base || !steps || !epochSteps) return undefined
   const text = `${steps} steps are ${Number((steps / epochSteps).toPrecision(2))} epochs of this peer's data`
-  // Earlier releases stored no hash of the data, so a run on an edited file may have been taken for a longer run.
+  // Whoever lengthens a run may have meant it for new data, which then gets only the added steps.
   if (parent && !round && resumedStep)
     return `${text}, but ${resumedStep} were made before; if the data is new, --round 2 at the founder makes all of them on it`
   if (

@@ -28,7 +28,7 @@ export type ErrorCode =
   | 'STATE_UNAVAILABLE' // no live peer could transfer its parameters
   | 'CHECKPOINT_INVALID' // truncated, modified or of another model
   | 'RECORD_INVALID' // the record of a cell of an experiment, or of a run to replay, is damaged or empty
-  | 'FORMAT_TOO_NEW' // a file or an invitation from a newer release
+  | 'FORMAT_TOO_NEW' // a file or an invitation from a newer murmur
   | 'STORAGE_FAILED' // full, read-only or forbidden disk
   | 'KERNEL_UNSUPPORTED' // a tfjs kernel that cannot be traced
   | 'BACKEND_UNAVAILABLE' // the requested backend does not load on this machine

@@ -16,7 +16,7 @@ export const DETAIL_KINDS = Object.keys(NOUNS) as DetailKind[]
 export interface PersonalDetails {
   /** Occurrences in training and validation data, by kind or by the name of a site's own pattern. Empty for clean data. */
   found: Record<string, number>
-  /** How many answers hold each kind. Absent if none does, and in records of earlier releases. */
+  /** How many answers hold each kind. Absent if none does. */
   answers?: Record<string, number> | undefined
   /** Whether placeholders stand in for the details. */
   replaced: boolean

@@ -5,7 +5,7 @@ import { checkTag, parseStored, type StoredFormat } from './stored-formats.ts'
 const WINDOW = 4 * 1024 * 1024
 
 /**
- * Refuses a file that a newer release wrote. Call it before replacing or appending to a file without reading it. In a
+ * Refuses a file that a newer murmur wrote. Call it before replacing or appending to a file without reading it. In a
  * log, only the first and last lines are checked.
  * @throws MurmurError `FORMAT_TOO_NEW`; a file that cannot be read is left for its writer to report
  */

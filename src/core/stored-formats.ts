@@ -1,10 +1,10 @@
 import { MurmurError } from './errors.ts'
 
 /**
- * The newest version of each stored format that this release reads. Data without a version has the first.
+ * The newest version of each stored format. Data without a version has the first.
  *
- * JSON and YAML state it in a top-level `version`, logs on each line; other files begin with `murmuration-<format>-<version>`. The
- * first version is left unmarked where a mark would change a hash, or make released readers reject the file.
+ * JSON and YAML state it in a top-level `version`, logs on each line; other files begin with `murmuration-<format>-<version>`. Some
+ * formats leave their first version unmarked. All knowledge of earlier versions is in run/migrations/.
  */
 export const FORMAT_VERSIONS = {
   adopted: 1,
@@ -49,7 +49,7 @@ const LONGEST_TAG = 64
 export const formatTag = (format: StoredFormat): string => `murmuration-${format}-${FORMAT_VERSIONS[format]}`
 
 /**
- * Refuses a version that this release does not know. Call it before validating, so that newer data is not taken for
+ * Refuses a version that is too new. Call it before validating, so that newer data is not taken for
  * damage, which may be skipped or replaced.
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
@@ -58,7 +58,7 @@ export function requireVersion(format: StoredFormat, path: string, version: unkn
   if (typeof version !== 'number' || !(version > supported)) return
   throw new MurmurError({
     code: 'FORMAT_TOO_NEW',
-    message: `${path} is from a newer release of murmur (${format} format ${version}; this release reads up to ${supported}): upgrade murmur`,
+    message: `${path} is from a newer murmur (${format} format ${version}; this one reads up to ${supported}): upgrade murmur`,
     details: { path, format, version, supported },
   })
 }

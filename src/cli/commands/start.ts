@@ -60,7 +60,8 @@ async function start(
   path: string | undefined,
 ): Promise<void> {
   const { startPeer } = await import('../../peer/launch.ts')
-  const { lastName, prepareStart } = await import('../prepare-run.ts')
+  const { prepareStart } = await import('../prepare-run.ts')
+  const { lastName } = await import('../../run/migrations/site-name.ts')
   const { showPeer } = await import('../peer-session.ts')
   const { chosenOptions, noteStoredOptions } = await import('../rounds/site-flags.ts')
   const { runPaths } = await import('../../run/checkpoint/run-directory.ts')

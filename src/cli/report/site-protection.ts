@@ -88,7 +88,7 @@ export async function readProtection(
 
 /**
  * Computes the privacy guarantee from the site's ledger. Unlike the audit log, the ledger also has the steps before a
- * crash, and those of releases that logged none. It gives an epsilon for any delta.
+ * crash. It gives an epsilon for any delta.
  */
 async function spentIn(
   path: string,

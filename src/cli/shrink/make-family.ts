@@ -7,7 +7,8 @@ import type { NetworkInit } from '../../peer/connection/open-transport.ts'
 import type { LanguageModel } from '../../pretrained/language-model.ts'
 import { type Family, type Variant, writeFamily } from '../../pretrained/variants/family-file.ts'
 import { modelIdentity } from '../../pretrained/variants/model-identity.ts'
-import { type HeldOutText, heldOutText, withAllTokens } from '../../run/model/held-out-text.ts'
+import { textOfFamily } from '../../run/migrations/family.ts'
+import { type HeldOutText, heldOutText } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 import { Pruner } from './pruner.ts'
 import { dataOf, removeRetraining, retrainVariant } from './retrain-variant.ts'
@@ -54,9 +55,7 @@ export async function makeFamily(
   const { folder, remove, steps } = init
   const pruner = new Pruner(model, init)
   pruner.requirePossible(remove)
-  const held = await heldOutText(model, init.data)
-  const unmasked = withAllTokens(held)
-  const text = init.earlier?.text.tokens === unmasked.tokens ? unmasked : held
+  const text = textOfFamily(await heldOutText(model, init.data), init.earlier)
   const family = await begun(model, text, init, signal)
   const { variants, source } = family
   const lacks = (wanted: Pick<Variant, 'removed' | 'steps'>) =>

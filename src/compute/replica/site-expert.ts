@@ -10,7 +10,7 @@ import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
 import type { ReplicaVectors } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
-/** An expert's share of the run's learning rate, where the run names none, as those up to release 0.8.0 do. */
+/** An expert's share of the run's learning rate, where the run names none, as under privacy. */
 const EXPERT_RATE = 1
 
 /**

@@ -3,6 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { addressesOfInvitations } from '../../run/migrations/addresses.ts'
 
 // Other sites look for a restarted site at its old address, so "any port" (port 0) means the last one used. This file
 // stores the last addresses, and is only a hint.
@@ -11,8 +12,10 @@ const fileOf = ({ root }: RunPaths): string => join(root, 'addresses.txt')
 
 /** Returns the listen addresses with each port 0 replaced by the directory's former port, if that is free. */
 export async function withFormerPorts(listen: readonly string[], paths: RunPaths): Promise<string[]> {
-  // Earlier releases stored only invitations. If neither file can be read, any port will do.
-  const text = await readFile(fileOf(paths), 'utf8').catch(() => readFile(paths.invitations, 'utf8').catch(() => ''))
+  // If nothing can be read, any port will do.
+  const text = await readFile(fileOf(paths), 'utf8')
+    .catch(() => addressesOfInvitations(paths))
+    .catch(() => '')
   const former = [...text.matchAll(/^\/(ip[46])\/[^/]+\/tcp\/(\d{4,5})\/p2p\/\w+(?![\w/])/gm)]
   const addresses: string[] = []
   for (const address of listen) {

@@ -4,6 +4,7 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
+import { FORMAT_VERSIONS } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../records/recorder.ts'
 import { repairLastLine } from '../records/repair-last-line.ts'
@@ -31,9 +32,6 @@ export interface AuditLogInit {
 /** Milliseconds between two writes: with bounded records, at most 2.5 MB an hour. */
 const EVERY_MS = 60_000
 const CLOSE_MS = 2000
-
-/** The format version that each newer kind of record needs. Earlier releases can read a log without such records. */
-const VERSIONS = { continues: 2, protection: 3 }
 
 /** The number of bytes that are read to find the last line: more than any record has. */
 const TAIL = 128 * 1024
@@ -97,11 +95,11 @@ export class AuditLog implements RecordSink {
     await this.#writeWaiting()
   }
 
-  #changedProtection(): (AuditContent & { version: number })[] {
+  #changedProtection(): AuditContent[] {
     const now = this.#c.protection?.()
     if (!now || isDeepStrictEqual(now, this.#protection)) return []
     this.#protection = now
-    return [{ version: VERSIONS.protection, type: 'protection', ...now }]
+    return [{ type: 'protection', ...now }]
   }
 
   async #writeWaiting(): Promise<void> {
@@ -122,16 +120,14 @@ export class AuditLog implements RecordSink {
   async #chained(last: string | undefined): Promise<string[]> {
     const { clock, sign } = this.#c
     let previous = last === undefined ? FIRST : hashOf(last)
-    const chain = (content: AuditContent & { version?: number }): string => {
-      const line = JSON.stringify({ previous, time: clock.date(), ...content })
+    const chain = (content: AuditContent): string => {
+      const line = JSON.stringify({ previous, version: FORMAT_VERSIONS.audit, time: clock.date(), ...content })
       previous = hashOf(line)
       return line
     }
     const { path, peer, run } = this.#init
     const rotated = last === undefined && (await lastLine(rotatedPath(path)))
-    const lines = rotated
-      ? [chain({ version: VERSIONS.continues, type: 'session', peer, run, continues: hashOf(rotated) })]
-      : []
+    const lines = rotated ? [chain({ type: 'session', peer, run, continues: hashOf(rotated) })] : []
     lines.push(...this.#waiting.map(chain))
     if (!sign) return lines
     const signature = Buffer.from(await sign(signedBytes(previous))).toString('base64')

@@ -20,6 +20,7 @@ import {
   type StoredTensor,
 } from '../../pretrained/huggingface/safetensors.ts'
 import { readAll, readHeader } from '../../pretrained/huggingface/safetensors-file.ts'
+import { migrateCheckpointTag } from '../migrations/checkpoint.ts'
 import { CheckpointHash, knownPieces } from './checkpoint-hash.ts'
 import { type SavedProgress, savedProgress } from './saved-progress.ts'
 
@@ -67,8 +68,7 @@ export interface ExpectedCheckpoint {
 
 /** The `format` in the file's metadata. Hugging Face's transformers refuses a file without it. */
 const FORMAT = 'pt'
-/** The format tags. Only a checkpoint that is hashed in `pieces` (see `CheckpointHash`) needs the newer one. */
-const [KIND, WITH_PIECES] = ['murmuration-checkpoint-2', formatTag('checkpoint')]
+const KIND = formatTag('checkpoint')
 /** Stands in for the hash while that is computed. It is as long as the hash, so the header's length stays the same. */
 const NO_HASH = '0'.repeat(64)
 /**
@@ -85,7 +85,6 @@ const whole = z
 const listed = <T extends z.ZodType>(schema: T) => z.preprocess(text => JSON.parse(String(text)) as unknown, schema)
 const word = z.int().min(0).max(0xffffffff)
 const metadataSchema = z.object({
-  checkpoint: z.literal([KIND, WITH_PIECES]),
   pieces: listed(z.array(z.int().min(1))).optional(),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
   runId: z.string().min(1),
@@ -120,7 +119,7 @@ export async function writeCheckpointFile(
       tensors: storedTensors(state.tensors, state.optimizer),
       metadata: {
         format: FORMAT,
-        checkpoint: pieces ? WITH_PIECES : KIND,
+        checkpoint: KIND,
         ...(pieces && { pieces: JSON.stringify(lengths) }),
         sha256,
         runId: state.runId,
@@ -229,7 +228,7 @@ async function readFromHeader<T>(
 
 async function readOpenFile(file: FileHandle, path: string, expected: Reading): Promise<PagedCheckpoint> {
   const { prefix, json, header, start } = await readHeader(file, path)
-  const { checkpoint: _, sha256, pieces, optimizer: names, ...rest } = readMetadata(header, path)
+  const { sha256, pieces, optimizer: names, ...rest } = readMetadata(header, path)
   const { tensors, state } = ownTensors(header.tensors, names, path)
   requireExpected({ ...rest, tensors }, expected, path)
   const values = header.tensors.reduce((sum, { shape }) => sum + elements(shape), 0)
@@ -324,7 +323,7 @@ function firstDifference(expected: readonly StoredTensor[], found: readonly Stor
 }
 
 function readMetadata({ metadata }: SafetensorsHeader, path: string) {
-  if (![KIND, WITH_PIECES].includes(checkTag('checkpoint', path, metadata.checkpoint ?? ''))) {
+  if (migrateCheckpointTag(checkTag('checkpoint', path, metadata.checkpoint ?? '')) !== KIND) {
     const found = metadata.checkpoint ?? metadata.format ?? 'none'
     throw invalidCheckpoint(path, `expected a ${KIND}, found ${found}; to start from other weights, use --weights`)
   }

@@ -184,7 +184,7 @@ export async function listCheckpoints(directory: string): Promise<{ name: string
     .toSorted((a, b) => b.step - a.step)
 }
 
-/** Refuses to write beside the checkpoints of a later release, which would be replaced or pruned. */
+/** Refuses to write beside the checkpoints of a newer murmur, which would be replaced or pruned. */
 async function refuseNewerCheckpoints(directory: string): Promise<void> {
   const [newest] = await listCheckpoints(directory)
   if (!newest) return

@@ -1,3 +1,4 @@
+import { showsNoFork, withoutForks } from '../migrations/descent.ts'
 import { runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
 import { currentRound, type StoredRound, storedRounds } from './stored-rounds.ts'
@@ -42,13 +43,10 @@ function nearestStart(specification: RunSpecification, { rounds, current }: Hist
   const { origin, parent } = specification
   const start = rounds.findLast(({ model, run }) => (origin?.model ? model === origin.model : run === parent))
   if (start) return start
-  // The site has missed that round. Releases up to 0.8.0 recorded no descent even after a fork, so a round counts only
-  // if this site has no reason to think that it was passed over.
-  const counts = (kept: StoredRound): boolean =>
-    kept.run === current?.run || (!kept.specification.origin?.trial && kept.round <= (current?.round ?? Infinity))
+  // The site has missed that round.
   return lineageOf(specification)
     .flatMap(run => rounds.findLast(kept => kept.run === run) ?? [])
-    .find(counts)
+    .find(kept => showsNoFork(kept, current))
 }
 
 /** Whether a stored round lies on a branch that a later decision has left, seen from the directory's current model. */
@@ -73,14 +71,13 @@ export function localStateSources(specification: RunSpecification, history: Hist
 /**
  * Returns `origin.descent` for a run that follows `last` and starts from the model of `start`. A site that misses
  * several rounds cannot tell otherwise which of its own were undone. It is undefined while the series has had no fork and
- * no trial, so that peers of earlier releases can take part.
- * @param history may show forks that an earlier release did not record
+ * no trial, because it would only repeat the lineage.
+ * @param history may show forks that `start` does not record
  */
 export function descentAfter(start: RunSpecification, last: RunSpecification, history?: History): string[] | undefined {
   const { descent, trial } = start.origin ?? {}
   const known = history ? ancestorsOf(start, history) : []
-  const passed = history?.rounds.filter(kept => !known.includes(kept)).map(({ run }) => run) ?? []
-  const earlier = descent ?? lineageOf(start).filter(run => !passed.includes(run))
+  const earlier = descent ?? withoutForks(lineageOf(start), history?.rounds ?? [], known)
   const isStraight = !descent && !trial && runId(start) === runId(last) && earlier.length === lineageOf(start).length
   return isStraight ? undefined : [runId(start), ...earlier].slice(0, MOST_ANCESTORS)
 }

@@ -31,7 +31,7 @@ export interface OpenedCheckpoint extends FoundCheckpoint {
  * @throws MurmurError `CHECKPOINT_INVALID` if there is no good checkpoint;
  * `MESSAGE_INVALID` if the specification in the checkpoint is not valid; `SPECIFICATION_INVALID` or `RECORD_INVALID` if
  * a directory with earlier rounds has a damaged run.yaml or adopted.json; `USAGE` if the checkpoint does not fit into
- * free memory; `FORMAT_TOO_NEW` for a file of a later release; `STORAGE_FAILED`
+ * free memory; `FORMAT_TOO_NEW` for a file of a newer murmur; `STORAGE_FAILED`
  */
 export async function openCheckpoint(
   path: string,

@@ -101,8 +101,7 @@ export async function readPrivacy(path: string): Promise<z.output<typeof content
 
 async function writePrivacy(path: string, value: z.output<typeof contents>): Promise<void> {
   try {
-    const version = value.settings.rounds === undefined ? undefined : FORMAT_VERSIONS.privacy
-    const text = `${JSON.stringify({ version, ...value }, undefined, 2)}\n`
+    const text = `${JSON.stringify({ version: FORMAT_VERSIONS.privacy, ...value }, undefined, 2)}\n`
     await replaceFile(path, temporary => writeFile(temporary, text, { flush: true }))
     await syncDirectory(dirname(path))
   } catch (error) {

@@ -53,11 +53,8 @@ export async function heldOutText(
   return textOf(source, scored)
 }
 
-/** Returns the same texts with their prompts scored too, as earlier releases measured families of pruned models. */
-export const withAllTokens = ({ source, sequences }: HeldOutText): HeldOutText =>
-  textOf(source, sequences.map(asExample))
-
-function textOf(source: string, scored: readonly Example[]): HeldOutText {
+/** Counts the tokens of examples whose loss counts. */
+export function textOf(source: string, scored: readonly Example[]): HeldOutText {
   const sequences = scored.map(({ tokens }) => Int32Array.from(tokens))
   const tokens = scored.reduce((sum, { trained }) => sum + trained.slice(1).filter(Boolean).length, 0)
   return { source, sequences, scored, tokens }

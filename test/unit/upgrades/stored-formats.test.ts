@@ -4,8 +4,10 @@ import test, { type ExecutionContext } from 'ava'
 import { readBaseline } from '../../../src/cli/chaos/baseline.ts'
 import { readLoopComparison } from '../../../src/cli/compare/loop-comparison.ts'
 import { openTokenFile } from '../../../src/compute/data/token-file.ts'
+import { systemClock } from '../../../src/core/clock.ts'
 import { FORMAT_VERSIONS, type StoredFormat } from '../../../src/core/stored-formats.ts'
 import { readCellRecord } from '../../../src/experiment/cell-file.ts'
+import { isSignedBy } from '../../../src/network/libp2p/identity.ts'
 import { decodeTensorList } from '../../../src/peer/external/tensor-list.ts'
 import { readAnnouncement } from '../../../src/peer/rounds/announcement.ts'
 import { readEnrolledSites } from '../../../src/peer/rounds/enrolled-sites.ts'
@@ -18,6 +20,7 @@ import { readFamily } from '../../../src/pretrained/variants/family-file.ts'
 import { readTextKind } from '../../../src/pretrained/variants/text-kind-file.ts'
 import { parseInvitation } from '../../../src/run/access/invitation.ts'
 import { readRevocations, readRunKey } from '../../../src/run/access/run-key.ts'
+import { AuditLog } from '../../../src/run/audit/audit-log.ts'
 import { verifyAudit } from '../../../src/run/audit/verify-audit.ts'
 import { readCheckpoint, writeCheckpoint } from '../../../src/run/checkpoint/checkpoint.ts'
 import { readEarlierSites } from '../../../src/run/checkpoint/earlier-sites.ts'
@@ -45,7 +48,7 @@ import { runFolder } from '../../support/run-folder.ts'
 
 const STORED = join(import.meta.dirname, '../../fixtures/stored')
 const BASE = (await readFile(join(STORED, 'formats/conversion'), 'utf8')).slice(0, 64)
-const TOO_NEW = { code: 'FORMAT_TOO_NEW', message: /^.* is from a newer release of murmur \(.* format 9; .*$/ }
+const TOO_NEW = { code: 'FORMAT_TOO_NEW', message: /^.* is from a newer murmur \(.* format 99?; .*$/ }
 const { signal } = new AbortController()
 
 interface Case {
@@ -169,7 +172,7 @@ const cases: Record<StoredFormat, Case> = {
   },
   specification: {
     fixture: '46fdce2/run/run.yaml',
-    newer: text => `${text}version: 9\nunknown: true\n`,
+    newer: text => `${text}version: 99\nunknown: true\n`,
     read: (_, paths) => readRunSpecification(paths),
   },
   tensors: {
@@ -257,6 +260,26 @@ test('status reports newer events', async t => {
   const { path, paths } = await copyOf(t, 'events')
   await makeNewer('events', path)
   await t.throwsAsync(murmurInProcess('status', paths.root).ended, TOO_NEW)
+})
+
+test('an audit log of the first version goes on in the newest, and verifies as one chain', async t => {
+  const { path } = await copyOf(t, 'audit')
+  const before = await readFile(path, 'utf8')
+  const log = new AuditLog({ clock: systemClock, warn: error => t.fail(error.message) }, { path, peer: 'a', run: 'b' })
+  await log.start()
+  await log.close()
+  const after = await readFile(path, 'utf8')
+  t.true(after.startsWith(before))
+  t.like(JSON.parse(after.slice(before.length)), { version: FORMAT_VERSIONS.audit, type: 'session' })
+  t.is((await verifyAudit(path, isSignedBy)).records, before.split('\n').length)
+})
+
+test('a privacy ledger of the first version is replaced by the newest, with all that was spent', async t => {
+  const { path, paths } = await copyOf(t, 'privacy')
+  const before = JSON.parse(await readFile(path, 'utf8'))
+  const { ledger } = (await openPrivacy(paths, undefined))!
+  await ledger.write(ledger.spent)
+  t.like(JSON.parse(await readFile(path, 'utf8')), { ...before, version: FORMAT_VERSIONS.privacy })
 })
 
 test('version: 1 in run.yaml names the same run as none', async t => {

@@ -87,7 +87,7 @@ export class ModelVersionTracker {
     this.rollbacks = version?.rollbacks ?? 0
     this.unshared = saved?.unshared
     this.done = version?.done ?? saved?.stoppedAt ?? plan.done
-    // A checkpoint of an earlier release has only its step.
+    // A site that trained alone, or whose models were not compared, has saved only its step.
     const guessed = [{ peer: self, gap: undefined }, ...sites].slice(0, MOST_AUTHORS)
     this.#sites =
       structuredClone(version?.sites) ??

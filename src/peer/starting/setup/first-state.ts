@@ -101,5 +101,5 @@ export async function loadWeights(
   telemetry.record({ type: 'state', state: 'starting', detail: beginsWithText(weights.path) })
 }
 
-/** Returns the event text for given weights. Later rounds look for it, also in the events of earlier releases. */
+/** Returns the event text for given weights. Later rounds look for it in stored events, so it must never change. */
 export const beginsWithText = (path: string): string => `begins with the weights of ${path}`

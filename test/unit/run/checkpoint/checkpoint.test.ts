@@ -241,7 +241,7 @@ for (const [what, message, change] of [
   ],
   [
     'no metadata',
-    /expected a murmuration-checkpoint-2, found none/,
+    /expected a murmuration-checkpoint-3, found none/,
     h => {
       delete (h as Partial<Header>).__metadata__
     },
@@ -255,7 +255,7 @@ for (const [what, message, change] of [
   ],
   [
     'another format',
-    /expected a murmuration-checkpoint-2, found pt/,
+    /expected a murmuration-checkpoint-3, found pt/,
     h => {
       delete h.__metadata__.checkpoint
     },

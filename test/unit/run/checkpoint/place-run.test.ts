@@ -86,7 +86,7 @@ test('a run that continues another one inherits what was spent of its privacy bu
   writeFileSync(runPaths(where).privacy, JSON.stringify(kept))
   const { directory } = await placeRun(path, settings('steps: 200'))
   t.not(directory, where)
-  t.deepEqual(JSON.parse(readFileSync(runPaths(directory).privacy, 'utf8')), kept)
+  t.like(JSON.parse(readFileSync(runPaths(directory).privacy, 'utf8')), kept)
 })
 
 test('peers that stopped at different steps continue as the same run', async t => {
