@@ -192,12 +192,14 @@ test.serial('the sparse sites of a14b76ab resume, and end with one model', async
   t.true(covers((await objects('report', 'ordered')).at(-1), JSON.parse(await text('ordered.report.json'))))
   // Without their keys the sites have new identities, and wait this long for their former selves.
   const flags = [...PEER, '--linger', '15']
+  const stored = await text('sparse-a/run.yaml')
   const a = background(t, 'start', 'sparse.yaml', '-d', 'sparse-a', ...flags)
   const b = background(t, 'join', await a.printed(INVITATION), '-d', 'sparse-b', ...flags)
   const [first, second] = (await Promise.all([a.ended, b.ended])).map(({ stdout, stderr }) => stderr + stdout)
   t.regex(first!, /from step 91.*300 of 300/s)
   t.regex(second!, /from step 88.*300 of 300/s)
   t.true(second!.includes(/^model [0-9a-f]+, shared with/m.exec(first!)![0]))
+  t.deepEqual([await text('sparse-a/run.yaml'), await text('sparse-b/run.yaml')], [stored, stored])
 })
 
 for (const [stored, ...command] of [
@@ -230,6 +232,7 @@ async function storedSite(t: ExecutionContext, site: string, ...args: string[]):
 }
 
 const EXAMPLES = '--data data/a.jsonl'
+const TEXTS = ['--data data/a.txt', '--data data/b.txt']
 
 /** The step at which each site was interrupted, and its flags if it has any. */
 const INTERRUPTED: [release: string, run: string, steps: number[], flags: string[]][] = [
@@ -243,12 +246,18 @@ const INTERRUPTED: [release: string, run: string, steps: number[], flags: string
   ['50fed45e', 'expert', [13, 11], [EXAMPLES]],
   ['50fed45e', 'fragments', [28, 27], [EXAMPLES]],
   ['50fed45e', 'stages', [12, 13, 25], [EXAMPLES, '--host stage-0', '--host stage-1']],
+  ['59cbaf19', 'lora', [21, 21], [`${EXAMPLES} --epochs 6`, '--data data/b.jsonl']],
+  ['59cbaf19', 'scratch', [43, 44], TEXTS],
+  ['59cbaf19', 'expert', [21, 21], [EXAMPLES, '--data data/b.jsonl']],
+  ['59cbaf19', 'mixture', [42, 40], TEXTS],
 ]
 
 for (const [release, run, steps, flags] of INTERRUPTED) {
   test.serial(`the sites of ${run} of ${release} resume the same run, and end with one model`, async t => {
     await enter(t, release)
     const id = await storedId(`${run}-a`)
+    const settings = (): Promise<string[]> => Promise.all(steps.map((_, i) => text(`${run}-${'abcd'[i]}/run.yaml`)))
+    const stored = await settings()
     const site = (i: number, ...args: string[]): Promise<RunningCommand> =>
       storedSite(t, `${run}-${'abcd'[i]}`, ...args, ...(flags[i]?.split(' ') ?? []))
     const sites = [await site(0, 'start', `${run}.yaml`, '--wait-for', `${steps.length}`)]
@@ -258,6 +267,12 @@ for (const [release, run, steps, flags] of INTERRUPTED) {
     const printed = await Promise.all(sites.map(async site => Object.values(await site.ended).join('\n')))
     for (const [i, lines] of printed.entries()) t.regex(lines, new RegExp(`from step ${steps[i]} `))
     t.is(new Set(printed.map(lines => /^model [0-9a-f]+/m.exec(lines)![0])).size, 1)
+    t.deepEqual(await settings(), stored)
+    for (const i of steps.keys()) {
+      const directory = `${run}-${'abcd'[i]}`
+      t.notRegex(await text(`${directory}/events.jsonl`), /local-state-missing/)
+      await t.notThrowsAsync(murmur('audit', 'verify', directory))
+    }
   })
 }
 
@@ -295,16 +310,21 @@ for (const [path, stored] of Object.entries({ 'best-a': 'best', 'best-a/checkpoi
   })
 }
 
-test.serial('the experiment of 50fed45e runs again in its folder, and its CSV files lose no column', async t => {
-  await enter(t, '50fed45e')
-  const columns = (): Promise<string[][]> =>
-    Promise.all(
-      ['summary', 'records', 'sites'].map(async name =>
-        (await text(`graphs/${name}.csv`)).split(/\r?\n/)[0]!.split(','),
-      ),
-    )
-  const before = await columns()
-  await murmur('experiment', 'graphs.yaml', '-d', 'graphs', '--parallel', '1')
-  for (const [i, after] of (await columns()).entries())
-    t.deepEqual(new Set(before[i]).difference(new Set(after)), new Set())
-})
+for (const [release, name] of [
+  ['50fed45e', 'graphs'],
+  ['59cbaf19', 'edition'],
+] as const) {
+  test.serial(`the experiment of ${release} runs again in its folder, and its CSV files lose no column`, async t => {
+    await enter(t, release)
+    const columns = (): Promise<string[][]> =>
+      Promise.all(
+        ['summary', 'records', 'sites'].map(async table =>
+          (await text(`${name}/${table}.csv`)).split(/\r?\n/)[0]!.split(','),
+        ),
+      )
+    const before = await columns()
+    await murmur('experiment', `${name}.yaml`, '-d', name, '--parallel', '1')
+    for (const [i, after] of (await columns()).entries())
+      t.deepEqual(new Set(before[i]).difference(new Set(after)), new Set())
+  })
+}
