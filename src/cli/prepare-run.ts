@@ -6,15 +6,17 @@ import type { Fields } from '../compute/data/files/record-schema.ts'
 import { MurmurError } from '../core/errors.ts'
 import { completeReplacement } from '../peer/rounds/replace-run.ts'
 import { checkOwnData } from '../peer/starting/joining/own-files.ts'
-import { identifyFiles } from '../peer/starting/setup/identify-files.ts'
-import type { OwnData } from '../peer/starting/setup/settle-run.ts'
+import { identifyContents } from '../peer/starting/setup/identify-files.ts'
+import { requestedRun } from '../peer/starting/setup/requested-run.ts'
+import { type OwnData, settleRun } from '../peer/starting/setup/settle-run.ts'
 import { describePeft, peftBase } from '../pretrained/huggingface/read-peft.ts'
 import { openCheckpoint } from '../run/checkpoint/open-checkpoint.ts'
-import { storedRuns } from '../run/checkpoint/place-run.ts'
+import { changesOf } from '../run/checkpoint/place-run.ts'
 import { isInRunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
 import { currentRound, readRound } from '../run/checkpoint/stored-rounds.ts'
 import type { RunOrigin } from '../run/model-files/own-models.ts'
 import { founderData } from '../run/own-data/founder-data.ts'
+import type { RunHistory } from '../run/own-data/shared-specification.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
 import { bringsOwnData, dataFiles } from '../run/specification/data-files.ts'
 import { divisionOf } from '../run/specification/division.ts'
@@ -22,7 +24,6 @@ import { defaultDirectory, loadSpecification } from '../run/specification/load.t
 import { locateFiles } from '../run/specification/locate-files.ts'
 import { LENGTHS, type Override } from '../run/specification/overrides.ts'
 import { parseSpecification } from '../run/specification/parse.ts'
-import { runId } from '../run/specification/run-id.ts'
 import { isSettled, type RunSpecification } from '../run/specification/schema.ts'
 import type { CommandContext } from './command.ts'
 import { fetchData } from './data/fetch-data.ts'
@@ -45,13 +46,17 @@ export async function prepareRun(
 ): Promise<{ identified: RunSpecification; files: OwnData }> {
   if (given.base) context.output.line('Opening the base and reading the data')
   const located = locateFiles(given, { ...origin, data: options.data }, context.output)
-  const files = await ownFiles(context, given, { ...origin, located }, options)
+  const { history, ...files } = await ownFiles(context, given, { ...origin, located }, options)
   const fetched = await fetchModels(context, given, { ...origin, located })
   if (isSettled(fetched)) return { identified: fetched, files }
-  const stored = await storedRuns(origin.directory)
-  const identified = await showTokenising(context.output, onProgress =>
-    identifyFiles(fetched, files.tokenizerFolder ?? '.', context.signal, { ...files, stored, onProgress }),
-  )
+  const { signal } = context
+  const contents = await identifyContents(fetched, files.tokenizerFolder ?? '.', signal)
+  const identified = await showTokenising(context.output, async onProgress => {
+    const init = { ...files, directory: origin.directory, history, signal, onProgress }
+    const { unchanged, changed } = await requestedRun(contents, init)
+    // The peer will take the stored run, whose examples need no counting.
+    return unchanged ? contents : await settleRun(changed, init)
+  })
   return { identified, files }
 }
 
@@ -61,13 +66,12 @@ async function ownFiles(
   given: RunSpecification,
   { path = '', directory, located }: RunOrigin & { directory: string; located: RunSpecification },
   options: OwnData & RedactionOptions,
-): Promise<OwnData & { isStored: boolean }> {
+): Promise<OwnData & { isStored: boolean; history: RunHistory }> {
   const home = runPaths(dirname(path))
   const stored = path && isInRunDirectory(path) ? await readRunSpecification(home) : undefined
-  const { parent, round, ancestors, origin } = given
   // Whether `given` is the run that is stored beside its run.yaml, apart from its place in a series of rounds. The id
   // of such a run must not change.
-  const isStored = stored !== undefined && runId({ ...stored, parent, round, ancestors, origin }) === runId(given)
+  const isStored = stored !== undefined && changesOf(stored, given).length === 0
   const local = options.data ?? (await fetchData(context, dataFiles(located)))
   const redaction = await redactionOf(options)
   const named = {
@@ -77,7 +81,8 @@ async function ownFiles(
   }
   const asked = stored && bringsOwnData(given) ? await siteData(home.root, stored, named) : named
   // `founderData` fills in what was not named from the earlier runs in the directory.
-  const { data, validation, reading } = (await founderData(given, { ...asked, directory, isStored })).own
+  const { own, history } = await founderData(given, { ...asked, directory, isStored })
+  const { data, validation, reading } = own
   const isRemembered = data && !named.data && !isDeepStrictEqual(data, dataFiles(given))
   if (isRemembered) context.output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
   // The records' fields are checked only for a new run, and not under the rules of a `data.reader` below 3.
@@ -87,7 +92,7 @@ async function ownFiles(
   // A run directory has its own copy of the tokenizer, whose path is then relative to that directory.
   const hasTokenizer = stored && tokenizerFile(given) === 'tokenizer.json' && existsSync(home.tokenizer)
   const tokenizerFolder = hasTokenizer || tokenizerFile(located) !== tokenizerFile(given) ? home.root : undefined
-  return { data, validation, reading, tokenizerFolder, isStored }
+  return { data, validation, reading, tokenizerFolder, isStored, history }
 }
 
 export type StartOptions = SettingOptions &

@@ -180,10 +180,6 @@ export const WARNINGS = {
     ],
   },
   Averaging: {
-    'algorithm-implied': [
-      'The run sets a key under `averaging` but names no algorithm. It therefore gets `pairwise`, or `local-sgd` with `averaging.secure`, although another algorithm suits it better.',
-      'Add the setting that the message names. To keep the present algorithm, name it in `averaging.algorithm`.',
-    ],
     'partner-refused': [
       "A partner's parameters failed the checks against Byzantine peers.",
       "Compare that site's setup, or remove it with `murmur remove`.",

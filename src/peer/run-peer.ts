@@ -185,7 +185,6 @@ async function announce(
   resources.defer(transport.watchProblems?.(problem => telemetry.record({ ...problem, type: 'warning' })) ?? (() => {}))
   telemetry.record({ type: 'state', state: 'starting' })
   if (peer.dataWarning) warn(telemetry, 'data-changed', peer.dataWarning)
-  if (peer.averagingWarning && !peer.alone) warn(telemetry, 'algorithm-implied', peer.averagingWarning)
   peer.onRecording?.(telemetry)
 }
 

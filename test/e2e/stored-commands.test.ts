@@ -70,6 +70,7 @@ for (const [i, line] of lines.entries()) {
     await mkdir(`old${i}`)
     await writeFile(`old${i}/run.yaml`, recorded.stored)
     t.is(await begin(recorded, `old${i}`), recorded.stored)
+    t.is(await begin(recorded, `old${i}`), recorded.stored, 'by the request that is recorded now')
   })
 
   if (recorded.name in CHANGED)
@@ -86,3 +87,40 @@ for (const [i, line] of lines.entries()) {
       t.is(await begin(recorded, `new${i}`), stored)
     })
 }
+
+const stored = (name: string): Recorded => lines.map(line => JSON.parse(line)).find(each => each.name === name)
+
+/** Returns the settings after a series of commands in a directory with an old run, and whether that is still the run. */
+async function after(name: string, ...changes: Partial<Recorded>[]) {
+  const recorded = stored(name)
+  const directory = await mkdtemp('changed')
+  await writeFile(join(directory, 'run.yaml'), recorded.stored)
+  let text = ''
+  for (const change of changes) text = await begin({ ...recorded, ...change }, directory)
+  return { ...parse(text), isSame: text === recorded.stored }
+}
+
+test.serial('a changed key, a changed --epochs or a base with other contents makes another run', async t => {
+  t.like(await after('default', { flags: '--batch 3' }), { isSame: false, batch: 3 })
+  const flags = '--data data/a.txt --epochs 3'
+  t.like(await after('own text in epochs', { flags }), { isSame: false, sites: { epochs: 3 } })
+  t.like(await after('own text in epochs', {}, { flags }), { isSame: false, sites: { epochs: 3 } })
+  await cp('base', 'edited', { recursive: true })
+  const config = JSON.parse(await readFile('edited/config.json', 'utf8'))
+  await writeFile('edited/config.json', JSON.stringify({ ...config, rms_norm_eps: 0.001 }))
+  t.like(await after('fine-tune', {}, { flags: '--base ./edited --data data/a.jsonl' }), { isSame: false })
+})
+
+test.serial('a removed key is a change, once the request is recorded', async t => {
+  const file = { averaging: { algorithm: 'fragments' } }
+  t.like(await after('fragments with a period', {}, { file }), { isSame: false, averaging: { every: 'auto' } })
+})
+
+test.serial('the same request on other data is counted anew, but moved data is the same', async t => {
+  const text = await readFile('data/a.txt', 'utf8')
+  await writeFile('moved.txt', text)
+  await writeFile('longer.txt', text.repeat(3))
+  t.like(await after('own text in epochs', {}, { flags: '--data moved.txt --epochs 2' }), { isSame: true })
+  const longer = await after('own text in epochs', {}, { flags: '--data longer.txt --epochs 2' })
+  t.true(longer.steps > 2 * parse(stored('own text in epochs').stored).steps)
+})

@@ -71,7 +71,7 @@ export async function planFineTuning(
   )
   const times = await timeSteps(context, config)
   const { description, parameters, stepMs, stepCpuMs } = times
-  const isLoraOnGpu = await loraOnGpu(specification, [], () => usesGpu({ backend, threads }, context.signal))
+  const isLoraOnGpu = await loraOnGpu(specification, () => usesGpu({ backend, threads }, context.signal))
   const run = resolveDefaults(specification, { start: { parameters, isLoraOnGpu } })
   const isSecure = runFeatures(run).secure
   const described = isSecure && !options.speeds ? { peers: LEAST_MEMBERS, ...options } : options

@@ -30,7 +30,7 @@ const options = settings(
     }),
     sliced: z.boolean().optional().register(keyDocumentation, {
       description:
-        'Whether a publication holds only the next `length` values of its shard, so that averaging the whole model takes many periods. New runs and experiments publish whole shards. A run that began with release 0.8.0 or earlier is sliced if its `every` is a number.',
+        'Whether a publication holds only the next `length` values of its shard, so that averaging the whole model takes many periods. If left out, it holds the whole shard.',
     }),
     weight: z.number().gt(0).max(1).default(0.25).register(keyDocumentation, {
       description:
@@ -53,7 +53,7 @@ const ANSWER_SECONDS = 15
  */
 export const fragments = algorithm(options, ({ every, length, sliced, weight, aggregation, staleness }) => {
   const policy = staleness.policy === 'none' ? undefined : stalenessPolicy(staleness)
-  const isSliced = sliced ?? every !== 'auto'
+  const isSliced = sliced ?? false
   return components =>
     asynchronousAverager(components, { every, timeout: ANSWER_SECONDS }, context => {
       const trust = aggregation === 'clipping' ? new PartnerTrust(components.contribution) : undefined

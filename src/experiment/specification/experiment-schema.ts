@@ -5,7 +5,6 @@ import { fixedGraphOr, topologyKinds } from '../../exchange/topology/topologies.
 import { churnSchema } from '../../network/simulation/churn.ts'
 import { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import { linksSchema } from '../../network/simulation/links.ts'
-import { EDITIONS } from '../../run/specification/editions.ts'
 import { attackSchema } from '../attacks/attacks.ts'
 import { faultsSchema } from '../faults/fault-schedule.ts'
 import { fedAvgSchema } from './fedavg-settings.ts'
@@ -123,8 +122,7 @@ const arm = z.strictObject({
 })
 
 /** The editions that a file can name. YAML reads a name such as 0.9 as a number. */
-const editionNames = Object.keys(EDITIONS).filter(key => key !== 'first')
-const edition = z.literal([...editionNames, ...editionNames.map(Number)])
+const edition = z.literal(['0.9', 0.9])
 
 export const experimentSchema = z.strictObject({
   name,

@@ -7,7 +7,6 @@ import { type Problem, problemsIn, wrongValue } from '../../core/settings/proble
 import { sha256Of } from '../../core/sha256.ts'
 import type { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import type { linksSchema } from '../../network/simulation/links.ts'
-import { EDITIONS } from '../../run/specification/editions.ts'
 import { type Override, overridden, overrideError } from '../../run/specification/overrides.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -127,8 +126,6 @@ export function parseExperiment(
   const target = readTarget(definition)
   if ('problem' in target) throw source.problem([target.problem])
   const { seeds, arms, command, baseline = arms[0]!.name } = definition
-  const edition =
-    definition.edition === undefined ? undefined : EDITIONS[`${definition.edition}` as keyof typeof EDITIONS]
   const program = command === undefined ? undefined : { command, folder: resolve(dirname(path)) }
   /** The kinds of data for which some cell sets `evaluation.batches`. */
   const sized = new Set<string>()
@@ -147,7 +144,7 @@ export function parseExperiment(
         ]
         const whole = all.map(({ changes }) => changes).reduce<unknown>(merged, {})
         const forArm = overrides.map(override => ({ ...override, from: `${override.from} for arm ${arm.name}` }))
-        const checked = checkSettings(whole, { recordings, overrides: forArm, program, edition })
+        const checked = checkSettings(whole, { recordings, overrides: forArm, program })
         if ('problems' in checked)
           throw source.problem(checked.problems.map(found => ({ ...found, path: placeOf(found.path, all) })))
         if (checked.setsBatches) sized.add(checked.settings.run.data.kind)
@@ -207,13 +204,12 @@ type Checked = { settings: Settings; setsBatches: boolean } | { problems: Proble
 
 interface CheckInit extends Required<ParseExperimentInit> {
   program: Omit<Program, 'settings'> | undefined
-  edition: number | undefined
 }
 
 /** These settings of an experiment are easily taken for settings of its run. */
 const BESIDE_RUN = ['peers', 'compute', 'links', 'churn', 'faults', 'attack', 'mixing', 'fedavg', 'test']
 
-function checkSettings(whole: unknown, { recordings, overrides, program, edition }: CheckInit): Checked {
+function checkSettings(whole: unknown, { recordings, overrides, program }: CheckInit): Checked {
   const given = Object.fromEntries(Object.entries(whole as object).filter(([, value]) => value !== undefined))
   const parsed = settingsSchema.safeParse(given)
   if (!parsed.success) return { problems: problemsIn(settingsSchema, given, parsed.error) }
@@ -238,7 +234,7 @@ function checkSettings(whole: unknown, { recordings, overrides, program, edition
     }
   const ofMixing = checkGraph(settings, 'mixing', settings.peers)
   if (ofMixing.length > 0) return { problems: ofMixing }
-  const run = checkRun(stated, program || settings.mixing ? undefined : settings.peers, edition)
+  const run = checkRun(stated, program || settings.mixing ? undefined : settings.peers)
   const problems = 'problems' in run ? run.problems : checkGraph(run.specification, 'averaging', settings.peers)
   if ('specification' in run && problems.length === 0) {
     const ofFedAvg = checkFedAvg(settings, run.specification)

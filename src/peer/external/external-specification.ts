@@ -1,7 +1,7 @@
 import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
-import { type Override, rankOf } from '../../run/specification/overrides.ts'
+import { type Override, rankOf, writtenSettings } from '../../run/specification/overrides.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'
 import { EVALUATION_STEPS, type RunSpecification } from '../../run/specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
@@ -43,7 +43,10 @@ export function externalSpecification(
   // Keys that choose a variant, such as the algorithm, go first. A key that the chosen variant lacks is then refused,
   // wherever it stands in the dictionary.
   const entries = Object.entries(settings).toSorted(([a], [b]) => rankOf(a) - rankOf(b))
-  return parseSpecification(JSON.stringify(defaults), { overrides: entries.map(overrideOf) })
+  const overrides = entries.map(overrideOf)
+  const run = parseSpecification(JSON.stringify(defaults), { overrides })
+  // The defaults above are not part of the user's request.
+  return { ...run, choices: { ...run.choices!, written: writtenSettings(run.choices!.written, {}, overrides) } }
 }
 
 function overrideOf([key, value]: [string, unknown]): Override {

@@ -2,11 +2,12 @@ import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { isLoraTensor } from '../../core/layout.ts'
 import { registerPeer } from '../../core/machine-share.ts'
-import { readEdition } from '../../run/checkpoint/edition-file.ts'
+import { withSetting } from '../../core/settings/merge.ts'
 import { type ModelUse, withholdsExpert } from '../../run/checkpoint/model-audience.ts'
 import { newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunDirectory, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { recordRequest } from '../../run/checkpoint/stored-request.ts'
 import { identifyRouter, storeRouter } from '../../run/model/run-router.ts'
 import { storeTokenizer } from '../../run/model/run-tokenizer.ts'
 import { dataFingerprint } from '../../run/own-data/data-fingerprint.ts'
@@ -14,21 +15,20 @@ import { type FounderInit, founderData } from '../../run/own-data/founder-data.t
 import { sharedSpecification } from '../../run/own-data/shared-specification.ts'
 import type { SiteData } from '../../run/own-data/site-data.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
-import { type AlgorithmFacts, dependsOnSize, loraOnGpu } from '../../run/specification/default-algorithm.ts'
-import { withEdition } from '../../run/specification/editions.ts'
+import { dependsOnSize, loraOnGpu } from '../../run/specification/default-algorithm.ts'
 import { frozenModels } from '../../run/specification/frozen-models.ts'
-import { displacedDefaultText } from '../../run/specification/implied-algorithm.ts'
 import { requireMasksRetained } from '../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../run/specification/model-file.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
-import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { isUnset, withoutChoices } from '../../run/specification/unset-keys.ts'
+import { settingAt, withoutChoices } from '../../run/specification/unset-keys.ts'
 import { requireSecure } from '../connection/boundary.ts'
 import { countParameters } from '../starting/setup/count-parameters.ts'
 import { type FirstWeights, openFirstWeights } from '../starting/setup/first-weights.ts'
-import { identifyFiles } from '../starting/setup/identify-files.ts'
+import { identifyContents } from '../starting/setup/identify-files.ts'
+import { requestedRun } from '../starting/setup/requested-run.ts'
 import type { RunPeerInit, RunRole } from '../starting/setup/run-role.ts'
+import { settleRun } from '../starting/setup/settle-run.ts'
 import { allowCopies } from '../transfer/models/allowed-copies.ts'
 import type { Announcement } from './announcement.ts'
 import { beginRound, type RoundRequest, recordData } from './begin-round.ts'
@@ -60,14 +60,7 @@ export interface OwnRunInit
 
 type OwnRun = Pick<
   RunRole,
-  | 'specification'
-  | 'directory'
-  | 'continues'
-  | 'continuedBy'
-  | 'tokenizerSource'
-  | 'weights'
-  | 'dataWarning'
-  | 'averagingWarning'
+  'specification' | 'directory' | 'continues' | 'continuedBy' | 'tokenizerSource' | 'weights' | 'dataWarning'
 > & { router: Uint8Array | undefined; files: SiteData }
 
 /**
@@ -86,12 +79,18 @@ export async function openOwnRun(
   const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
   const place = { paths: runPaths(init.directory), data: files.data, redaction: files.reading?.redaction }
   const stored = await storedRuns(init.directory)
+  const last = stored.at(-1)
+  const { isUnique = false, nextRound, trial, announcement } = init
+  const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
+  const isBehind = text !== undefined && number > (last?.round ?? 1)
+  const contents = await identifyContents(given, here, signal)
+  const requested = await requestedRun(contents, { ...init, ...files, history, signal })
+  const earlier = isBehind ? parseCanonical(text) : requested.last?.specification
+  // `--privacy` decides the algorithm of a run that has not trained yet.
+  const isOpen = isBehind || (init.privacy !== undefined && !requested.last)
+  const resumed = isOpen ? undefined : requested.unchanged
   const { specification: local, router } = await identifyRouter(
-    await identifyFiles(withEdition(given, await readEdition(place.paths)), here, signal, {
-      ...init,
-      ...files,
-      stored,
-    }),
+    resumed ? askingFor(resumed, given) : await settleRun(requested.changed, { ...init, ...files, signal }),
     place,
     signal,
   )
@@ -116,26 +115,16 @@ export async function openOwnRun(
         )
   // Peers that start one run by themselves must arrive at one id, whatever their devices.
   const isOnGpu = async (): Promise<boolean> => init.isUnique !== false && (await finetunesOnGpu(init, signal))
-  const measure = async (): Promise<Pick<AlgorithmFacts, 'parameters' | 'isLoraOnGpu'>> => ({
-    parameters: await size(),
-    isLoraOnGpu: await loraOnGpu(local, stored, isOnGpu),
-  })
   const isPrivate = !init.hosts && Boolean(init.privacy ?? (await readPrivacy(place.paths.privacy)))
-  const { isUnique = false, nextRound, trial, announcement } = init
-  const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
-  const last = stored.at(-1)
-  const isBehind = text !== undefined && number > (last?.round ?? 1)
-  // A run that came to nothing, often by a mistake, is not in `history`, and so binds its successor to nothing.
-  const earlier = isBehind ? parseCanonical(text) : history.runs.findLast(run => last && runId(run) === runId(last))
   requireMasksRetained(local, earlier)
-  const start = {
-    ...(isUnset(local, 'averaging') && dependsOnSize(local, history.runs) ? await measure() : { parameters: 0 }),
-    isPrivate,
-    trained: history.runs,
-    predecessor: earlier,
-    stored: earlier ? [...stored, earlier] : stored,
-  }
-  const asked = await sharedSpecification(withoutChoices(resolveDefaults(local, { start })), files, history)
+  const wasNamed = !isBehind && settingAt(requested.last?.request, 'averaging.algorithm') !== undefined
+  const facts = { isPrivate, predecessor: earlier, wasNamed }
+  const start = dependsOnSize(local, facts)
+    ? { ...facts, parameters: await size(), isLoraOnGpu: await loraOnGpu(local, isOnGpu) }
+    : { ...facts, parameters: 0 }
+  const asked = resumed
+    ? local
+    : await sharedSpecification(withoutChoices(resolveDefaults(local, { start })), files, history)
   if (init.secure) requireSecure(asked)
   const foreignWeights = from ? undefined : weights?.path
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
@@ -156,8 +145,9 @@ export async function openOwnRun(
   const specification = init.audience === 'home' ? await withExpertMark(placed, weights) : placed.specification
   const directory = await openDirectory(placed.directory, resources)
   await directory.claim(specification)
+  await recordRequest({ directory: placed.directory, specification }, given)
   const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
-  await storeTokenizer(directory.paths, local, { directory: here })
+  await storeTokenizer(directory.paths, contents, { directory: here })
   await joinMachine(resources)
   if (router) await storeRouter(directory.paths, specification, async () => router)
   for (const { file } of frozenModels(specification)) await allowCopies(directory.paths, file.sha256)
@@ -167,12 +157,19 @@ export async function openOwnRun(
     continues,
     continuedBy,
     dataWarning,
-    averagingWarning: await displacedDefaultText(local, measure, { isPrivate }),
     tokenizerSource: { directory: here },
     weights: begun && from ? undefined : weights,
     router,
     files,
   }
+}
+
+/** Returns the settings of a stored run as a start asks for them: without the router's hash, and in the round that it names. */
+function askingFor(stored: RunSpecification, given: RunSpecification): RunSpecification {
+  return ['parent', 'round', 'ancestors', 'origin', 'model.router'].reduce(
+    (run, key) => withSetting(run, key, settingAt(given, key)),
+    stored,
+  )
 }
 
 /** Whether the founder's trainer computes on a GPU. A user's own loop must also train a LoRA adapter. */

@@ -7,13 +7,13 @@ import { type Change, changesBetween, listChanges } from '../../core/settings/ch
 import { storageError } from '../../core/storage.ts'
 import { inheritRevocations } from '../access/run-key.ts'
 import { readPersonalDetails, writePersonalDetails } from '../own-data/details-record.ts'
+import { OF_EXPERTS } from '../specification/request.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
 import { latestPaged, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { PagedCheckpoint } from './checkpoint-file.ts'
 import { descentAfter } from './descent.ts'
 import { inheritSites } from './earlier-sites.ts'
-import { readEdition } from './edition-file.ts'
 import { inheritExpert } from './expert-file.ts'
 import { isDirectory } from './open-checkpoint.ts'
 import { inheritPrivacy } from './privacy-file.ts'
@@ -147,7 +147,7 @@ async function writeStart(
     await inheritRevocations([source.paths], directory.paths, runId(specification))
     const first = await writeCheckpoint(directory.paths.checkpoints, state, { keep: 1 })
     await inheritExpert(source.checkpoint, first.path)
-    await directory.claim(specification, await readEdition(source.paths))
+    await directory.claim(specification)
   } finally {
     await directory.close()
   }
@@ -171,10 +171,7 @@ export async function inheritSite({ paths, state }: Source, to: RunPaths): Promi
   }
 }
 
-/**
- * Returns the keys that name a run's predecessors. Runs of the first round name only their parent, as in earlier
- * releases.
- */
+/** Returns the keys that name a run's predecessors. Only a site that has missed a round needs more than the parent. */
 export function lineageAfter(
   before: RunSpecification,
   round: number | undefined,
@@ -211,10 +208,8 @@ function earlierTokens(state: PagedCheckpoint): Record<string, number> {
 
 /** Lists the settings that differ between two runs, apart from those that record their lineage. */
 export function changesOf(before: RunSpecification, after: RunSpecification): Change[] {
-  // The command that began a run before there were `sites` still resumes it.
-  const isImplied = !before.sites && after.sites?.pace === 'auto' && after.sites.weights === 'equal'
   const lineage = { parent: undefined, round: undefined, ancestors: undefined, origin: undefined, choices: undefined }
-  return changesBetween({ ...before, ...lineage }, { ...after, ...lineage, ...(isImplied && { sites: undefined }) })
+  return changesBetween({ ...before, ...lineage }, { ...after, ...lineage })
 }
 
 /** The settings that a continuing run cannot change: they give the parameters their meaning, or ask for another run. */
@@ -229,9 +224,6 @@ const FIXED = [
   'data.size',
   'data.color',
 ]
-
-/** The exceptions to `FIXED`: the shared adapter has the same tensors with and without the sites' experts. */
-const OF_EXPERTS = ['model.expert', 'model.expertRate', 'model.skipExpertEvery']
 
 /**
  * Whether two runs name different bases. An adapter is of no use on another base, so a round that moves there begins

@@ -9,11 +9,9 @@ import { renameFile } from '../../core/rename-file.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
-import { NEWEST_EDITION } from '../specification/editions.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
-import { writeEdition } from './edition-file.ts'
 
 /** The run directory's folder of earlier rounds. Each round in it is a run directory without keys. */
 export const ROUNDS = 'rounds'
@@ -27,8 +25,8 @@ export interface RunPaths {
   readonly root: string
   /** The run's specification with all defaults. */
   readonly specification: string
-  /** The edition of the defaults that the directory began with. */
-  readonly edition: string
+  /** The settings that this site's user wrote when starting the run, without defaults. */
+  readonly request: string
   /** A copy of the run's tokenizer.json, where it has one. */
   readonly tokenizer: string
   /** The router of the run's experts, where its model has some. */
@@ -60,7 +58,7 @@ export function runPaths(path: string): RunPaths {
   return {
     root,
     specification: join(root, 'run.yaml'),
-    edition: join(root, 'defaults.json'),
+    request: join(root, 'request.json'),
     tokenizer: join(root, 'tokenizer.json'),
     router: join(root, 'router.bin'),
     models: join(root, 'models.txt'),
@@ -92,7 +90,7 @@ export async function openRunDirectory(path: string): Promise<RunDirectory> {
 }
 
 /**
- * Refuses a directory with files of a later release, before anything is written. The specification and checkpoints are
+ * Refuses a directory with files of a newer murmur, before anything is written. The specification and checkpoints are
  * always read first, and their readers check them.
  */
 async function refuseNewerFiles(paths: RunPaths): Promise<void> {
@@ -172,16 +170,12 @@ export class RunDirectory {
   /**
    * Makes this the directory of a run: writes its specification, or checks that it is the one here. A run that left no
    * checkpoint makes room.
-   * @param edition the edition of the defaults, which only a directory without a run takes
    * @throws MurmurError `RUN_MISMATCH` when the directory holds another run with checkpoints
    */
-  async claim(specification: RunSpecification, edition: number = NEWEST_EDITION): Promise<void> {
+  async claim(specification: RunSpecification): Promise<void> {
     const asked = runId(specification)
     const present = await readRunSpecification(this.paths)
-    if (!present) {
-      await writeEdition(this.paths, edition)
-      return await this.#write(specification)
-    }
+    if (!present) return await this.#write(specification)
     const found = runId(present)
     if (found === asked) return
     if (await this.#isUntrained()) {

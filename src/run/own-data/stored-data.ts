@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { locateModule } from '../../compute/models/load-module.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { changesOf } from '../checkpoint/place-run.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
@@ -29,7 +30,7 @@ async function trainedRun(directory: string, opened: RunSpecification): Promise<
   const stored = await readRunSpecification(runPaths(directory)).catch(() => undefined)
   if (!stored) return opened
   const { stages, stageBlocks, slices, ...whole } = stored
-  return runId(whole) === runId(opened) ? stored : opened
+  return changesOf(whole, opened).length === 0 ? stored : opened
 }
 
 /**

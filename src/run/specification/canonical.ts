@@ -1,9 +1,10 @@
 import { MurmurError } from '../../core/errors.ts'
-import { withoutVersion } from '../../core/stored-formats.ts'
+import { requireVersion } from '../../core/stored-formats.ts'
 import { frozenModels } from './frozen-models.ts'
 import { canonicalSpecification } from './run-id.ts'
 import { isSettled, MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { checkStored } from './stored.ts'
+import { settingAt } from './unset-keys.ts'
 
 /**
  * Reads a canonical specification from another peer or a checkpoint. A caller that knows the run's id must still
@@ -14,11 +15,13 @@ import { checkStored } from './stored.ts'
 export function parseCanonical(text: string, what = 'the received run specification'): RunSpecification {
   const invalid = (problem: string): MurmurError => unusable(what, problem)
   if (new TextEncoder().encode(text).length > MAXIMUM_BYTES) throw invalid(`it is longer than ${MAXIMUM_BYTES} bytes`)
-  const result = checkStored(withoutVersion('specification', what, parseJson(text, what)))
+  const value = parseJson(text, what)
+  requireVersion('specification', what, settingAt(value, 'version'))
+  const result = checkStored(value)
   if ('problems' in result)
     throw invalid(`${result.problems[0]!.message}; another version of murmur may have written it`)
-  // Defaults filled in here would name another run than the sender's.
-  if (canonicalSpecification(result.specification) !== text) {
+  // Defaults filled in here might differ from the sender's.
+  if (!result.isComplete || canonicalSpecification(result.specification) !== text) {
     throw invalid('it is not in canonical form; another version of murmur may have written it')
   }
   // The first peer of a run fills in the hashes. Without them any file of this machine would do.

@@ -10,14 +10,14 @@ type Checked = { specification: RunSpecification } | { problems: Problem[] }
 
 /**
  * Fills in the defaults of a file and checks everything. Returns the specification, or all that is wrong with it.
- * @param file what the defaults depend on @default the former defaults, as for an experiment
+ * @param file what the defaults depend on
  */
-export function checkSpecification(given: unknown, file: Facts['file'] = { keepsFormer: true }): Checked {
+export function checkSpecification(given: unknown, file: Facts['file'] = {}): Checked {
   const value = withSecureCompressor(withoutShorthands(given))
   const written = validated(value, given)
   if ('problems' in written) return written
   const keys = DEFAULTS.map(({ key }) => key).filter(key => settingAt(value, key) === undefined)
-  const choices = { unset: unsetEntries(written.specification, keys), averaging: [] }
+  const choices = { unset: unsetEntries(written.specification, keys), averaging: [], written: {} }
   return validated(withoutChoices(resolveDefaults({ ...written.specification, choices }, { file })), given)
 }
 

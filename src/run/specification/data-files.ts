@@ -8,6 +8,6 @@ export function dataFiles({ data }: RunSpecification): readonly string[] {
   return data.paths.every(path => path === shippedText) ? [] : data.paths
 }
 
-/** Whether the specification leaves it to each site to name its files. Runs of earlier releases name their founder's instead. */
+/** Whether the specification leaves it to each site to name its files. */
 export const bringsOwnData = (specification: RunSpecification): boolean =>
   placeholderContent(dataFiles(specification)) !== undefined

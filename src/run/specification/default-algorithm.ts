@@ -1,10 +1,10 @@
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
-import { EDITIONS, hasEdition } from './editions.ts'
 import { expectedScope } from './heartbeat-scope.ts'
 import { hasFrozenA, PRIVATE_TIMEOUT } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'
-import type { RunSpecification } from './schema.ts'
+import { type RunSpecification, specificationSchema } from './schema.ts'
+import { isUnset, settingAt, withoutChoices } from './unset-keys.ts'
 
 /**
  * The number of trained parameters above which a new run averages sparsely. Below, the exchanges of `pairwise` fit an
@@ -12,63 +12,73 @@ import type { RunSpecification } from './schema.ts'
  */
 const SPARSE_ABOVE = 10_000_000
 
+/** The algorithms that a run gets without naming them. */
+const DEFAULT_ALGORITHMS = ['pairwise', 'sparse', 'all-reduce']
+
 export interface AlgorithmFacts {
-  /** The model's number of parameters. Without it, a run stays with `pairwise`. */
+  /** The model's number of parameters. Without it, a run stays with the algorithm that its keys imply. */
   parameters?: number | undefined
   /** Whether the founder trains with differential privacy. */
   isPrivate?: boolean | undefined
   /** Whether the founder fine-tunes with LoRA on a GPU, whose steps are too fast for `pairwise` on an ordinary link. */
   isLoraOnGpu?: boolean | undefined
-  /** The runs that have trained in the directory. The same command must resume them, whatever the default was at their start. */
-  trained?: readonly RunSpecification[] | undefined
   /** The run that this one follows. Its secure aggregation stays, so that a forgotten option sends nothing unmasked. */
   predecessor?: RunSpecification | undefined
+  /** Whether the predecessor's user named its algorithm. If not, that algorithm stays too, on any device. */
+  wasNamed?: boolean | undefined
 }
 
 type Averaging = RunSpecification['averaging']
 
-const mayBe = (algorithm: string, trained: AlgorithmFacts['trained'] = []): boolean =>
-  trained.length === 0 || trained.some(({ averaging }) => averaging.algorithm === algorithm)
+/** Returns the first default algorithm that has all these settings, or undefined if none does. */
+export function algorithmAccepting(keys: Readonly<Record<string, unknown>>): string | undefined {
+  return DEFAULT_ALGORITHMS.find(algorithm => createAverager.settings.safeParse({ ...keys, algorithm }).success)
+}
 
-/** Whether the model's size can change a run's default algorithm. Counting the parameters may load the model. */
-export const dependsOnSize = (run: RunSpecification, trained?: AlgorithmFacts['trained']): boolean =>
-  allowsSparse(run) && mayBe('sparse', trained)
+/** Returns a run's `averaging` under another algorithm, unless that refuses the user's keys or the other settings. */
+function averagingWith(run: RunSpecification, algorithm: string): Averaging | undefined {
+  if (algorithm === run.averaging.algorithm) return run.averaging
+  const written = (run.choices?.averaging ?? []).map(key => [key, settingAt(run.averaging, key)])
+  const timeout = algorithm === 'all-reduce' && run.model.kind === 'adapter' && { timeout: PRIVATE_TIMEOUT }
+  const averaging = createAverager.settings.safeParse({ ...timeout, ...Object.fromEntries(written), algorithm }).data
+  return averaging && specificationSchema.safeParse({ ...withoutChoices(run), averaging }).success
+    ? averaging
+    : undefined
+}
+
+function inherited(run: RunSpecification, { predecessor, wasNamed }: AlgorithmFacts): Averaging | undefined {
+  if (predecessor && runFeatures(predecessor).secure)
+    return isUnset(run, 'averaging') ? predecessor.averaging : undefined
+  const algorithm = predecessor?.averaging.algorithm ?? ''
+  return !wasNamed && DEFAULT_ALGORITHMS.includes(algorithm) ? averagingWith(run, algorithm) : undefined
+}
+
+/** Whether the model's size can change a run's algorithm. Counting the parameters may load the model. */
+export const dependsOnSize = (run: RunSpecification, facts: AlgorithmFacts = {}): boolean =>
+  isUnset(run, 'averaging.algorithm') && !inherited(run, facts) && averagingWith(run, 'sparse') !== undefined
 
 /**
- * Returns `AlgorithmFacts.isLoraOnGpu`. A directory that holds a run retains its choice, so that its invitations stay
- * valid and it resumes on any device.
+ * Returns `AlgorithmFacts.isLoraOnGpu`.
  * @param probe looks at the founder's trainer, which takes seconds, and so is called only where the answer matters
  */
-export async function loraOnGpu(
-  run: RunSpecification,
-  stored: readonly RunSpecification[],
-  probe: () => Promise<boolean>,
-): Promise<boolean> {
+export async function loraOnGpu(run: RunSpecification, probe: () => Promise<boolean>): Promise<boolean> {
   const { lora, external } = runFeatures(run)
-  if (!(lora || external) || !hasEdition(run, EDITIONS['0.9']) || !allowsSparse(run)) return false
-  const chosen = stored.at(-1)?.averaging.algorithm
-  return chosen === 'sparse' || (chosen !== 'pairwise' && (await probe()))
-}
-
-function allowsSparse(run: RunSpecification): boolean {
-  const sparse = { ...run, averaging: createAverager.settings.parse({ algorithm: 'sparse' }) }
-  return conflictsOf(runFeatures(sparse)).length === 0 && !expectedScope(sparse)
+  return Boolean(lora || external) && dependsOnSize(run) && (await probe())
 }
 
 /**
- * Returns the `averaging` section for a user who wrote none; undefined for `pairwise`.
- * docs/reference/averaging.md#the-default-algorithm has the rules.
+ * Returns the `averaging` section for a user who named no algorithm: the best one that accepts the keys that were
+ * written. docs/reference/averaging.md#the-default-algorithm has the rules.
  */
 export function defaultAveraging(run: RunSpecification, facts: AlgorithmFacts): Averaging | undefined {
-  const { parameters, isLoraOnGpu, trained, predecessor } = facts
-  if (predecessor && runFeatures(predecessor).secure) return predecessor.averaging
-  if (parameters === undefined || !allowsSparse(run)) return undefined
+  const { parameters, isLoraOnGpu } = facts
+  const kept = inherited(run, facts)
+  if (kept || parameters === undefined) return kept
   const isNoisy = sumsNoise(run, facts)
-  if ((parameters > SPARSE_ABOVE || (isLoraOnGpu && !isNoisy)) && mayBe('sparse', trained))
-    return createAverager.settings.parse({ algorithm: 'sparse' })
-  if (!isNoisy) return undefined
-  const timeout = run.model.kind === 'adapter' && { timeout: PRIVATE_TIMEOUT }
-  return createAverager.settings.parse({ algorithm: 'all-reduce', ...timeout })
+  const isSparse = parameters > SPARSE_ABOVE || (isLoraOnGpu && !isNoisy)
+  return (
+    (isSparse ? averagingWith(run, 'sparse') : undefined) ?? (isNoisy ? averagingWith(run, 'all-reduce') : undefined)
+  )
 }
 
 /**
@@ -76,10 +86,14 @@ export function defaultAveraging(run: RunSpecification, facts: AlgorithmFacts): 
  * its gradient, which is mostly noise. The mean gradient of n sites has 1/√n of that, so one learning rate suits any
  * number of sites. Averaged parameters would need √n times the rate. docs/reference/results.md has the measurements.
  */
-function sumsNoise({ time, tokens, sites, model }: RunSpecification, { isPrivate, trained }: AlgorithmFacts): boolean {
+function sumsNoise(run: RunSpecification, { isPrivate }: AlgorithmFacts): boolean {
+  const { time, tokens, sites, model } = run
   // These settings are for sites of unequal speed or size, which `all-reduce` would force to make every step together.
   if ((time ?? tokens) !== undefined || sites?.pace === 'free' || sites?.weights === 'examples') return false
+  // What rules out one shared model, such as stages, was not measured with summed noise.
+  const shared = { ...run, averaging: createAverager.settings.parse({ algorithm: 'sparse' }) }
+  if (conflictsOf(runFeatures(shared)).length > 0 || expectedScope(shared)) return false
   // LoRA has all private defaults or none, also where its directory began without them.
   const isLora = model.kind === 'adapter' && !model.virtualTokens
-  return Boolean(isLora ? hasFrozenA(model) : isPrivate) && mayBe('all-reduce', trained)
+  return Boolean(isLora ? hasFrozenA(model) : isPrivate)
 }

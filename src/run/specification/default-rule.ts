@@ -1,9 +1,6 @@
 import type { AlgorithmFacts } from './default-algorithm.ts'
 import type { RunSpecification } from './schema.ts'
 
-/** The runs in the directory. Only a directory without an edition is judged by them: see `withoutEdition`. */
-export type Stored = readonly RunSpecification[]
-
 /** What defaults depend on, by the stage at which it becomes known. */
 export interface Facts {
   /** The user's file and flags have been read. */
@@ -13,17 +10,15 @@ export interface Facts {
     isPrivate?: boolean | undefined
     /** The files of `--data`. */
     data?: readonly string[] | undefined
-    /** Whether to use the defaults that an experiment's file was written for, so that its results stay comparable. */
-    keepsFormer?: boolean | undefined
   }
   /** The founder's data has been found. */
   data?: { hasSites: boolean }
   /** The founder's data has been opened, for a run with `epochs`. An example has `tokens` on average. */
-  size?: { tokens: number; epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
+  size?: { tokens: number; epochs: number | 'auto'; epochSteps: number }
   /** The founder's examples have been counted, for a run with `epochs`. */
-  count?: { epochs: number | 'auto'; epochSteps: number; stored?: Stored | undefined }
+  count?: { epochs: number | 'auto'; epochSteps: number }
   /** The run is about to get its id. */
-  start?: AlgorithmFacts & { stored?: Stored | undefined }
+  start?: AlgorithmFacts
 }
 
 export type DefaultRule = {

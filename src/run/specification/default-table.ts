@@ -5,15 +5,13 @@ import { createSchedule } from '../../compute/optim/schedule.ts'
 import { defaultAveraging } from './default-algorithm.ts'
 import { defaultRate, longestWarmup, rateOfLength, stepsOfImages } from './default-rate.ts'
 import { type DefaultRule, type Facts, when } from './default-rule.ts'
-import { EDITIONS, hasEdition, withoutEdition } from './editions.ts'
 import { LEAST_STEPS, leastStepsOfLora, stepsOfEpochs } from './epoch-steps.ts'
-import { FRAGMENT_DEFAULTS } from './fragment-defaults.ts'
 import { hasFrozenA, PRIVATE_MOMENTUM, PRIVATE_RUN, PRIVATE_TIMEOUT, privateRate } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'
 import { DEFAULT_STEPS, type RunSpecification } from './schema.ts'
 import { obstacleToPacing, obstacleToWholeModel, siteSettings, trainsTogether } from './sites.ts'
 import { STAGE_COUNT_DEFAULTS, STAGE_DEFAULTS, STAGE_SIZE_DEFAULTS, TUNING_BATCH } from './stage-defaults.ts'
-import { isUnset, settingAt } from './unset-keys.ts'
+import { isUnset } from './unset-keys.ts'
 
 /** The learning rate of an adapter, whatever the size of its base: docs/reference/fine-tuning.md#settings. */
 const ADAPTER_RATE = 0.001
@@ -36,7 +34,6 @@ const EXPERT = { skipEvery: 3, rate: 2 }
 
 const always = (): boolean => true
 
-const hasNewExperts = (run: RunSpecification): boolean => hasSiteExperts(run.model) && hasEdition(run, EDITIONS['0.9'])
 const hasLength = (run: RunSpecification): boolean => (run.steps ?? run.tokens ?? run.epochs ?? run.time) !== undefined
 const constantRate = ({ optimizer: { kind } }: RunSpecification): number =>
   createOptimizer.settings.parse({ kind }).learningRate
@@ -59,11 +56,8 @@ function rateOfAdapter({ model, optimizer, steps }: RunSpecification): number | 
   return hasFrozenA(model) ? privateRate(steps) : model.virtualTokens ? PROMPT_RATE : ADAPTER_RATE
 }
 
-function leastSteps(run: RunSpecification, { epochSteps, stored = [] }: NonNullable<Facts['count']>): number {
-  const hadUsual = withoutEdition(run, stored).some(
-    ({ base, steps, sites }) => base && steps === LEAST_STEPS && !sites?.leastSteps,
-  )
-  const isShort = runFeatures(run).lora && !hasFrozenA(run.model) && !hadUsual
+function leastSteps(run: RunSpecification, { epochSteps }: NonNullable<Facts['count']>): number {
+  const isShort = runFeatures(run).lora && !hasFrozenA(run.model)
   return run.sites?.leastSteps ?? (isShort ? leastStepsOfLora(epochSteps) : LEAST_STEPS)
 }
 
@@ -78,36 +72,15 @@ function canPool(run: RunSpecification): boolean {
   return hasKey && trainsTogether(run) && isWhole && run.optimizer.kind !== 'sgd'
 }
 
-/** Whether an earlier release began the directory's run without the pooled second moment, perhaps before there were `sites`. */
-function beganUnpooled(run: RunSpecification, { stored = [], trained = [] }: NonNullable<Facts['start']>): boolean {
-  const { averaging } = run
-  const earlier = withoutEdition(run, [...stored.filter(canPool), ...trained.filter(({ sites }) => !sites)])
-  return earlier.some(each => each.averaging.algorithm === averaging.algorithm && !('secondMoment' in each.averaging))
-}
-
-/**
- * Returns a rule that gives new runs of these algorithms their paper's setting. Secure runs are exempt: masked groups
- * need a least size, which a grid does not ensure.
- */
+/** Returns a rule that gives these algorithms their paper's setting, so that a paper's name means that paper. */
 function asInPaper(key: string, value: unknown, algorithms: readonly string[]): DefaultRule {
-  return {
-    stage: 'start',
-    key,
-    value: (run, { stored = [], trained = [] }) => {
-      const { algorithm } = run.averaging
-      const hadOther = withoutEdition(run, [...stored, ...trained]).some(
-        each => each.averaging.algorithm === algorithm && settingAt(each, key) !== value,
-      )
-      return when(algorithms.includes(algorithm) && !runFeatures(run).secure && !hadOther, value)
-    },
-  }
+  return { stage: 'start', key, value: run => when(algorithms.includes(run.averaging.algorithm), value) }
 }
 
-/** An algorithm with a paper's name follows that paper. Up to release 0.7.0, these clipped their partners or drew random groups. */
-export const PAPER_DEFAULTS: readonly DefaultRule[] = [
-  asInPaper('averaging.aggregation', 'mean', ['choco', 'noloco', 'easgd', 'sparta', 'push-sum']),
-  asInPaper('averaging.grid', true, ['moshpit']),
-]
+/** The averaging weight under `fragments`, with which two sites meet in the middle in one exchange. */
+const FRAGMENT_WEIGHT = 0.5
+
+const isFragments = ({ averaging }: RunSpecification): boolean => averaging.algorithm === 'fragments'
 
 /** The table of defaults, whose rules apply in this order. */
 export const DEFAULTS: readonly DefaultRule[] = [
@@ -166,9 +139,9 @@ export const DEFAULTS: readonly DefaultRule[] = [
   {
     stage: 'file',
     key: 'optimizer.learningRate',
-    value: (run, { keepsFormer }) => {
+    value: run => {
       const transformer = transformerOf(run.model)
-      return transformer ? defaultRate(transformer, run) : (rateOfAdapter(run) ?? when(!keepsFormer, fittedRate(run)))
+      return transformer ? defaultRate(transformer, run) : (rateOfAdapter(run) ?? fittedRate(run))
     },
   },
   {
@@ -179,9 +152,9 @@ export const DEFAULTS: readonly DefaultRule[] = [
   {
     stage: 'file',
     key: 'schedule.warmup',
-    value: (run, { keepsFormer }) =>
+    value: run =>
       run.time === undefined
-        ? (fittedWarmup(run, run.steps ?? when(!keepsFormer, stepsOfImages(run))) ?? constantWarmup(run))
+        ? (fittedWarmup(run, run.steps ?? stepsOfImages(run)) ?? constantWarmup(run))
         : Math.min(constantWarmup(run), TIMED_WARMUP),
   },
 
@@ -224,58 +197,34 @@ export const DEFAULTS: readonly DefaultRule[] = [
   },
   { stage: 'count', key: 'optimizer.learningRate', value: fittedRate },
 
-  // Up to release 0.7.0, these two did not follow the length of an `mlp`, `cnn` or custom model's run.
-  {
-    stage: 'start',
-    key: 'optimizer.learningRate',
-    value: (run, { stored = [] }) => {
-      const rate = constantRate(run)
-      const hadIt = withoutEdition(run, stored).some(
-        each => each.optimizer.learningRate === rate && (fittedRate(each) ?? rate) !== rate,
-      )
-      return when(hadIt && fittedRate(run), rate)
-    },
-  },
-  {
-    stage: 'start',
-    key: 'schedule.warmup',
-    value: (run, { stored = [] }) => {
-      const warmup = constantWarmup(run)
-      const hadIt = withoutEdition(run, stored).some(each => stepsOfImages(each) && each.schedule.warmup === warmup)
-      return when(hadIt && stepsOfImages(run), warmup)
-    },
-  },
-
   ...STAGE_DEFAULTS,
   {
     stage: 'start',
     key: 'model.skipExpertEvery',
-    value: run => when(hasNewExperts(run), EXPERT.skipEvery),
+    value: run => when(hasSiteExperts(run.model), EXPERT.skipEvery),
   },
   // Under privacy a higher rate would also multiply the expert's noise, which no other site averages out.
   {
     stage: 'start',
     key: 'model.expertRate',
-    value: run => when(hasNewExperts(run) && !hasFrozenA(run.model), EXPERT.rate),
+    value: run => when(hasSiteExperts(run.model) && !hasFrozenA(run.model), EXPERT.rate),
   },
 
   // Averaging. A privacy budget is laid out for the founder's steps, so a larger site must not lengthen a run that sums its noise.
   {
     stage: 'start',
     key: 'sites',
-    isOpen: run => run.sites !== undefined && isUnset(run, 'averaging'),
+    isOpen: run => run.sites !== undefined && isUnset(run, 'averaging.algorithm'),
     value: (run, facts) => {
       const averaging = defaultAveraging(run, facts)
       const { epochs: _, leastSteps: __, ...fixed } = run.sites!
       return when(averaging?.algorithm === 'all-reduce' && !averaging.secure, fixed)
     },
   },
-  { stage: 'start', key: 'averaging', value: defaultAveraging },
-  ...PAPER_DEFAULTS,
-  ...FRAGMENT_DEFAULTS,
-  {
-    stage: 'start',
-    key: 'averaging.secondMoment',
-    value: (run, facts) => when(canPool(run) && !beganUnpooled(run, facts), 'pooled'),
-  },
+  { stage: 'start', key: 'averaging', isOpen: run => isUnset(run, 'averaging.algorithm'), value: defaultAveraging },
+  asInPaper('averaging.aggregation', 'mean', ['choco', 'noloco', 'easgd', 'sparta', 'push-sum']),
+  asInPaper('averaging.grid', true, ['moshpit']),
+  { stage: 'start', key: 'averaging.every', value: run => when(isFragments(run), 'auto') },
+  { stage: 'start', key: 'averaging.weight', value: run => when(isFragments(run), FRAGMENT_WEIGHT) },
+  { stage: 'start', key: 'averaging.secondMoment', value: run => when(canPool(run), 'pooled') },
 ]

@@ -1,11 +1,8 @@
 import { dirname, join } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { isMapping } from '../../core/settings/merge.ts'
-import { withoutVersion } from '../../core/stored-formats.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'
-import { isEarlierRun } from './earlier-run.ts'
 import { withMasksOfFile } from './inherited-masks.ts'
 import { withModelFile } from './model-file.ts'
 import { droppedSettingsText, type Override } from './overrides.ts'
@@ -13,7 +10,6 @@ import { parseSpecification } from './parse.ts'
 import { hasFrozenA } from './private-defaults.ts'
 import { withRuleFile } from './rule-file.ts'
 import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
-import { storedYaml } from './stored-yaml.ts'
 import { yamlSource } from './yaml-source.ts'
 
 export interface LoadSpecificationInit {
@@ -49,14 +45,12 @@ export async function loadSpecification(
   path: string | undefined,
   { overrides, data, model: modelPath, rule, resumes, onDropped }: LoadSpecificationInit = {},
 ): Promise<{ specification: RunSpecification; directory: string; model?: string; rule?: string }> {
-  const own = path === undefined ? '' : await read(path)
-  const mayResume = resumes !== undefined && !overrides?.some(({ key }) => key === 'name')
-  const text = (mayResume ? await earlierText(own, path, resumes.directory) : undefined) ?? own
+  const text = path === undefined ? '' : await read(path)
   const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
   // Lineage is dropped: this is another run than the one whose file this may be, and begins with other parameters.
   const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
   if (onDropped && overrides) {
-    const file = yamlSource(own, path ?? 'run.yaml', MAXIMUM_BYTES).value()
+    const file = yamlSource(text, path ?? 'run.yaml', MAXIMUM_BYTES).value()
     const dropped = droppedSettingsText(file, withMasksOfFile(file, overrides))
     if (dropped) onDropped(dropped)
   }
@@ -91,18 +85,6 @@ async function hasPrivateDefaults(
   // A directory that cannot be read is reported when the run is placed.
   const stored = await readRunSpecification(runPaths(directory ?? moved(defaultDirectory(name)))).catch(() => undefined)
   return stored ? hasFrozenA(stored.model) : isPrivate
-}
-
-/**
- * Returns the stored form of a file whose run began under other defaults: the same command must resume it after an
- * upgrade.
- */
-async function earlierText(text: string, path = 'run.yaml', directory?: string): Promise<string | undefined> {
-  const file = withoutVersion('specification', path, yamlSource(text, path, MAXIMUM_BYTES).value())
-  const name = isMapping(file) && typeof file.name === 'string' ? file.name : parseSpecification('').name
-  // A directory that cannot be read is reported when the run is placed.
-  const stored = await readRunSpecification(runPaths(directory ?? defaultDirectory(name))).catch(() => undefined)
-  return stored && isEarlierRun(file, stored) ? storedYaml(stored) : undefined
 }
 
 /**

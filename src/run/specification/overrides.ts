@@ -1,9 +1,9 @@
 import { MurmurError } from '../../core/errors.ts'
-import { CHOOSERS, isMapping, merged } from '../../core/settings/merge.ts'
+import { CHOOSERS, isMapping, keysOf, merged, withSetting } from '../../core/settings/merge.ts'
 import type { Problem } from '../../core/settings/problems.ts'
 import { asWritten, checkSpecification } from './check.ts'
 import { MAXIMUM_BYTES, withoutShorthands } from './schema.ts'
-import { settingAt } from './unset-keys.ts'
+import { type Choices, settingAt } from './unset-keys.ts'
 import { yamlSource } from './yaml-source.ts'
 
 /** A setting that has priority over the specification's file. */
@@ -78,10 +78,12 @@ export function droppedSettingsText(file: unknown, overrides: readonly Override[
   return undefined
 }
 
-/** Returns the dotted keys of all values in nested mappings. */
-function keysOf(value: unknown, prefix = ''): string[] {
-  if (!isMapping(value)) return prefix === '' ? [] : [prefix]
-  return Object.entries(value).flatMap(([key, item]) => keysOf(item, prefix === '' ? key : `${prefix}.${key}`))
+/** Returns the settings that the user wrote and that are in effect: those of `whole`, without implied and default kinds. */
+export function writtenSettings(whole: unknown, file: unknown, overrides: readonly Override[]): Choices['written'] {
+  return [withoutShorthands(file), ...overrides.map(asFile)]
+    .flatMap(each => keysOf(each, { withEmpty: true }))
+    .filter(key => settingAt(whole, key) !== undefined)
+    .reduce((written, key) => withSetting(written, key, settingAt(whole, key)), {})
 }
 
 /** Returns the keys of a section that the file or any override sets, without defaults. */

@@ -1,10 +1,11 @@
+import { changesBetween } from '../../core/settings/changes.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { withoutVersion } from '../../core/stored-formats.ts'
 import { asWritten, checkSpecification } from './check.ts'
 import { DEFAULTS } from './default-table.ts'
-import { isFineTuning, withImpliedKinds, withSecureAlgorithm } from './implied-kinds.ts'
+import { isFineTuning, withImpliedAlgorithm, withImpliedKinds } from './implied-kinds.ts'
 import { withMasksOfFile } from './inherited-masks.ts'
-import { type Override, overridden, overrideError, writtenIn } from './overrides.ts'
+import { type Override, overridden, overrideError, writtenIn, writtenSettings } from './overrides.ts'
 import { MAXIMUM_BYTES, type RunSpecification, withoutShorthands } from './schema.ts'
 import { checkStored } from './stored.ts'
 import { isStoredYaml } from './stored-yaml.ts'
@@ -24,7 +25,7 @@ export interface ParseSpecificationInit {
 
 /**
  * Reads a run specification: YAML, every key optional, all defaults filled in. An empty text is the default run.
- * The run.yaml of a run directory keeps its id and its meaning, whichever release wrote it.
+ * The run.yaml of a run directory keeps its id and its meaning.
  * @throws MurmurError `SPECIFICATION_INVALID`: one line with file, line and column, or the override, and with key, value and what was
  * expected
  */
@@ -34,21 +35,27 @@ export function parseSpecification(
 ): RunSpecification {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
   const written = withoutVersion('specification', path, source.value())
-  const stored = isStoredYaml(text, written) ? checkStored(written) : undefined
+  const stored = isStoredYaml(text, source.value()) ? checkStored(source.value()) : undefined
   if (stored && 'problems' in stored) throw source.problem(stored.problems)
   if (stored && overrides.length === 0) return stored.specification
   const own = withoutOldChoices(withoutShorthands(written))
   const file = stored?.specification ?? withImpliedKinds(own, { overrides, data })
-  const value = withSecureAlgorithm(file, overrides)
+  const value = withImpliedAlgorithm(file, overrides)
   const applied = withMasksOfFile(value, overrides)
   const whole = overridden(value, applied)
   const facts = { isFineTuning: !stored && isFineTuning(own, { overrides, data }), isPrivate, data }
   const result = checkSpecification(whole, facts)
-  if ('specification' in result)
-    return {
+  if ('specification' in result) {
+    const choices = choicesOf(result.specification, { file, whole, overrides, isStored: !!stored })
+    const run = {
       ...result.specification,
-      choices: choicesOf(result.specification, { file, whole, overrides, isStored: !!stored }),
+      choices: { ...choices, written: writtenSettings(whole, stored ? file : own, overrides) },
     }
+    // Overrides that change nothing leave a stored run its id.
+    return stored && changesBetween(stored.specification, result.specification).length === 0
+      ? { ...stored.specification, choices: run.choices }
+      : run
+  }
   const { problems } = result
   throw overrideError(problems, value, applied) ?? source.problem(problems.map(problem => asWritten(problem, written)))
 }
@@ -67,10 +74,14 @@ interface Sources {
 }
 
 /** The keys whose defaults can change after the file has been read. */
-const LATER_KEYS = [...new Set(DEFAULTS.filter(rule => rule.stage !== 'file' && !rule.isOpen).map(({ key }) => key))]
+const LATER_KEYS = [
+  ...new Set(
+    DEFAULTS.filter(rule => rule.stage !== 'file' && (!rule.isOpen || rule.key === 'averaging')).map(({ key }) => key),
+  ),
+]
 
 /** Records which keys the user left unset, so that later defaults may still change them. */
-function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: Sources): Choices {
+function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: Sources): Omit<Choices, 'written'> {
   const averaging = Object.keys(writtenIn('averaging', isStored ? {} : file, overrides)).toSorted()
   const hasSection =
     settingAt(file, 'averaging') !== undefined || overrides.some(({ key }) => key.split('.')[0] === 'averaging')

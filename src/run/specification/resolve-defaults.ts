@@ -1,4 +1,4 @@
-import { isMapping } from '../../core/settings/merge.ts'
+import { withSetting } from '../../core/settings/merge.ts'
 import type { DefaultRule, Facts } from './default-rule.ts'
 import { DEFAULTS } from './default-table.ts'
 import type { RunSpecification } from './schema.ts'
@@ -13,7 +13,7 @@ export function resolveDefaults(given: RunSpecification, facts: Facts): RunSpeci
     const wasUnset = isUnset(run, rule.key)
     const value = (rule.isOpen?.(run) ?? wasUnset) ? ruleValue(rule, run, facts) : undefined
     if (value === undefined) return run
-    const next = withSetting(run, rule.key.split('.'), value) as RunSpecification
+    const next = withSetting(run, rule.key, value)
     if (!run.choices) return next
     // A default is no choice of the user, so later rules may replace it, or the section that holds it.
     const keys = Object.keys(run.choices.unset).filter(key => isUnset(run, key))
@@ -27,16 +27,11 @@ export function resolveDefaults(given: RunSpecification, facts: Facts): RunSpeci
 export function derivedDefaults(run: RunSpecification): Readonly<Record<string, unknown>> {
   return DEFAULTS.reduce((all, rule) => {
     const value = ruleValue(rule, run, { file: {} })
-    return value === undefined ? all : withSetting(all, rule.key.split('.'), value)
+    return value === undefined ? all : withSetting(all, rule.key, value)
   }, {})
 }
 
 function ruleValue(rule: DefaultRule, run: RunSpecification, facts: Facts): unknown {
   const known = facts[rule.stage]
   return known && rule.value(run, known as never)
-}
-
-function withSetting(section: unknown, [name = '', ...rest]: readonly string[], value: unknown): object {
-  const others = isMapping(section) ? section : {}
-  return { ...others, [name]: rest.length > 0 ? withSetting(others[name], rest, value) : value }
 }

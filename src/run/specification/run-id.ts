@@ -1,46 +1,45 @@
-import { isMapping } from '../../core/settings/merge.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { type FormerDefault, withoutDefaults } from './former-defaults.ts'
+import { FORMAT_VERSIONS } from '../../core/stored-formats.ts'
 import type { RunSpecification } from './schema.ts'
 import { withoutChoices } from './unset-keys.ts'
 
 /**
- * Marks a specification of an earlier release with the keys that it lacked, which do not enter its id. A symbol follows
+ * The key under which a run whose settings were migrated carries the text that it was stored as. A symbol follows
  * copies made by spreading, but is no setting. Between threads and processes, pass the canonical text.
  */
-export const ADDED_LATER: unique symbol = Symbol('keys added later')
+const STORED: unique symbol = Symbol('stored text')
 
-export type StoredSpecification = RunSpecification & { [ADDED_LATER]?: readonly FormerDefault[] }
+interface Stored {
+  id: string
+  text: string
+  /** The migrated settings. A copy with other settings is another run, to which `id` and `text` do not apply. */
+  settings: string
+}
 
-/**
- * Returns the canonical text of a specification: JSON without white space, keys sorted at every level, with all
- * defaults of the release that began the run. Two files that mean the same run have the same text.
- */
-export function canonicalSpecification(specification: StoredSpecification): string {
-  return canonicalJson(withVersion(withoutDefaults(withoutChoices(specification), specification[ADDED_LATER] ?? [])))
+type Carrying = RunSpecification & { [STORED]?: Stored | undefined }
+
+const settingsText = (specification: RunSpecification): string =>
+  canonicalJson({ ...withoutChoices(specification), version: FORMAT_VERSIONS.specification })
+
+/** Returns a run's settings together with the canonical text that they were read from, whose hash stays its id. */
+export function withStoredText(specification: RunSpecification, text: string): RunSpecification {
+  const settings = settingsText(specification)
+  if (settings === text) return specification
+  const carrying: Carrying = { ...specification, [STORED]: { id: idOfCanonical(text), text, settings } }
+  return carrying
+}
+
+function identify(specification: Carrying): { id?: string; text: string } {
+  const text = settingsText(specification)
+  return specification[STORED]?.settings === text ? specification[STORED] : { text }
 }
 
 /**
- * Adds the format version that a specification's newest keys need. An earlier release, which lacks these keys, then
- * asks for an upgrade instead of reporting a damaged run.
+ * Returns the canonical text of a specification: JSON without white space, keys sorted at every level, with all
+ * defaults. Two files that mean the same run have the same text, and a stored run has the text that it began with.
  */
-export function withVersion(value: unknown): unknown {
-  if (!isMapping(value)) return value
-  if (isMapping(value.averaging) && value.averaging.sliced !== undefined) return { ...value, version: 8 }
-  if (isMapping(value.model) && value.model.skipExpertEvery !== undefined) return { ...value, version: 8 }
-  if (isMapping(value.origin) && (value.origin.descent ?? value.origin.siteExpert) !== undefined)
-    return { ...value, version: 8 }
-  if (isMapping(value.sites) && value.sites.leastSteps !== undefined) return { ...value, version: 7 }
-  if (value.staleness !== undefined || value.activations === 'int6') return { ...value, version: 7 }
-  if (isMapping(value.model) && value.model.expert !== undefined) return { ...value, version: 7 }
-  const { algorithm, every, secondMoment } = isMapping(value.averaging) ? value.averaging : {}
-  if (algorithm === 'fragments' && secondMoment !== undefined) return { ...value, version: 7 }
-  if (secondMoment !== undefined || (algorithm === 'fragments' && every === 'auto')) return { ...value, version: 6 }
-  if (value.origin !== undefined) return { ...value, version: 5 }
-  const patience = isMapping(value.evaluation) ? value.evaluation.patience : undefined
-  if (algorithm === 'module') return { ...value, version: 4 }
-  if (algorithm === 'sparse') return { ...value, version: 3 }
-  return (value.sites ?? value.time ?? value.round ?? patience) !== undefined ? { ...value, version: 2 } : value
+export function canonicalSpecification(specification: RunSpecification): string {
+  return identify(specification).text
 }
 
 export function canonicalJson(value: unknown): string {
@@ -52,7 +51,8 @@ export function canonicalJson(value: unknown): string {
  * They suffice that no other specification with the same name can be made.
  */
 export function runId(specification: RunSpecification): string {
-  return idOfCanonical(canonicalSpecification(specification))
+  const { id, text } = identify(specification)
+  return id ?? idOfCanonical(text)
 }
 
 export function idOfCanonical(text: string): string {

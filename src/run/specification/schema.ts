@@ -127,11 +127,11 @@ export const specificationSchema = z
     }),
     activations: z.enum(['int6', 'int8', 'float16', 'float32']).optional().register(keyDocumentation, {
       description:
-        'How activations and their gradients travel between `stages`. New runs get int6, a rotated code of 6.25 bits a value; float32 is exact.',
+        'How activations and their gradients travel between `stages`. The default is int6, a rotated code of 6.25 bits a value; float32 is exact.',
     }),
     staleness: z.literal(['auto', 0, 1]).optional().register(keyDocumentation, {
       description:
-        'Steps by which the gradients of `stages` may be late. 0 flushes the pipeline at every step; 1 sends the next batch ahead, at predicted weights. New runs get `auto`, which is 1 only while links are the limit, or 0 with `activations: float32`.',
+        'Steps by which the gradients of `stages` may be late. 0 flushes the pipeline at every step; 1 sends the next batch ahead, at predicted weights. The default is `auto`, which is 1 only while links are the limit, or 0 with `activations: float32`.',
       unit: 'steps',
       source: 'Narayanan et al. 2021, PipeDream-2BW, arXiv:2006.09503',
     }),
@@ -329,14 +329,6 @@ export const specificationSchema = z
       refuse(['heartbeat', 'timeout'], heartbeat.timeout, expected)
     }
   })
-
-/** Gives a stored specification without a length the one that it was trained with. */
-export function withLength(given: unknown): unknown {
-  if (!isMapping(given) || [given.steps, given.tokens, given.epochs, given.time].some(length => length !== undefined))
-    return given
-  if (isMapping(given.model) && given.model.kind === 'external') return given // each loop ends by itself
-  return { ...given, steps: DEFAULT_STEPS }
-}
 
 /**
  * Writes out what may be said in short: `model: {module: ...}` for `{kind: module, module: ...}`, `tokenizer: gpt2` for

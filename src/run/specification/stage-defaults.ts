@@ -1,9 +1,9 @@
 // The rules of the table of defaults that concern pipeline stages.
-import { type DefaultRule, type Facts, type Stored, when } from './default-rule.ts'
-import { EDITIONS, hasEdition, withoutEdition } from './editions.ts'
+import { type DefaultRule, type Facts, when } from './default-rule.ts'
 import { stepsOfEpochs } from './epoch-steps.ts'
 import { hasFrozenA } from './private-defaults.ts'
 import type { RunSpecification } from './schema.ts'
+import { stageSettings } from './stage-settings.ts'
 import { isUnset } from './unset-keys.ts'
 
 /** The default batch of an unsplit fine-tuning, for which the default rate and length were chosen. */
@@ -16,16 +16,9 @@ export const TUNING_BATCH = 4
  */
 export const STAGED_BATCH = { tokensPerStage: 640, leastSteps: 400 }
 
-/** The steps of an epoch down to which release 0.8.0 let the batch grow, without changing rate or length. */
-const FORMER_EPOCH_STEPS = 32
-
-/** Whether a release up to 0.7.0 began the directory's run in stages. */
-const hadFormerStages = (run: RunSpecification, runs: Stored): boolean =>
-  withoutEdition(run, runs).some(each => each.stages && each.staleness === undefined)
-
 /** Whether the batch may grow, because the learning rate can follow it. */
 const canGrow = (run: RunSpecification): boolean =>
-  Boolean(run.base && run.stages && hasEdition(run, EDITIONS['0.9'])) &&
+  Boolean(run.base && run.stages) &&
   isUnset(run, 'batch') &&
   isUnset(run, 'optimizer.learningRate') &&
   run.optimizer.kind !== 'sgd' &&
@@ -34,13 +27,12 @@ const canGrow = (run: RunSpecification): boolean =>
 /** Returns the batch size of a new fine-tuning in stages: see `STAGED_BATCH`. */
 function batchOfStages(
   run: RunSpecification,
-  { tokens, epochs, epochSteps, stored = [] }: NonNullable<Facts['size']>,
+  { tokens, epochs, epochSteps }: NonNullable<Facts['size']>,
 ): number | undefined {
-  if (!run.base || !run.stages || hadFormerStages(run, stored)) return undefined
+  if (!run.stages || !canGrow(run)) return undefined
   const filling = Math.ceil((STAGED_BATCH.tokensPerStage * run.stages) / tokens)
-  const within = (growth: number): number => Math.max(run.batch, Math.min(filling, Math.floor(run.batch * growth)))
-  if (!hasEdition(run, EDITIONS['0.9'])) return within(epochSteps / FORMER_EPOCH_STEPS)
-  return canGrow(run) ? within(stepsOfEpochs(epochs, epochSteps) / STAGED_BATCH.leastSteps) : undefined
+  const growth = stepsOfEpochs(epochs, epochSteps) / STAGED_BATCH.leastSteps
+  return Math.max(run.batch, Math.min(filling, Math.floor(run.batch * growth)))
 }
 
 /** Returns the factor by which the default has grown the batch, or undefined if it has not. */
@@ -59,16 +51,6 @@ function shortenedSteps(
   if (!growth || epochs !== 'auto') return undefined
   const unsplit = stepsOfEpochs(epochs, growth * epochSteps)
   return when(unsplit === stepsOfEpochs(epochs, Infinity), Math.ceil(unsplit / growth))
-}
-
-/** Returns a rule that gives new runs in stages a setting. */
-function ofNewStages(key: string, value: (run: RunSpecification) => unknown): DefaultRule {
-  return {
-    stage: 'start',
-    key,
-    value: (run, { stored = [], trained = [] }) =>
-      when(run.stages && !hadFormerStages(run, [...stored, ...trained]), value(run)),
-  }
 }
 
 /** The rules that follow the size of the founder's data. */
@@ -100,6 +82,6 @@ export const STAGE_COUNT_DEFAULTS: readonly DefaultRule[] = [
 
 /** The rules for how stages exchange activations. */
 export const STAGE_DEFAULTS: readonly DefaultRule[] = [
-  ofNewStages('activations', () => 'int6'),
-  ofNewStages('staleness', ({ activations }) => (activations === 'float32' ? 0 : 'auto')),
+  { stage: 'start', key: 'activations', value: run => when(run.stages, stageSettings(run).format) },
+  { stage: 'start', key: 'staleness', value: run => when(run.stages, stageSettings(run).staleness) },
 ]

@@ -1,13 +1,10 @@
 import type { RunSpecification } from './schema.ts'
 
-type Written = Partial<Pick<RunSpecification, 'activations' | 'staleness' | 'base'>>
+type Written = Partial<Pick<RunSpecification, 'activations' | 'staleness'>>
 
-/**
- * Returns the activations' format and the staleness of a run in pipeline stages, also if it lacks these keys. Up to
- * release 0.7.0, runs had no `staleness`; the table of defaults gives new ones both keys.
- */
-export const stageSettings = ({ activations, staleness, base }: Written) => ({
-  // A few channels of a pretrained model are thousands of times larger than the rest, which int8 would round to zero.
-  format: activations ?? (base ? 'float16' : 'int8'),
-  staleness: staleness ?? (base ? 0 : 1),
+/** Returns the activations' format and the staleness of a run in pipeline stages, with their defaults. */
+export const stageSettings = ({ activations = 'int6', staleness }: Written) => ({
+  format: activations,
+  // Whoever asks for exact activations wants exact gradients too.
+  staleness: staleness ?? (activations === 'float32' ? 0 : ('auto' as const)),
 })

@@ -1,16 +1,23 @@
+import { isMapping } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn } from '../../core/settings/problems.ts'
-import { ADDED_KEYS, withDefaults } from './former-defaults.ts'
-import { ADDED_LATER, type StoredSpecification } from './run-id.ts'
-import { specificationSchema, withLength } from './schema.ts'
+import { migrateSettings } from '../migrations/specification.ts'
+import { canonicalJson, withStoredText } from './run-id.ts'
+import { type RunSpecification, specificationSchema } from './schema.ts'
 
 /**
- * Checks a specification that this or an earlier release completed: from a run directory, a checkpoint or another peer.
- * Keys that were added since get the values that preserve its behaviour, and stay out of its id. No derived default
- * applies.
+ * Checks the specification of a run that has started: from a run directory, a checkpoint or another peer. It gets no
+ * derived default, and keeps its id.
+ * @param stored the parsed text, with its `version`
+ * @returns also whether the text states every setting, as it does if murmur wrote it
  */
-export function checkStored(stored: unknown): { specification: StoredSpecification } | { problems: Problem[] } {
-  const { value, filled } = withDefaults(withLength(stored), ADDED_KEYS)
-  const result = specificationSchema.safeParse(value)
-  if (!result.success) return { problems: problemsIn(specificationSchema, value, result.error) }
-  return { specification: { ...result.data, ...(filled.length > 0 && { [ADDED_LATER]: filled }) } }
+export function checkStored(
+  stored: unknown,
+): { specification: RunSpecification; isComplete: boolean } | { problems: Problem[] } {
+  const settings = isMapping(stored) ? migrateSettings(stored) : stored
+  const { data, error } = specificationSchema.safeParse(settings)
+  if (error) return { problems: problemsIn(specificationSchema, settings, error) }
+  return {
+    specification: withStoredText(data, canonicalJson(stored)),
+    isComplete: canonicalJson(data) === canonicalJson(settings),
+  }
 }

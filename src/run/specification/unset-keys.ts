@@ -9,8 +9,8 @@ export interface Choices {
   unset: Readonly<Record<string, unknown>>
   /** The keys that the user wrote under `averaging`. */
   averaging: readonly string[]
-  /** The edition of the defaults that the run's directory began with; undefined until the directory is known. */
-  edition?: number
+  /** The settings of the user's file and flags, without any default. */
+  written: Readonly<Record<string, unknown>>
 }
 
 export const settingAt = (run: unknown, key: string): unknown => valueAt(run, key.split('.'))

@@ -10,7 +10,6 @@ import { runExperiment } from '../../../src/experiment/run-experiment.ts'
 import { LOSS } from '../../../src/experiment/score.ts'
 import { type Experiment, parseExperiment } from '../../../src/experiment/specification/experiment.ts'
 import { chooseCandidate } from '../../../src/experiment/tuning.ts'
-import { EDITIONS, NEWEST_EDITION } from '../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../src/run/specification/resolve-defaults.ts'
 import { withoutChoices } from '../../../src/run/specification/unset-keys.ts'
@@ -170,7 +169,6 @@ test("an algorithm follows its paper in new runs and experiments, and a stored r
   for (const algorithm of ['choco', 'noloco', 'easgd', 'sparta', 'push-sum']) {
     const written = parseSpecification(`averaging: {algorithm: ${algorithm}}`)
     t.like(resolveDefaults(written, { start: {} }).averaging, { aggregation: 'mean' })
-    t.like(resolveDefaults(written, { start: { stored: [written] } }).averaging, { aggregation: 'clipping' })
     t.like(runOf({ run: { averaging: { algorithm } } }).averaging, { aggregation: 'mean' })
     t.like(runOf({ run: { averaging: { algorithm, aggregation: 'clipping' } } }).averaging, { aggregation: 'clipping' })
   }
@@ -180,22 +178,20 @@ test("an algorithm follows its paper in new runs and experiments, and a stored r
   )
 })
 
-test('an edition gives a run the defaults of `start`, and a file without one keeps its meaning', t => {
+test('a run has the defaults of `start`, with or without an edition', t => {
   const data = { kind: 'images', images: 'builtin:digits', partitions: 8 }
   for (const algorithm of ['pairwise', 'fragments']) {
     const run = { model: { kind: 'mlp' }, data, steps: 100, sites: {}, averaging: { algorithm } }
     const started = withoutChoices(resolveDefaults(parseSpecification(JSON.stringify(run)), { start: {} }))
-    for (const edition of [0.9, '0.9']) t.deepEqual(withoutChoices(runOf({ edition, run })), started)
-    t.like(runOf({ run }), { averaging: { secondMoment: undefined }, optimizer: { learningRate: 0.004 } })
+    for (const edition of [0.9, '0.9', undefined]) t.deepEqual(withoutChoices(runOf({ edition, run })), started)
   }
   t.throws(() => experimentOf({ edition: 7 }), { message: /`edition` to be .*0\.9/ })
 })
 
 test("built-in experiments name today's defaults, and fedavg's gossip has those of a new run", async t => {
   for (const name of await shippedExperiments()) {
-    const { text, edition } = await loadExperiment(name)
+    const { text } = await loadExperiment(name)
     t.notRegex(text, /paths:/, name)
-    t.is(EDITIONS[`${edition}` as keyof typeof EDITIONS] as number, NEWEST_EDITION, name)
   }
   for (const { candidates } of (await loadExperiment('fedavg')).treatments.slice(-2)) {
     const { averaging } = candidates[0]!.run

@@ -24,7 +24,6 @@ import { AuditLog } from '../../../src/run/audit/audit-log.ts'
 import { verifyAudit } from '../../../src/run/audit/verify-audit.ts'
 import { readCheckpoint, writeCheckpoint } from '../../../src/run/checkpoint/checkpoint.ts'
 import { readEarlierSites } from '../../../src/run/checkpoint/earlier-sites.ts'
-import { readEdition } from '../../../src/run/checkpoint/edition-file.ts'
 import { openPrivacy } from '../../../src/run/checkpoint/privacy-file.ts'
 import {
   openRunDirectory,
@@ -32,6 +31,7 @@ import {
   readRunSpecification,
   runPaths,
 } from '../../../src/run/checkpoint/run-directory.ts'
+import { readRequest } from '../../../src/run/checkpoint/stored-request.ts'
 import { readAdopted } from '../../../src/run/checkpoint/stored-rounds.ts'
 import { storeRouter } from '../../../src/run/model/run-router.ts'
 import { convertedFolder } from '../../../src/run/model-files/converted-folder.ts'
@@ -108,11 +108,6 @@ const cases: Record<StoredFormat, Case> = {
     newer: json,
     read: async (_, paths) => (await readEarlierSites(paths)).length,
   },
-  edition: {
-    fixture: 'formats/defaults.json',
-    newer: json,
-    read: (path, paths) => readEdition({ ...paths, specification: path }),
-  },
   enrolled: {
     fixture: 'formats/enrolled/enrolled.json',
     newer: json,
@@ -149,6 +144,15 @@ const cases: Record<StoredFormat, Case> = {
   },
   privacy: { fixture: '54f69a79/private/privacy.json', newer: json, read: (_, paths) => openPrivacy(paths, undefined) },
   report: { fixture: 'formats/report.json', newer: json, read: (_, { root }) => readReport(root) },
+  request: {
+    fixture: 'formats/request.json',
+    newer: json,
+    read: async (_, paths) =>
+      readRequest({
+        directory: paths.root,
+        specification: parseSpecification(await readFile(join(STORED, '46fdce2/run/run.yaml'), 'utf8')),
+      }),
+  },
   revocations: { fixture: 'formats/revoked.json', newer: json, read: (_, paths) => readRevocations(paths) },
   router: {
     fixture: '54f69a79/experts/router.bin',

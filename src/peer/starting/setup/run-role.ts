@@ -43,8 +43,6 @@ export interface RunRole
   weights?: FirstWeights
   /** A warning for the user, if the site's data has changed since it began this run. */
   dataWarning?: string | undefined
-  /** A warning for the founder, if another setting has displaced the default algorithm. */
-  averagingWarning?: string | undefined
   /** The earlier run that this one continues. Set only at the first start after the change. */
   continues?: Continuation
   /** The newest run that continues this one with other settings. */

@@ -33,8 +33,6 @@ export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
     tokenizerFolder?: string | undefined
     /** Whether the run exists already, and so retains its rules. */
     isStored?: boolean | undefined
-    /** The earlier runs in the run's directory, whose defaults it takes over. */
-    stored?: readonly RunSpecification[] | undefined
   }
 
 /**
@@ -51,12 +49,11 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   if (epochs === undefined) return specification
   const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
   data.train.close()
-  const { stored } = own
   const tokens = data.lengths?.mean ?? ('context' in config.model ? config.model.context : 1)
   const sized = resolveDefaults(specification, {
-    size: { tokens, epochs, epochSteps: epochSteps(data, config.batch), stored },
+    size: { tokens, epochs, epochSteps: epochSteps(data, config.batch) },
   })
-  return resolveDefaults(sized, { count: { epochs, epochSteps: epochSteps(data, sized.batch), stored } })
+  return resolveDefaults(sized, { count: { epochs, epochSteps: epochSteps(data, sized.batch) } })
 }
 
 /**

@@ -8,7 +8,6 @@ import { isStreamed } from '../../../../src/pretrained/streamed-model.ts'
 import { requireContinuable } from '../../../../src/run/checkpoint/place-run.ts'
 import { trainedLanguageModel } from '../../../../src/run/model/trained-language-model.ts'
 import type { TrainerMachine } from '../../../../src/run/model/trainer-settings.ts'
-import { EDITIONS, withEdition } from '../../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
 import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
@@ -166,20 +165,18 @@ test.serial('under differential privacy, a step that skips the expert has all of
   t.deepEqual(await expertOf(trainer), expert)
 })
 
-test('new runs skip the expert in every third step and double its rate, and those of earlier releases do not', t => {
-  const defaults = (edition: number, adapter: object): unknown[] => {
-    const given = withEdition(parseSpecification(JSON.stringify({ base: 'a.gguf', adapter })), edition)
+test('new runs skip the expert in every third step and double its rate', t => {
+  const defaults = (adapter: object): unknown[] => {
+    const given = parseSpecification(JSON.stringify({ base: 'a.gguf', adapter }))
     const run = resolveDefaults(given, { start: {} })
     return ['model.skipExpertEvery', 'model.expertRate'].map(key => settingAt(run, key))
   }
-  const newest = (adapter: object): unknown[] => defaults(EDITIONS['0.9'], adapter)
-  t.deepEqual(newest({ expert: true }), [3, 2])
-  t.deepEqual(newest({ expert: true, frozenA: true }), [3, undefined])
-  t.deepEqual(newest({ expert: true, skipExpertEvery: 0, expertRate: 1 }), [0, 1])
-  t.deepEqual(newest({}), [undefined, undefined])
-  t.deepEqual(defaults(EDITIONS.first, { expert: true }), [undefined, undefined])
-  t.notThrows(() => newest({ expert: false, skipExpertEvery: 3, expertRate: 2 }))
-  t.throws(() => newest({ expert: true, skipExpertEvery: 1 }), { message: /0, or at least 2/ })
+  t.deepEqual(defaults({ expert: true }), [3, 2])
+  t.deepEqual(defaults({ expert: true, frozenA: true }), [3, undefined])
+  t.deepEqual(defaults({ expert: true, skipExpertEvery: 0, expertRate: 1 }), [0, 1])
+  t.deepEqual(defaults({}), [undefined, undefined])
+  t.notThrows(() => defaults({ expert: false, skipExpertEvery: 3, expertRate: 2 }))
+  t.throws(() => defaults({ expert: true, skipExpertEvery: 1 }), { message: /0, or at least 2/ })
 })
 
 test.serial('a model that answers at the site has the expert, and one for browsers lacks it', async t => {

@@ -30,7 +30,7 @@ test('a run directory is made, claimed and found again', async t => {
   t.teardown(() => again.close())
   await again.claim(run)
   t.is(canonicalSpecification((await readRunSpecification(runPaths(path)))!), canonicalSpecification(run))
-  t.deepEqual(readdirSync(path).toSorted(), ['checkpoints', 'defaults.json', 'lock', 'run.yaml'])
+  t.deepEqual(readdirSync(path).toSorted(), ['checkpoints', 'lock', 'run.yaml'])
   t.is(again.paths.identity, join(path, 'identity.key'))
   t.is(again.paths.events, join(path, 'events.jsonl'))
 })

@@ -2,19 +2,17 @@ import test from 'ava'
 import { countParameters } from '../../../../src/peer/starting/setup/count-parameters.ts'
 import { loraOnGpu } from '../../../../src/run/specification/default-algorithm.ts'
 import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
-import { EDITIONS, withEdition } from '../../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
-import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
 
 const LARGE = 'model: {layers: 6, width: 384, heads: 6}\n'
 const SPARSE = 'averaging: {algorithm: sparse}\n'
 
-async function algorithmOf(yaml: string, ...earlier: string[]) {
+async function algorithmOf(yaml: string, earlier?: string, wasNamed = false) {
   const run = parseSpecification(yaml)
-  const runs = earlier.map(each => parseSpecification(each))
-  const start = { trained: runs, parameters: await countParameters(run, { folder: '.' }) }
+  const predecessor = earlier === undefined ? undefined : parseSpecification(earlier)
+  const start = { predecessor, wasNamed, parameters: await countParameters(run, { folder: '.' }) }
   return resolveDefaults(structuredClone(run), { start }).averaging.algorithm
 }
 
@@ -42,44 +40,55 @@ test('other choices, split models and stored runs keep pairwise', async t => {
   t.is(await algorithmOf(storedYaml(parseSpecification(LARGE))), 'pairwise')
   t.is(await algorithmOf(LARGE, LARGE), 'pairwise')
   t.is(await algorithmOf(LARGE, LARGE + SPARSE), 'sparse')
+  t.is(await algorithmOf(LARGE, LARGE, true), 'sparse', 'who removes the name wants the default')
 })
 
-test('earlier releases are asked to upgrade, and split models are refused', t => {
-  t.is(JSON.parse(canonicalSpecification(parseSpecification(SPARSE))).version, 3)
+test('split models are refused', t => {
   t.throws(() => parseSpecification(`${SPARSE}stages: 2`), { message: /stages.*"sparse"/ })
 })
 
-test('only a flag about averaging counts as a choice', t => {
-  for (const [key, algorithm] of Object.entries({ steps: 'sparse', 'averaging.every': 'pairwise' } as const)) {
-    const run = parseSpecification('', { overrides: [{ key, value: '5', from: '--set' }] })
-    t.is(resolveDefaults(run, { start: { parameters: 1e8 } }).averaging.algorithm, algorithm)
-  }
+test('the default is the best algorithm that accepts the written keys, and has them', t => {
+  const chosen = (key: string, value: string, start = {}) =>
+    [
+      parseSpecification(`averaging: {${key}: ${value}}`),
+      parseSpecification('', { overrides: [{ key: `averaging.${key}`, value, from: '--set' }] }),
+    ].map(run => resolveDefaults(run, { start: { parameters: 1e8, ...start } }).averaging)
+  for (const [key, value, expected, start] of [
+    ['every', '5', { algorithm: 'sparse', every: 5 }],
+    ['every', '5', { algorithm: 'pairwise', every: 5 }, { parameters: 1 }],
+    ['timeout', '300', { algorithm: 'pairwise', timeout: 300 }],
+    ['timeout', '300', { algorithm: 'all-reduce', timeout: 300 }, { isPrivate: true }],
+    ['outerLearningRate', '2', { algorithm: 'sparse', outerLearningRate: 2 }, { parameters: 1 }],
+    ['secure', 'true', { algorithm: 'all-reduce', secure: true, compressor: 'powersgd' }],
+  ] as const)
+    for (const averaging of chosen(key, value, start)) t.like(averaging, expected, key)
+  t.throws(() => parseSpecification('averaging: {evry: 5}'), { message: /evry.*every/ })
 })
 
 test('a new private run of a fixed length averages gradients, and an earlier one keeps its algorithm', t => {
-  const chosen = (yaml: string, size = 1, ...earlier: string[]) =>
+  const chosen = (yaml: string, size = 1, earlier?: string) =>
     resolveDefaults(parseSpecification(yaml), {
-      start: { trained: earlier.map(each => parseSpecification(each)), parameters: size, isPrivate: true },
+      start: {
+        predecessor: earlier === undefined ? undefined : parseSpecification(earlier),
+        parameters: size,
+        isPrivate: true,
+      },
     })
   t.like(chosen('sites: {epochs: 2}'), { averaging: { algorithm: 'all-reduce' }, sites: { epochs: undefined } })
   t.is(chosen('', 1, 'averaging: {algorithm: all-reduce}').averaging.algorithm, 'all-reduce')
   t.is(chosen('', 1, '').averaging.algorithm, 'pairwise')
   t.is(chosen('', 1e8).averaging.algorithm, 'sparse')
-  for (const yaml of ['time: 60', 'sites: {pace: free}', 'sites: {weights: examples}', 'averaging: {every: 5}'])
+  for (const yaml of ['time: 60', 'sites: {pace: free}', 'sites: {weights: examples}', 'stages: 2'])
     t.is(chosen(yaml).averaging.algorithm, 'pairwise', yaml)
 })
 
 const LORA = 'base: model.gguf\n'
 
-async function onDevice(
-  yaml: string,
-  isGpu: boolean,
-  { stored = [] as string[], edition = 2, isPrivate = false } = {},
-) {
-  const run = withEdition(parseSpecification(yaml, { isPrivate }), edition)
-  const runs = stored.map(each => parseSpecification(each))
-  const isLoraOnGpu = await loraOnGpu(run, runs, async () => isGpu)
-  return resolveDefaults(run, { start: { parameters: 6e6, isLoraOnGpu, isPrivate } }).averaging.algorithm
+async function onDevice(yaml: string, isGpu: boolean, { earlier = '', isPrivate = false } = {}) {
+  const run = parseSpecification(yaml, { isPrivate })
+  const predecessor = earlier ? parseSpecification(earlier) : undefined
+  const isLoraOnGpu = await loraOnGpu(run, async () => isGpu)
+  return resolveDefaults(run, { start: { parameters: 6e6, isLoraOnGpu, isPrivate, predecessor } }).averaging.algorithm
 }
 
 test('LoRA on a GPU averages sparsely at any size, where it can and privacy does not choose', async t => {
@@ -90,8 +99,7 @@ test('LoRA on a GPU averages sparsely at any size, where it can and privacy does
   t.is(await onDevice(LORA, true, { isPrivate: true }), 'all-reduce')
 })
 
-test('a directory retains its algorithm on another device, and one of 0.8.0 its rule', async t => {
-  t.is(await onDevice(LORA, false, { stored: [LORA + SPARSE] }), 'sparse')
-  t.is(await onDevice(LORA, true, { stored: [LORA] }), 'pairwise')
-  t.is(await onDevice(LORA, true, { edition: EDITIONS.first }), 'pairwise')
+test('a directory retains its algorithm on another device', async t => {
+  t.is(await onDevice(LORA, false, { earlier: LORA + SPARSE }), 'sparse')
+  t.is(await onDevice(LORA, true, { earlier: LORA }), 'pairwise')
 })

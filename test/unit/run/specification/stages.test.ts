@@ -1,8 +1,6 @@
 import test from 'ava'
-import { EDITIONS, NEWEST_EDITION, withEdition } from '../../../../src/run/specification/editions.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../../../src/run/specification/resolve-defaults.ts'
-import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
 import type { RunSpecification } from '../../../../src/run/specification/schema.ts'
 import { stageSettings } from '../../../../src/run/specification/stage-settings.ts'
 
@@ -35,30 +33,21 @@ test('the layers of a model can be cut into at most as many slices as it has hea
   })
 })
 
-test('a new run in stages gets the 6-bit code and chooses its staleness, but float32 stays exact and a stored run as it was', t => {
-  const begun = (text: string, stored: RunSpecification[] = []) =>
-    resolveDefaults(parseSpecification(text), { start: { stored } })
-  t.deepEqual(stageSettings(begun('stages: 2')), { format: 'int6', staleness: 'auto' })
-  t.regex(canonicalSpecification(begun('stages: 2')), /"version":7/)
+test('a run in stages gets the 6-bit code and chooses its staleness, but float32 stays exact', t => {
+  const begun = (text: string) => resolveDefaults(parseSpecification(text), { start: {} })
+  t.like(begun('stages: 2'), { activations: 'int6', staleness: 'auto' })
   t.deepEqual(stageSettings(begun('{stages: 2, activations: float32}')), { format: 'float32', staleness: 0 })
   t.is(begun('{stages: 2, activations: float32, staleness: 1}').staleness, 1)
-  const former = (text: string) => stageSettings(begun(text, [parseSpecification(text)]))
-  t.deepEqual(former('stages: 2'), { format: 'int8', staleness: 1 })
-  t.deepEqual(former('{base: a.gguf, stages: 2}'), { format: 'float16', staleness: 0 })
   t.throws(() => parseSpecification('staleness: 1'), { message: /without `stages`/ })
   t.throws(() => parseSpecification('{stages: 2, staleness: 2}'), { message: /staleness/ })
 })
 
 /** Settles a run for so many examples of 64 tokens, as `settleRun` does. */
-function settled(
-  text: string,
-  examples: number,
-  { tokens = 64, edition = NEWEST_EDITION, stored = [] as RunSpecification[] } = {},
-) {
-  const written = resolveDefaults(withEdition(parseSpecification(text), edition), { data: { hasSites: true } })
+function settled(text: string, examples: number, { tokens = 64 } = {}) {
+  const written = resolveDefaults(parseSpecification(text), { data: { hasSites: true } })
   const { epochs = 'auto', ...run } = written
-  const sized = resolveDefaults(run, { size: { tokens, epochs, epochSteps: examples / run.batch, stored } })
-  return resolveDefaults(sized, { count: { epochs, epochSteps: examples / sized.batch, stored } })
+  const sized = resolveDefaults(run, { size: { tokens, epochs, epochSteps: examples / run.batch } })
+  return resolveDefaults(sized, { count: { epochs, epochSteps: examples / sized.batch } })
 }
 
 const recipe = ({ batch, steps, optimizer }: RunSpecification) => [batch, steps, optimizer.learningRate]
@@ -85,12 +74,4 @@ test('with much data the batch grows, the rate follows, and the run sees the exa
   t.deepEqual([staged('', 1600).sites?.epochs, staged('', 60_000).sites?.epochs], ['auto', undefined])
   t.deepEqual(recipe(staged('batch: 16', 60_000)), [16, 2000, 0.001])
   t.deepEqual(recipe(staged('optimizer: {learningRate: 0.0003}', 60_000)), [4, 2000, 0.0003])
-})
-
-test('a directory of release 0.8.0 or earlier retains its batch and rate', t => {
-  const text = '{base: a.gguf, stages: 3}'
-  const edition = EDITIONS.first
-  t.deepEqual(recipe(settled(text, 10_000, { edition })), [30, 1000, 0.001])
-  t.is(settled(text, 400, { edition }).batch, 12)
-  t.is(settled(text, 10_000, { edition, stored: [parseSpecification(text)] }).batch, 4)
 })

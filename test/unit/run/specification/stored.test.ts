@@ -4,7 +4,6 @@ import test from 'ava'
 import { stringify } from 'yaml'
 import { changesBetween } from '../../../../src/core/settings/changes.ts'
 import { parseCanonical } from '../../../../src/run/specification/canonical.ts'
-import { isEarlierRun } from '../../../../src/run/specification/earlier-run.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
@@ -29,7 +28,7 @@ const OLD_YAML = read('46fdce2/run/run.yaml')
 const OLD_ID = '2fd4c14b0a6b887abcba6c35465c9a39'
 
 for (const release of ['46fdce2', '54f69a79']) {
-  test(`every kind of run stored by ${release} keeps its id: a new key is optional, or in ADDED_KEYS`, t => {
+  test(`every kind of run stored by ${release} keeps its id and its text`, t => {
     for (const { id, stored } of pinned(release)) {
       const yaml = `# Run ${id}, with all defaults. Written by murmur: another specification is another run.\n${stringify(stored)}`
       const read = parseSpecification(yaml)
@@ -46,26 +45,24 @@ test('runs of 46fdce2 go on with a plain, unmasked mean', t => {
   )
   t.deepEqual(
     new Set(added.map(({ key, to }) => `${key}: ${to}`)),
-    new Set(['averaging.aggregation: mean', 'averaging.secure: false']),
+    new Set(['averaging.aggregation: mean', 'averaging.secure: false', 'averaging.sliced: true']),
   )
 })
 
-test("users' files for 54f69a79 keep their ids", t => {
-  for (const { file, stored } of pinned('54f69a79')) {
-    t.deepEqual(JSON.parse(canonicalSpecification(parseSpecification(stringify(file)))), stored)
-  }
-  t.is(runId(parseSpecification(read('54f69a79/init.yaml'))), pinned('54f69a79')[0]!.id)
+test('stages and fragments of earlier releases keep the settings that they did not store', t => {
+  t.like(parseSpecification(read('54f69a79/stages/run.yaml')), { activations: 'int8', staleness: 1 })
+  t.like(parseSpecification(read('274e7199/stages-a/run.yaml')), { activations: 'float16', staleness: 0 })
+  const { stored } = pinned('54f69a79').find(({ stored }) => JSON.stringify(stored).includes('"fragments"'))!
+  t.like(parseCanonical(JSON.stringify(stored)).averaging, { sliced: true })
+  const today = parseSpecification('averaging: {algorithm: fragments, every: 5}')
+  t.deepEqual(parseSpecification(storedYaml(today)), withoutChoices(today))
 })
 
-test("users' files for 46fdce2 are recognised as the origin of their runs, unless they were changed", t => {
-  for (const { file, stored } of pinned('46fdce2')) {
-    const run = parseCanonical(JSON.stringify(stored))
-    t.true(isEarlierRun(file, run), JSON.stringify(file))
-    t.false(isEarlierRun({ ...file, batch: 3 }, run))
-  }
-  const { stored } = pinned('46fdce2')[0]!
-  const later = parseSpecification(stringify({ ...stored, averaging: { every: 20, aggregation: 'mean' } }))
-  t.false(isEarlierRun(stored, later), 'who removes `aggregation: mean` wants the defence')
+test('every new run has the newest version, and an altered copy of an old run is a new run', t => {
+  t.regex(storedYaml(parseSpecification('')), /^version: 9$/m)
+  const old = parseSpecification(OLD_YAML)
+  t.like(JSON.parse(canonicalSpecification({ ...old, steps: 500 })), { version: 9, steps: 500 })
+  t.is(runId(parseSpecification(OLD_YAML, { overrides: [{ key: 'steps', value: '400', from: '--steps' }] })), OLD_ID)
 })
 
 test('a stored file keeps its id with a byte order mark, CRLF and comments', t => {

@@ -1,0 +1,97 @@
+import { isDeepStrictEqual } from 'node:util'
+import { isErrorCode } from '../../../core/errors.ts'
+import { type PlacedRun, runsFrom } from '../../../run/checkpoint/place-run.ts'
+import { runPaths } from '../../../run/checkpoint/run-directory.ts'
+import { readRequest } from '../../../run/checkpoint/stored-request.ts'
+import { unrecordedRunOf } from '../../../run/migrations/request.ts'
+import { dataChange, dataFingerprint } from '../../../run/own-data/data-fingerprint.ts'
+import { readDataRecord } from '../../../run/own-data/data-record.ts'
+import type { RunHistory } from '../../../run/own-data/shared-specification.ts'
+import { bringsOwnData, dataFiles } from '../../../run/specification/data-files.ts'
+import { pinsSameFiles, type Request, requestOf, withModelOf } from '../../../run/specification/request.ts'
+import { runFeatures } from '../../../run/specification/run-features.ts'
+import { runId } from '../../../run/specification/run-id.ts'
+import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { type OwnData, settleRun } from './settle-run.ts'
+
+interface RequestInit extends OwnData {
+  directory: string
+  history: RunHistory
+  signal: AbortSignal
+}
+
+export interface RequestedRun {
+  /** The stored run that the request resumes, because neither its settings nor its files and data have changed. */
+  unchanged?: RunSpecification | undefined
+  /** The specification to complete otherwise. It has the model of the run that it would continue. */
+  changed: RunSpecification
+  /** The last run that has trained in the directory, with the request that led to it. */
+  last?: { specification: RunSpecification; request: Request } | undefined
+}
+
+/**
+ * Compares what a user asks for with what the runs of a directory were started with.
+ * @param given the user's specification, with the hashes of its files
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`; see `dataFingerprint`
+ */
+export async function requestedRun(given: RunSpecification, init: RequestInit): Promise<RequestedRun> {
+  const { runs } = await runsFrom(runPaths(init.directory).root)
+  const newest = runs.at(-1)
+  // A run that came to nothing, often by a mistake, binds its successor to nothing.
+  const last =
+    newest && hasTrained(newest, init)
+      ? { specification: newest.specification, request: (await readRequest(newest)) ?? {} }
+      : undefined
+  // An earlier run without masks must not be resumed because `--secure` was forgotten.
+  const needsMasks = last && runFeatures(last.specification).secure
+  const open = runs.filter(
+    ({ specification }) => pinsSameFiles(specification, given) && (!needsMasks || runFeatures(specification).secure),
+  )
+  const same = await sameSettings(given, open, init)
+  return {
+    unchanged: same && (await hasSameData(same, given, init)) ? same.specification : undefined,
+    changed: last ? withModelOf(given, last.specification, last.request) : given,
+    last,
+  }
+}
+
+const hasTrained = ({ specification }: PlacedRun, { history }: RequestInit): boolean =>
+  history.runs.some(run => runId(run) === runId(specification))
+
+async function sameSettings(
+  given: RunSpecification,
+  runs: readonly PlacedRun[],
+  init: RequestInit,
+): Promise<PlacedRun | undefined> {
+  const request = requestOf(given)
+  if (!request) return undefined
+  const recorded = await Promise.all(runs.map(readRequest))
+  const same = runs.findLast((_, i) => isDeepStrictEqual(recorded[i], request))
+  if (same) return same
+  const unrecorded = runs.filter((_, i) => !recorded[i]).map(({ specification }) => specification)
+  const found = await unrecordedRunOf(request, given, unrecorded, async ({ steps: _, ...run }) => {
+    const data = given.data.kind === 'text' ? { ...run.data, tokenizer: given.data.tokenizer } : run.data
+    const epochs = request.epochs as RunSpecification['epochs']
+    return (await settleRun({ ...run, base: given.base, data, epochs }, { ...init, isStored: true })).steps
+  })
+  return runs.find(({ specification }) => specification === found)
+}
+
+/** Compares the contents of the data where they are known, and else the names. */
+async function hasSameData(run: PlacedRun, given: RunSpecification, init: RequestInit): Promise<boolean> {
+  const { directory, specification } = run
+  const record = await readDataRecord(directory, runId(specification))
+  if (record?.fingerprint) {
+    const fingerprint = await dataFingerprint(runPaths(init.directory), given, init, init.signal).catch(
+      (error: unknown) => {
+        // The host of a later stage needs no data, and any other site is told later.
+        if (!isErrorCode(error, 'CORPUS_MISSING')) throw error
+      },
+    )
+    if (fingerprint) return !dataChange(record, { data: init.data, fingerprint })
+  }
+  if (hasTrained(run, init)) return init.history.sameData !== undefined
+  if (bringsOwnData(specification)) return init.data !== undefined
+  const files = dataFiles(specification)
+  return isDeepStrictEqual(files, dataFiles(given)) && (files.length > 0 || init.data === undefined)
+}
