@@ -15,11 +15,8 @@ type Audit = 'exchanges' | { sender: Role; content: TransferEvent['content'] }
 type Traits<S extends Schemas> = {
   /** The JSON messages. `ask` and `answer` in network/request.ts need a `question` and an `answer`. */
   schemas: S
-  /**
-   * Whether a run with secure aggregation may use it. With `summed-gradients` it may only under all-reduce, where a
-   * site's parameters and optimizer are made of sums alone.
-   */
-  inSecureRun: 'allowed' | 'refused' | 'summed-gradients'
+  /** Whether a run with secure aggregation may use it. There, a site's parameters and optimizer are made of sums alone. */
+  inSecureRun: 'allowed' | 'refused'
 } & Disclosed
 
 /**

@@ -11,7 +11,6 @@ import type { Reputation } from '../core/reputation.ts'
 import type { ExchangeFailure, ExchangeOutcome, Telemetry, Waited } from '../core/telemetry.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import type { AggregationRule } from './aggregation/aggregation-rule.ts'
-import type { CommonMean } from './secure/common-mean.ts'
 
 /**
  * An averaging algorithm at work: decides when and with which peers this peer averages, and how values are combined and
@@ -221,8 +220,6 @@ export interface AveragerComponents {
    * otherwise at none.
    */
   contribution?: Contribution | undefined
-  /** Where secure aggregation stores the last mean, which outlives an averager. @default in the averager */
-  commonMean?: CommonMean | undefined
   /** Called with the cause and duration whenever an averaging round has held training up. */
   onWait?: ((cause: keyof Waited, ms: number) => void) | undefined
   /** Called when bytes have passed between this peer and another, with the time that they took. */

@@ -62,11 +62,6 @@ export const FIELDS: Record<string, Classified> = {
     protocol: 'version run round group part length bytes format overtaken',
     model: 'notes',
   },
-  'exchange/secure/round-plan': {
-    protocol: 'generation fresh remaining period isFinished awaitsSite hasMoments',
-    amount: 'share',
-    model: 'fingerprint needsRange',
-  },
   'exchange/slices/protocol': { protocol: 'type run slice trains', activations: 'loss' },
   'exchange/sparse/entries': { model: 'count low high places codes' },
   'exchange/sparse/former-release': { protocol: 'type' },
@@ -186,7 +181,7 @@ export const FIELDS: Record<string, Classified> = {
     statistics: 'skipped',
   },
   'peer/member/claim': {
-    protocol: 'version lineage step tolerance wasLevel hasRestarted restored isStepping generation',
+    protocol: 'version lineage step tolerance wasLevel hasRestarted restored isStepping',
     decisions: 'refuses',
     model: 'checksum steppedFrom',
   },

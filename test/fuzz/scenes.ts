@@ -59,7 +59,7 @@ export function scenes(folder: string): Scene[] {
   const secure = {
     name: 'secure',
     more: ['e', 'f'],
-    specification: of({ averaging: { algorithm: 'local-sgd', secure: true, every: 10 }, sites: {} }),
+    specification: of({ averaging: { algorithm: 'all-reduce', secure: true, every: 10 }, sites: {} }),
   }
   return [...averaging, ...formed, secure, { name: 'sites', specification: of({ averaging: { every: 2 }, sites: {} }) }]
 }

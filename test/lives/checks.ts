@@ -271,7 +271,7 @@ const CHECKS: Record<string, Check> = {
 
   *'all train again'(play) {
     if (play.all('state').some(({ state, at }) => state === 'lingering' && at < play.orderAt)) return
-    const seconds = 15 + (play.life.algorithm === 'secure' ? 10 : 4) * play.slowestStep + 2 * transferSeconds(play.life)
+    const seconds = 15 + 4 * play.slowestStep + 2 * transferSeconds(play.life)
     const trains = (id: string): boolean =>
       play.all('step', id).some(({ at }) => at > play.orderAt - seconds && at < play.orderAt)
     // Sites that never heard of a departure wait for LINGER, from when their lead is used up.
@@ -287,11 +287,9 @@ const CHECKS: Record<string, Check> = {
     // In a large run, the pace is passed on from site to site, and leads add up.
     const others = Object.keys(play.life.sites).length - 1
     const hops = others > 8 ? Math.log2(others) : 1
-    // Between rounds, a fast site is a period ahead: once when sites compare, and again when the run ends.
-    const inRound = play.life.algorithm === 'secure' ? 20 : 0
     const reached = (id: string): number => play.life.length * (play.checkpoints[id]?.progress?.stoppedAt ?? 0)
     for (const id of play.remaining)
-      if (Math.abs(reached(id) - reached('a')) > hops * LEVEL + inRound)
+      if (Math.abs(reached(id) - reached('a')) > hops * LEVEL)
         yield `${id} ends at step ${Math.round(reached(id))} of the run, and a at ${Math.round(reached('a'))}`
   },
 

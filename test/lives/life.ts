@@ -2,7 +2,7 @@ import { type Random, random } from '../../src/core/random.ts'
 
 // The life of a run, as plain data. Times are virtual seconds, and sites are named by letters.
 
-const ALGORITHMS = ['pairwise', 'sparse', 'all-reduce', 'secure'] as const
+const ALGORITHMS = ['pairwise', 'sparse', 'all-reduce'] as const
 
 interface Site {
   /** Seconds of a step. */
@@ -70,7 +70,7 @@ export interface Life {
   clockJump?: { site: string; at: number; to: number; by: number } | undefined
   /** Steps, or seconds under a deadline. The organizer ends a longer run some time after the last fault. */
   length: number
-  /** Of all-reduce. The algorithm `secure` is masked local SGD. */
+  /** Of all-reduce. */
   isMasked?: boolean
   hasDeadline: boolean
   checkpointEvery: number
@@ -109,8 +109,7 @@ export const transferSeconds = ({ ballast = 0, split, sites }: Life): number =>
   (32e-6 * ballast + 24e-6 * (split?.activations ?? 0) * (split?.count ?? 0)) /
   Math.min(...Object.values(sites).flatMap(({ up = 100, down = 100 }) => [up, down]))
 
-const fewestSites = ({ algorithm, isMasked }: Pick<Life, 'algorithm' | 'isMasked'>): number =>
-  algorithm === 'secure' || isMasked ? 4 : 2
+const fewestSites = ({ isMasked }: Pick<Life, 'isMasked'>): number => (isMasked ? 4 : 2)
 
 const pick = <T>(stream: Random, items: readonly T[]): T => items[stream.integer(items.length)]!
 
@@ -249,7 +248,7 @@ function drawLarge(stream: Random, seed: number): Life {
       ? (['pairwise', 'pairwise', 'pairwise', 'all-reduce'] as const)
       : (['sparse', 'secure', 'secure'] as const),
   )
-  const isMasked = kind === 'secure' && stream.integer(2) === 0
+  const isMasked = kind === 'secure'
   // Where every site sends to every other, a life costs the square of its size, so it has fewer sites and steps.
   const isDense = kind === 'sparse' || kind === 'secure'
   const ids = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMN'].slice(
@@ -293,10 +292,13 @@ function drawLarge(stream: Random, seed: number): Life {
 }
 
 function drawMixed(stream: Random, seed: number): Life {
-  const algorithm = ALGORITHMS[seed % ALGORITHMS.length]!
+  // Every fourth life has masks.
+  const unmasked = ALGORITHMS[seed % (ALGORITHMS.length + 1)]
+  const algorithm = unmasked ?? 'all-reduce'
+  const isMasked = unmasked === undefined
   const count = stream.integer(40)
-    ? fewestSites({ algorithm }) + pick(stream, algorithm === 'secure' ? [0, 1] : [0, 1, 1, 1, 2, 3])
-    : 8 + stream.integer(algorithm === 'secure' ? 4 : 17)
+    ? fewestSites({ isMasked }) + pick(stream, isMasked ? [0, 1] : [0, 1, 1, 1, 2, 3])
+    : 8 + stream.integer(isMasked ? 4 : 17)
   const hasDeadline = stream.integer(4) === 0
   const spread = (most: number, decades: number): number =>
     Number((most / 10 ** (decades * stream.next())).toPrecision(2))
@@ -314,14 +316,14 @@ function drawMixed(stream: Random, seed: number): Life {
   return {
     seed,
     algorithm,
-    ...(algorithm === 'secure' && seed % 8 > 3 && { algorithm: 'all-reduce', isMasked: true }),
+    ...(isMasked && { isMasked }),
     hasDeadline,
     length: pick(stream, [hasDeadline ? 100 : 30, 200, 400, 1000, 5000, 5000, 100_000, 100_000, 1_000_000]),
     overfitsAt: pick(stream, [30, 1000]),
     checkpointEvery: pick(stream, [10, 10, 50, 1000]),
     hasSmallStore: algorithm === 'sparse' && stream.integer(2) === 0,
     sites: Object.fromEntries(ids.map(id => [id, site(id)])),
-    faults: drawFaults(stream, ids, count > fewestSites({ algorithm })),
+    faults: drawFaults(stream, ids, count > fewestSites({ isMasked })),
   }
 }
 

@@ -58,8 +58,6 @@ export interface Workload {
   }): Promise<{ trainer: PeerTrainer; parameters: Float32Array; hosts?: readonly string[] | undefined }>
 }
 
-const isSecure = ({ algorithm, isMasked = false }: Life): boolean => algorithm === 'secure' || isMasked
-
 function specificationOf(life: Life): RunSpecification {
   const { algorithm, split, length, hasDeadline, checkpointEvery, ballast } = life
   // Under `fragments`, these are the defaults of a new run.
@@ -80,11 +78,9 @@ function specificationOf(life: Life): RunSpecification {
       }),
     )
   const settings = {
-    'averaging.algorithm': algorithm === 'secure' ? 'local-sgd' : algorithm,
-    ...(isSecure(life) && { 'averaging.secure': true }),
-    ...(algorithm === 'secure' && { 'averaging.every': 10 }),
+    'averaging.algorithm': algorithm,
+    ...(life.isMasked && { 'averaging.secure': true }),
     ...(algorithm !== 'all-reduce' &&
-      algorithm !== 'secure' &&
       Object.fromEntries(
         Object.entries(gossip).flatMap(([key, value]) => (value === undefined ? [] : [[`averaging.${key}`, value]])),
       )),
@@ -133,15 +129,12 @@ export class Play {
 
   constructor(life: Life, workload?: Workload) {
     this.#workload = workload
-    const { sites, algorithm, seed } = life
+    const { sites, seed } = life
     this.life = life
     this.slowestStep = Math.max(...Object.values(sites).map(({ step }) => step))
     // A site that leaves while it is down or cut off tells nobody.
     const lingers = life.faults.some(({ kind }) => kind === 'leave')
-    // A site that returns to a secure run waits for the next round.
-    const recovery =
-      Math.max(50, (algorithm === 'secure' ? 15 : life.heartbeatGrows ? 4 : 6) * this.slowestStep) +
-      10 * transferSeconds(life)
+    const recovery = Math.max(50, (life.heartbeatGrows ? 4 : 6) * this.slowestStep) + 10 * transferSeconds(life)
     this.orderAt = calmAt(life) + recovery + (lingers ? LINGER : 0) + (workload ? 10 : life.split ? 2 : 0) * life.length
     const links = {
       ...createLinks({ kind: 'uniform', latency: 10 }, Object.keys(sites), random(seed)),
@@ -294,7 +287,7 @@ export class Play {
     }
     const transport = deriveTransport(this.#network.transport(id), { orders })
     return withReplaceableHandlers(
-      isSecure(this.life) ? tapped(transport, sent => this.secrecy.onSent(id, sent)) : transport,
+      this.life.isMasked ? tapped(transport, sent => this.secrecy.onSent(id, sent)) : transport,
     )
   }
 

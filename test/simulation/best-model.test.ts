@@ -33,7 +33,7 @@ for (const [isSent, averaging] of [
   [true, { algorithm: 'pairwise', every: 4 }],
   [true, { algorithm: 'all-reduce' }],
   [false, { algorithm: 'sparse' }],
-  [false, { algorithm: 'local-sgd', every: 5, secure: true }],
+  [false, { algorithm: 'all-reduce', secure: true }],
 ] as const) {
   test.serial(`all sites score and keep the same parameters: ${JSON.stringify(averaging)}`, async t => {
     const { best, result, all, warnings } = await train({ averaging })
@@ -79,7 +79,7 @@ test.serial('a model that is too large to send competes only at the end, and the
 
 for (const averaging of [
   { algorithm: 'pairwise', every: 4 },
-  { algorithm: 'local-sgd', every: 5, secure: true },
+  { algorithm: 'all-reduce', secure: true },
 ]) {
   test.serial(`sites that overfit all deliver the same best model: ${JSON.stringify(averaging)}`, async t => {
     const { best, all, result, warnings } = await train({ ...overfitting(3), averaging })

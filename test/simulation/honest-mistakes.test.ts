@@ -105,7 +105,7 @@ test.serial('`sites.tolerance` allows an intended difference', async t => {
 })
 
 test.serial('a secure run compares learning rates alone, and leaves nobody out', async t => {
-  const secure = { 'averaging.algorithm': 'local-sgd', 'averaging.secure': true }
+  const secure = { 'averaging.algorithm': 'all-reduce', 'averaging.secure': true }
   const run = await trainLoops({ a: {}, b: { inputs: 10 }, c: { rate: 0.01 }, d: {} }, secure)
   t.deepEqual(
     run.said('a', 'site-differs').map(({ message }) => message.slice(0, 23)),

@@ -15,10 +15,11 @@ for (const [title, life] of Object.entries(pastLives))
     t.is(await explain(life as Life, { shrinks: false }), undefined)
   })
 
-function play(algorithm: Life['algorithm'], faults: Fault[], changes: Partial<Life> = {}): Promise<Play> {
-  const sites = Object.fromEntries([...(algorithm === 'secure' ? 'abcd' : 'abc')].map(id => [id, { step: 1 }]))
+function play(kind: Life['algorithm'] | 'secure', faults: Fault[], changes: Partial<Life> = {}): Promise<Play> {
+  const sites = Object.fromEntries([...(kind === 'secure' ? 'abcd' : 'abc')].map(id => [id, { step: 1 }]))
   const plan = { length: 100_000, hasDeadline: false, checkpointEvery: 10, hasSmallStore: false }
-  return new Play({ seed: 0, algorithm, sites, faults, ...plan, ...changes }).run()
+  const averaging = kind === 'secure' ? ({ algorithm: 'all-reduce', isMasked: true } as const) : { algorithm: kind }
+  return new Play({ seed: 0, ...averaging, sites, faults, ...plan, ...changes }).run()
 }
 
 const warned = (played: Play, wanted: string): string =>

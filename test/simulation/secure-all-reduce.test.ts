@@ -1,4 +1,6 @@
 import test from 'ava'
+import { MurmurError } from '../../src/core/errors.ts'
+import { deriveTransport } from '../../src/network/derived-transport.ts'
 import { ordered } from '../support/orders.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
@@ -42,6 +44,25 @@ test.serial('three sites wait and say why, and never train', async t => {
 
 test.serial('a group that stays too small is refused', async t => {
   await t.throwsAsync(trainSites({ a: {} }, SECURE), { code: 'TOPOLOGY_IMPOSSIBLE', message: /needs 4 sites/ })
+})
+
+test.serial('a site that missed the end does not wait for those that are long gone', async t => {
+  // It hears the others' heartbeats, but is in none of their later rounds.
+  const ports: VirtualSite['ports'] = time => ({
+    transport: inner =>
+      deriveTransport(inner, {
+        async open(peer, protocol, ...rest) {
+          if (protocol.includes('/secure/') && time.now() > 300_000)
+            throw new MurmurError({ code: 'PROTOCOL_MISMATCH', message: 'No rounds' })
+          return await inner.open(peer, protocol, ...rest)
+        },
+      }),
+  })
+  const gone = { dies: 3 }
+  const run = await trainSites({ ...FOUR, e: { ports }, x: gone, y: gone, z: gone }, SECURE)
+  t.log(run.warnings('e'), run.result('e').at, run.result('a').at)
+  t.true(run.warnings('e').includes('secure-group-ended'))
+  t.true(run.result('e').at < run.result('a').at + 60)
 })
 
 test.serial('steps that are repeated without one site take other batches', async t => {

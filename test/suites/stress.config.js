@@ -12,7 +12,7 @@ export default {
     'test/simulation/{captured-site,pace,topology-mixing,virtual-mixture}.test.ts',
     'test/simulation/{correction-rules,mixing,unequal-sites}.test.ts',
     'test/simulation/{gossip,virtual-gossip}.test.ts',
-    'test/simulation/{honest-mistakes,lives,secure-sites,sparse-sites}.test.ts',
+    'test/simulation/{honest-mistakes,lives,secure-all-reduce,sparse-sites}.test.ts',
     'test/unit/experiment/simulation/{mixture,parts}.test.ts',
     'test/e2e/{chaos,four-weeks,slow-relay,whole-request}.test.ts',
     'test/e2e/{bad-days,between-homes,swarm-endings,experts,stages,split-demo}.test.ts',

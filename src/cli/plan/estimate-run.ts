@@ -119,11 +119,7 @@ function traffic(
       endMs,
     }
   }
-  // A secure averaging round also sums the second moments.
-  const size =
-    ('secure' in averaging && averaging.secure ? 2 : 1) *
-    parameters *
-    (VALUE_BYTES['codec' in averaging ? averaging.codec : 'int8'] ?? 4)
+  const size = parameters * (VALUE_BYTES['codec' in averaging ? averaging.codec : 'int8'] ?? 4)
   const ring = (2 * others) / sites.count
   const finalMean = ring * 4 * parameters
   const endMs = curveMs + finalMean / rate

@@ -1,6 +1,6 @@
 import type { TensorSpec } from '../../core/layout.ts'
 import { LINK_TIME, matrixOf, planSums, rankSetting } from '../../exchange/power-sgd/ranks.ts'
-import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
+import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
 import { formatDuration } from '../format.ts'
 
 /** The bytes of a message's header and of its answer. */

@@ -10,7 +10,7 @@ interface AlgorithmTraits {
   weights?: true
   /** Sites share their optimizers' moments. */
   moments?: true
-  /** The algorithm has the setting `secure`. */
+  /** The algorithm has secure aggregation. */
   secure?: true
   /** The algorithm works where a peer knows only its neighbours. */
   partialView?: true
@@ -44,10 +44,10 @@ const ALGORITHMS = {
   'parameter-server': { ending: 'mean' },
   none: { ending: 'alone', shardwise: true },
   'all-reduce': { ending: 'mean', synchronous: true, gradients: true, weights: true, secure: true },
-  'local-sgd': { ending: 'mean', synchronous: true, weights: true, secure: true },
+  'local-sgd': { ending: 'mean', synchronous: true, weights: true },
   diloco: { ending: 'mean', synchronous: true },
   noloco: { ending: 'mean', synchronous: true },
-  moshpit: { ending: 'mean', synchronous: true, secure: true },
+  moshpit: { ending: 'mean', synchronous: true },
   'd-psgd': { ending: 'mean', synchronous: true },
   choco: { ending: 'mean', synchronous: true },
   module: { ending: 'mean', synchronous: true },
@@ -64,8 +64,7 @@ export const traitsOf = (run: {
   gradients?: boolean
 }): AlgorithmTraits => ({
   ...ALGORITHMS[run.algorithm],
-  ...(run.secure && { weights: true, ...(run.algorithm === 'all-reduce' ? { sums: true } : { moments: true }) }),
-  ...(run.compressor === 'powersgd' && { sums: true }),
+  ...((run.secure || run.compressor === 'powersgd') && { sums: true }),
   ...(run.gradients && { gradients: true }),
 })
 

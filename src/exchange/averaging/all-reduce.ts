@@ -10,7 +10,6 @@ import { allGather } from '../rounds/all-gather.ts'
 import { groupMean } from '../rounds/group-mean.ts'
 import type { GroupMean, PeerGroup } from '../rounds/peer-group.ts'
 import { actionFor, codeOf, PARAMETERS } from '../rounds/sum-names.ts'
-import { BONAWITZ } from '../secure/round-plan.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, OUT_OF_STEP, synchronousAverager } from './synchronous.ts'
@@ -33,7 +32,7 @@ const options = settings(
     }),
     secure: z.boolean().optional().register(keyDocumentation, {
       description: 'Secure aggregation: at least 4 peers learn only the sum of their gradients.',
-      source: BONAWITZ,
+      source: 'Bonawitz et al. 2017, doi:10.1145/3133956.3133982',
     }),
     fraction: fraction(),
     aggregation: groupAggregation(),

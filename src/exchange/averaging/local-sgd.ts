@@ -3,10 +3,9 @@ import { groupAggregation, groupRule, requireWholeValues } from '../aggregation/
 import { codec } from '../compression/codecs.ts'
 import { compressor, deltaFormat, fraction } from '../compression/compressor.ts'
 import { meanOfChanges } from '../rounds/mean-of-changes.ts'
-import { secure, USUAL_PERIOD } from '../secure/round-plan.ts'
-import { SecureAverager } from '../secure/secure-averager.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
+import { noMasks } from './no-masks.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
 import { weighParameters } from './weighted-mean.ts'
 
@@ -16,12 +15,12 @@ const options = settings(
     source: 'Stich 2019, arXiv:1805.09767',
   },
   {
-    every: every(USUAL_PERIOD, 'Interval between two averaging rounds.'),
+    every: every(20, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     compressor: compressor(),
     fraction: fraction(),
     aggregation: groupAggregation(),
-    secure: secure(),
+    secure: noMasks(),
     timeout: barrierTimeout(),
   },
 ).superRefine(requireWholeValues)
@@ -33,7 +32,6 @@ const options = settings(
  * With `sites.weights: examples` this is FedAvg with all clients in every round (McMahan et al. 2017, arXiv:1602.05629).
  */
 export const localSgd = algorithm(options, init => {
-  if (init.secure) return components => new SecureAverager(components, init)
   const formatOf = deltaFormat(init)
   return components =>
     synchronousAverager(components, init, (allocate, onWeight) => {

@@ -6,13 +6,12 @@ import { codec } from '../compression/codecs.ts'
 import { decodeAsReceived, wireFormat } from '../compression/wire-format.ts'
 import { groupMean } from '../rounds/group-mean.ts'
 import type { PeerGroup } from '../rounds/peer-group.ts'
-import { secure, USUAL_PERIOD } from '../secure/round-plan.ts'
-import { SecureAverager } from '../secure/secure-averager.ts'
 import { gridGroups } from '../topology/grid.ts'
 import { randomGroups } from '../topology/groups.ts'
 import { type Grouping, groupOf } from '../topology/mixing.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
+import { noMasks } from './no-masks.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
 
 const MOSHPIT = 'Ryabinin et al. 2021, arXiv:2103.03239'
@@ -23,7 +22,7 @@ const options = settings(
     source: MOSHPIT,
   },
   {
-    every: every(USUAL_PERIOD, 'Interval between two averaging rounds.'),
+    every: every(20, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     groupSize: count(1_000_000).min(2).default(4).register(keyDocumentation, {
       description: 'Maximum group size.',
@@ -34,12 +33,11 @@ const options = settings(
      * where peers come and go.
      */
     grid: z.boolean().default(false).register(keyDocumentation, {
-      description:
-        'Groups along the axes of a grid in turn instead of random ones. A new run without `secure` gets `true`.',
+      description: 'Groups along the axes of a grid in turn instead of random ones. A new run gets `true`.',
       source: MOSHPIT,
     }),
     aggregation: groupAggregation(),
-    secure: secure(),
+    secure: noMasks(),
     timeout: barrierTimeout(),
   },
 )
@@ -50,12 +48,11 @@ const options = settings(
  * exact unless the codec Q is lossy, and leaves equal parameters unchanged. Waits for the own group alone, and sends 2
  * P (g-1)/g values.
  */
-export const moshpit = algorithm(options, ({ every, codec, timeout, groupSize, grid, aggregation, secure }) => {
+export const moshpit = algorithm(options, ({ every, codec, timeout, groupSize, grid, aggregation }) => {
   const format = wireFormat(codec)
   return components => {
     const groupsOf = (n: number, round: number): Grouping =>
       grid ? gridGroups(n, axes(n, groupSize), round) : randomGroups(n, groupSize, components.run, round)
-    if (secure) return new SecureAverager(components, { every, timeout, groupsOf })
     return synchronousAverager(components, { every, timeout }, allocate => {
       const average = groupMean(allocate, codec, groupRule(aggregation))
       const [own, mean] = [allocate(), allocate()]

@@ -17,7 +17,7 @@ import type { PeerGroup } from '../rounds/peer-group.ts'
 import { Rounds } from '../rounds/rounds.ts'
 import { actionFor, codeOf, PARAMETERS, SUM_ATTEMPTS } from '../rounds/sum-names.ts'
 import { CommonMean } from '../secure/common-mean.ts'
-import { boundedWeights, LEAST_MEMBERS, plainWeights } from '../secure/round-plan.ts'
+import { boundedWeights, LEAST_MEMBERS, plainWeights } from '../secure/group-bounds.ts'
 import { type MeanInit, Scale, scaledMean } from '../sums/scaled-mean.ts'
 import { OPENING_WORDS, type OpenSums, SECURE_PROTOCOL, SlicedSums } from '../sums/sliced-sums.ts'
 import { wordsOf } from '../sums/words.ts'
@@ -133,7 +133,7 @@ export class SummingAverager implements Averager {
         timeout: 1000 * init.timeout,
         longest: Math.max(OPENING_WORDS, this.#scratch.length),
         counters: this.counters,
-        ...(init.secure && { protocol: SECURE_PROTOCOL.id, fewest: LEAST_MEMBERS, smallest: LEAST_MEMBERS }),
+        ...(init.secure && { protocol: SECURE_PROTOCOL.id, fewest: LEAST_MEMBERS }),
       },
     )
   }
@@ -242,7 +242,7 @@ export class SummingAverager implements Averager {
     const [{ parameters }, own] = [this.#c, this.#parameters]
     this.#isMeanDue = false
     this.#isFresh = true
-    const { step } = await parameters.snapshot(0, own)
+    await parameters.snapshot(0, own)
     const state = fingerprint(own)
     let taken: { mean: Float32Array; generation: number; distance: number } | undefined
     const outcome = await this.#rounds.runRound(async group => {
@@ -260,7 +260,7 @@ export class SummingAverager implements Averager {
       return 0 // heartbeats would publish how far this site was from the mean
     }, signal)
     if (!taken) return outcome
-    if (this.isSecure) this.lastMean.set(taken.mean, { generation: taken.generation, step })
+    if (this.isSecure) this.lastMean.set(taken.mean, taken.generation)
     if (taken.distance === 0) return outcome
     blend(own, -1, taken.mean, 1)
     await parameters.apply(0, own, 1)
@@ -282,9 +282,7 @@ export class SummingAverager implements Averager {
     for (const [rank, theirs] of sums.said.entries())
       if (theirs.checksum !== checksum && Math.min(checksum, theirs.checksum) >= 0) onOtherModel?.(group.members[rank]!)
     const fresh = sums.said.filter(each => each.isFresh)
-    const weights = this.isSecure
-      ? boundedWeights(fresh.map(({ share }) => ({ share, fresh: 1 })))
-      : plainWeights(fresh.map(({ share }) => ({ share, fresh: 1 })))
+    const weights = (this.isSecure ? boundedWeights : plainWeights)(fresh.map(({ share }) => share))
     const total = weights.reduce((sum, weight) => sum + weight, 0)
     return {
       ...sums,

@@ -18,7 +18,7 @@ const FINAL_MEAN_PROTOCOL = declareProtocol({
   deadlineMs: 'adaptive',
   discloses: 'model',
   audit: 'exchanges',
-  inSecureRun: 'summed-gradients',
+  inSecureRun: 'allowed',
 })
 
 /** The timeout of an averaging round in milliseconds: a fixed time, and a time for each value over a link of 2 Mb/s. */

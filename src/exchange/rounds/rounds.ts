@@ -27,12 +27,11 @@ export interface RoundsInit {
   longest: number
   counters: AveragingCounters
   /**
-   * The fewest members with which a round is of use. If this is set, a slow member is left out late, and never from a
-   * group this small.
+   * The fewest members with which a round is of use: with fewer, it ends at once as 'no-partner'. If this is set, a
+   * slow member is left out late, and never from a group this small.
+   * @default 2
    */
   fewest?: number
-  /** With fewer members than this, a round ends at once as 'no-partner'. @default 2 */
-  smallest?: number
 }
 
 type RoundsComponents = Pick<
@@ -249,7 +248,7 @@ export class Rounds {
     let broken = 0
     for (let waits = new Waits(); ; waits = new Waits(waits)) {
       const others = this.#others()
-      if (others.length + 1 < (this.#init.smallest ?? 2)) return 'no-partner'
+      if (others.length + 1 < (this.#init.fewest ?? 2)) return 'no-partner'
       const failure = await this.#attempt(task, others, waits, signal)
       if (!failure) return 'ok'
       // Attempts that break at once never last until their own roll call.

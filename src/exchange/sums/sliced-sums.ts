@@ -19,7 +19,7 @@ export const SECURE_PROTOCOL = declareProtocol({
   deadlineMs: 'adaptive',
   discloses: 'model',
   audit: 'exchanges',
-  inSecureRun: 'allowed', // masked values and the common mean
+  inSecureRun: 'allowed', // masked values and their sums
   isEssential: true,
 })
 

@@ -92,14 +92,6 @@ export class AveragedModel implements FamilyModel {
     if (saved) outer.resume(saved, saved.step === step)
   }
 
-  get shown(): FamilyModel['shown'] {
-    return this.c.trainer
-  }
-
-  get isEmpty(): boolean {
-    return false
-  }
-
   async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<FamilyModel['lend']> {
     return { step: await copyShown() }
   }
@@ -108,10 +100,6 @@ export class AveragedModel implements FamilyModel {
 
   async freeze(own?: ModelState): Promise<FrozenModel> {
     return own ?? (await currentModel(this.c.trainer))
-  }
-
-  toCheckpoint({ parameters, logs }: FrozenModel): ReturnType<FamilyModel['toCheckpoint']> {
-    return { parameters, progress: logs && { version: logs } }
   }
 
   async saveWith(write: () => Promise<number>): Promise<void> {

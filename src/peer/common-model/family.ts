@@ -1,15 +1,12 @@
 import type { AveragerFactory } from '../../exchange/averager.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
 import { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
-import { CommonMean } from '../../exchange/secure/common-mean.ts'
-import { SecureAverager } from '../../exchange/secure/secure-averager.ts'
 import type { FamilyModel } from '../member/common-model.ts'
 import { rulesOf } from '../member/rules.ts'
 import type { FamilyComponents, FamilyInit } from './averaged-model.ts'
 import { AveragedModel } from './averaged-model.ts'
 import { GradientModel } from './gradient-model.ts'
 import { MaskedGradientModel } from './masked-gradient-model.ts'
-import { MaskedMeanModel } from './masked-mean-model.ts'
 import { ReplicatedModel } from './replicated-model.ts'
 
 /** A run's averagers, and the common model that belongs to them. */
@@ -25,13 +22,11 @@ export function familyOf(init: FamilyInit): Family {
   // A second copy of the model would only cost memory where nobody can come.
   const isIdle = init.alone && (isReplicated || isMasked)
   const { averager: factory = createAverager(isIdle ? { algorithm: 'none' } : init.specification.averaging) } = init
-  const mean = new CommonMean()
   return {
-    createAverager: components => factory({ ...components, commonMean: mean }),
+    createAverager: factory,
     openModel(components) {
       const { averager } = components.member.averaging
       if (averager.shared) return new ReplicatedModel(components, init)
-      if (averager instanceof SecureAverager) return new MaskedMeanModel({ ...components, mean }, init)
       if (averager instanceof SummingAverager && averager.isSecure) return new MaskedGradientModel(components, init)
       return averager.reduceGradient ? new GradientModel(components, init) : new AveragedModel(components, init)
     },

@@ -1,7 +1,7 @@
 import prettyMilliseconds from 'pretty-ms'
 import { MurmurError } from '../../core/errors.ts'
 import { warn } from '../../core/telemetry.ts'
-import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
+import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
 import type { FamilyComponents } from './averaged-model.ts'
 
 /** The wait before a warning about a group that is too small, and the default wait in all, in milliseconds. */

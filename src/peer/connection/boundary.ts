@@ -12,9 +12,8 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
  */
 export function confined(transport: Transport, run: RunSpecification): Transport {
   if (!runFeatures(run).secure) return transport
-  const allowed = ['allowed', ...(runFeatures(run).gradientAveraging ? ['summed-gradients'] : [])]
-  const isAllowed = (protocol: string): boolean => allowed.includes(findProtocol(protocol)?.inSecureRun ?? 'refused')
-  const isTopicAllowed = (topic: string): boolean => allowed.includes(findTopic(topic)?.inSecureRun ?? 'allowed')
+  const isAllowed = (protocol: string): boolean => findProtocol(protocol)?.inSecureRun === 'allowed'
+  const isTopicAllowed = (topic: string): boolean => findTopic(topic)?.inSecureRun !== 'refused'
   const refusal = (id: string) =>
     new MurmurError({ code: 'PROTOCOL_MISMATCH', message: `A secure run does not use ${id}` })
   return deriveTransport(transport, {

@@ -1,6 +1,5 @@
 import * as z from 'zod'
 import { type ModelVersion, modelVersion, outranks, stepsOf, workIn } from '../../core/model-version.ts'
-import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import type { PeerId } from '../../network/transport.ts'
 
 /** The largest number of refused models that a claim lists. */
@@ -45,12 +44,6 @@ export const claimSchema = z.object({
    * are still in that step.
    */
   steppedFrom: z.int().min(0).optional(),
-  /** Under secure aggregation: the number of sums that led to the model. See `CommonMean`. */
-  generation: z
-    .int()
-    .min(0)
-    .max(2 ** 39)
-    .optional(),
 })
 
 export type Claim = z.output<typeof claimSchema>
@@ -66,7 +59,6 @@ export interface Holder extends Claim {
 export function areLevel(a: Claim, b: Claim): boolean {
   if (a.version.rollbacks !== b.version.rollbacks) return false
   if (a.lineage === b.lineage) return true
-  if (hasOwnSums(a, b) && hasOwnSums(b, a)) return false
   if (a.version.done === undefined || b.version.done === undefined)
     return !(a.hasRestarted || b.hasRestarted) || !(dilutes(a, b) || dilutes(b, a))
   const areEqual = a.checksum === b.checksum || isFinishing(a, b) || isFinishing(b, a)
@@ -75,15 +67,6 @@ export function areLevel(a: Claim, b: Claim): boolean {
 
 /** Whether `a` is still in the all-reduce step that `b` has just completed. */
 const isFinishing = (a: Claim, b: Claim): boolean => a.isStepping === true && a.checksum === b.steppedFrom
-
-/**
- * Whether, in a secure run, a group of sites has trained `a` without `b`. If both have such sums of their own, an
- * averaging round would go on from one of the two means, and lose all of the other.
- */
-function hasOwnSums(a: Claim, b: Claim): boolean {
-  const isAhead = (site: string): boolean => stepsOf(a.version, site) - stepsOf(b.version, site) > UNCOUNTED
-  return a.generation !== undefined && Object.keys(a.version.sites).filter(isAhead).length >= LEAST_MEMBERS
-}
 
 const dilutes = ({ version: a }: Claim, { version: b }: Claim): boolean =>
   outranks(b, a) && workIn(a) < Math.min(DILUTING * workIn(b), workIn(b) - FREE_STEPS * Object.keys(b.sites).length)

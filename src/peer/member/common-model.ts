@@ -5,10 +5,8 @@ import type { LogCounts } from '../../core/log-counts.ts'
 import type { LongSource, LongVector } from '../../core/long-vector.ts'
 import { hashLong, release } from '../../core/long-vector.ts'
 import type { ModelVersion } from '../../core/model-version.ts'
-import type { ParameterHost } from '../../core/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
-import type { SavedProgress } from '../../run/checkpoint/saved-progress.ts'
 import type { FetchedState } from '../transfer/fetch-state.ts'
 import type { ModelLender } from '../transfer/state-snapshot.ts'
 import type { Claim, Holder } from './claim.ts'
@@ -19,7 +17,7 @@ import type { SiteReport } from './site-report.ts'
 export interface Origin {
   /** The updates that the model holds. Set under `sparse`. */
   logs?: LogCounts | undefined
-  /** The number of sums that led to the model. Set under secure aggregation. */
+  /** The averaging round whose mean a candidate is. Set under secure aggregation. */
   generation?: number | undefined
   /** A digest of the gradients that the model has taken. Set under all-reduce. */
   checksum?: number | undefined
@@ -64,8 +62,8 @@ export interface CandidateSource {
 }
 
 /**
- * The model that the sites of a run agree on. Under gossip and averaging rounds it is each trainer's parameters, under
- * `sparse` a replica beside them, and under masks the last secure mean. Each family of algorithms implements this
+ * The model that the sites of a run agree on. Under gossip and averaging rounds it is each trainer's parameters, and
+ * under `sparse` a replica beside them. Each family of algorithms implements this
  * interface once, over its `Averager`. Joining, checkpoints, pacing and recovery use only this interface, so they work
  * alike for all.
  */
@@ -87,9 +85,6 @@ export interface CommonModel extends ModelLender {
 
   /** Takes up the checkpoint, before any other peer can ask for the model. */
   open(): Promise<void>
-  /** The parameters that other members may read, and whether there are none yet. */
-  readonly shown: Pick<ParameterHost, 'snapshot' | 'scratch'>
-  readonly isEmpty: boolean
   /** @throws MurmurError `RUN_MISMATCH` if a joiner's plan does not fit the other sites' */
   requireFittingPlan(): void
 
@@ -100,8 +95,6 @@ export interface CommonModel extends ModelLender {
    * @param own the trainer's state, if the caller has taken it. The result may be that very object.
    */
   freeze(own?: ModelState): Promise<FrozenModel>
-  /** What a checkpoint holds of a frozen model. */
-  toCheckpoint(frozen: FrozenModel): { parameters: LongSource; progress?: Partial<SavedProgress> | undefined }
   /** Adds the algorithm's own state to a checkpoint. @param write writes the model, and returns its step */
   saveWith(write: () => Promise<number>): Promise<void>
 

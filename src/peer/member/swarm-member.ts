@@ -210,12 +210,11 @@ export class SwarmMember {
     await common.open()
     await this.hosting.open()
     const layout = () => (this.sendsCopies ? trainer.layout : this.#layout)
-    const parameters = common.shown
     const served = countServed(transport, STATE_PROTOCOL)
     this.stateBytesSent = served.bytes
     await serveState({
       transport: served.transport,
-      parameters,
+      parameters: trainer,
       get layout() {
         return layout()
       },
@@ -226,12 +225,11 @@ export class SwarmMember {
       reputation: this.reputation,
       progress: () => ({ ...this.progress, counts: this.#counts() }),
       // Old parameters are better than none, while the whole swarm is paused.
-      ready: () =>
-        !common.isEmpty && !this.isLeftOut && (life.isReady || (life.hasModel && this.established().length === 0)),
+      ready: () => !this.isLeftOut && (life.isReady || (life.hasModel && this.established().length === 0)),
     })
     await serveWitness({
       ...this.#c,
-      parameters,
+      parameters: trainer,
       get layout() {
         return layout()
       },

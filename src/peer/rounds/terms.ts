@@ -67,10 +67,7 @@ export function objectionsTo(accepted: Terms, asked: Terms, isEnrolled: boolean)
   const [wasSecure, isSecure] = [accepted, asked].map(({ specification }) => runFeatures(specification).secure)
   const kindOf = ({ key, from, to }: Change): Objection['kind'] | undefined => {
     const share = typeof from === 'number' && typeof to === 'number' ? to / from : 1
-    if (within(key, 'averaging') && wasSecure) {
-      const isSmallerSum = within(key, 'averaging.groupSize averaging.every') && share < 1
-      if (!isSecure || isSmallerSum || key === 'averaging.algorithm') return 'protection'
-    }
+    if (within(key, 'averaging') && wasSecure && !isSecure) return 'protection'
     if (within(key, NEUTRAL_DATA) || (within(key, 'averaging') && isSecure && !wasSecure)) return undefined
     if (within(key, DATA_USE)) return 'data'
     if (key === 'base.sha256') return 'settings'

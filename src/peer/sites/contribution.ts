@@ -89,7 +89,6 @@ export function lastAveragingRoundWeight(
   run: RunSpecification,
   { plan, roster }: { plan: SitePlan; roster: Roster },
 ): number | undefined {
-  const { isMasked, needsGradients } = rulesOf(run)
-  if (run.sites?.weights !== 'examples' || isMasked || needsGradients) return undefined
+  if (run.sites?.weights !== 'examples' || rulesOf(run).needsGradients) return undefined
   return exampleWeights([plan.examples, ...roster.withData.map(({ report }) => report?.plan.examples)]).own
 }

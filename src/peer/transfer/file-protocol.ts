@@ -34,7 +34,7 @@ const FILES = {
     ...fileOf('optimizer', MIB), // unless the caller allows for its model
     discloses: 'model',
     audit: { sender: 'responder', content: 'optimizer' },
-    inSecureRun: 'summed-gradients',
+    inSecureRun: 'allowed',
   }),
 }
 

@@ -112,7 +112,7 @@ export const STATE_PROTOCOL = declareProtocol({
   deadlineMs: ANSWER_TIMEOUT,
   discloses: 'model',
   audit: { sender: 'responder', content: 'parameters' },
-  inSecureRun: 'allowed', // reads `CommonModel.shown`
+  inSecureRun: 'allowed',
 })
 
 export const stateMessages = messages(STATE_PROTOCOL.schemas.message)

@@ -20,7 +20,7 @@ import type { Manifest } from './state-protocol.ts'
 export interface ModelLender {
   /**
    * Copies the model for a joiner.
-   * @param copyShown copies the parameters that others may see (`CommonModel.shown`), and returns their step
+   * @param copyShown copies the trainer's parameters, and returns their step
    */
   lend(
     into: LongVector,

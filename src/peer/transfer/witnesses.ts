@@ -54,7 +54,7 @@ export const WITNESS_PROTOCOL = declareProtocol({
   deadlineMs: 15_000,
   discloses: 'model',
   audit: { sender: 'responder', content: 'samples' },
-  inSecureRun: 'allowed', // reads `CommonModel.shown`
+  inSecureRun: 'allowed',
 })
 
 interface ServingComponents {

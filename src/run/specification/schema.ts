@@ -10,7 +10,6 @@ import { isMapping } from '../../core/settings/merge.ts'
 import { valueAt } from '../../core/settings/problems.ts'
 import { count, keyDocumentation, seconds } from '../../core/settings/setting.ts'
 import { createAverager } from '../../exchange/averaging/registry.ts'
-import { LEAST_MEMBERS } from '../../exchange/secure/round-plan.ts'
 import { expectedScope, heartbeatScope } from './heartbeat-scope.ts'
 import { baseFile, modelFileSettings } from './model-file-settings.ts'
 import { runFeatures } from './run-features.ts'
@@ -279,7 +278,7 @@ export const specificationSchema = z
       refuse(
         ['sites', 'weights'],
         sites.weights,
-        `equal, unless sites train together and average securely or with one of ${algorithmsWith('weights')}`,
+        `equal, unless sites train together and average with one of ${algorithmsWith('weights')}`,
       )
     const rule = traitsOf(averaging).synchronous && 'aggregation' in averaging ? averaging.aggregation : 'mean'
     if (sites?.weights === 'examples' && traitsOf(averaging).weights && rule !== 'mean')
@@ -310,15 +309,12 @@ export const specificationSchema = z
     const needed = dataKindOf(model.kind)
     if (needed && data.kind !== needed)
       refuse(['data', 'kind'], data.kind, `${needed}, which model.kind ${model.kind} needs`)
-    if ('secure' in averaging && averaging.secure) {
+    if (averaging.algorithm === 'all-reduce' && averaging.secure) {
       if (averaging.codec !== 'float32') refuse(['averaging', 'codec'], averaging.codec, 'float32 for a secure average')
       if (averaging.aggregation !== 'mean') {
         refuse(['averaging', 'aggregation'], averaging.aggregation, 'mean for a secure average')
       }
-      if ('groupSize' in averaging && averaging.groupSize < LEAST_MEMBERS) {
-        refuse(['averaging', 'groupSize'], averaging.groupSize, `at least ${LEAST_MEMBERS} for a secure average`)
-      }
-      if ('compressor' in averaging && !['none', 'powersgd'].includes(averaging.compressor)) {
+      if (!['none', 'powersgd'].includes(averaging.compressor)) {
         refuse(['averaging', 'compressor'], averaging.compressor, 'left out for a secure average')
       }
     }

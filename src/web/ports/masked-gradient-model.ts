@@ -1,3 +1,3 @@
 // In browsers, this file replaces peer/common-model/masked-gradient-model.ts: see `browser` in package.json.
 
-export { SecureAverager as MaskedGradientModel } from './secure-averager.ts'
+export { SummingAverager as MaskedGradientModel } from './summing-averager.ts'

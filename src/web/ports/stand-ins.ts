@@ -41,7 +41,6 @@ export type StandIns = [
   StandIn<typeof import('../../compute/trainer/shard-trainer.ts'), typeof import('./shard-trainer.ts')>,
   StandIn<typeof import('../../compute/trainer/pytorch-replica.ts'), typeof import('./pytorch-replica.ts')>,
   StandIn<typeof import('../../exchange/power-sgd/summing-averager.ts'), typeof import('./summing-averager.ts')>,
-  StandIn<typeof import('../../exchange/secure/secure-averager.ts'), typeof import('./secure-averager.ts')>,
   StandIn<typeof import('../../network/access/signatures.ts'), typeof import('./signatures.ts')>,
   StandIn<typeof import('../../network/libp2p/carriers.ts'), typeof import('./carriers.ts')>,
   StandIn<typeof import('../../network/libp2p/ice/open-session.ts'), typeof import('./open-session.ts')>,
@@ -50,7 +49,6 @@ export type StandIns = [
   StandIn<typeof import('../../network/logged-transport.ts'), typeof import('./logged-transport.ts')>,
   StandIn<typeof import('../../peer/training/recording/transfers.ts'), typeof import('./transfers.ts')>,
   StandIn<typeof import('../../core/free-memory.ts'), typeof import('./free-memory.ts')>,
-  StandIn<typeof import('../../peer/common-model/masked-mean-model.ts'), typeof import('./masked-mean-model.ts')>,
   StandIn<
     typeof import('../../peer/common-model/masked-gradient-model.ts'),
     typeof import('./masked-gradient-model.ts')

@@ -9,7 +9,7 @@ const SIGNS = [
   /\.algorithm\b(?!['=])|\balgorithm [!=]==|\btraitsOf\b|\bgradientAveraging\b/,
   /averaging\.secure\b(?!')|runFeatures\(\w+\)\.secure/,
   /averager\??\.(shared|barriers|reduceGradient|outer)\b|\b(shared|barriers|reduceGradient|outer)\b.* = .*averager\b/,
-  /\b(CommonMean|SummingAverager|SecureAverager|Lockstep|(Averaged|Replicated|Gradient|Masked\w+)Model)\b/,
+  /\b(CommonMean|SummingAverager|Lockstep|(Averaged|Replicated|Gradient|Masked\w+)Model)\b/,
   /\b(checksum|generation) [!=]==/,
 ]
 

@@ -115,7 +115,6 @@ const CASES = {
   sparse: [{ algorithm: 'sparse' }, 3],
   'all-reduce': [{ algorithm: 'all-reduce' }, 3],
   'masked all-reduce': [{ algorithm: 'all-reduce', secure: true }, 5],
-  'masked local-sgd': [{ algorithm: 'local-sgd', every: 5, secure: true }, 5],
 } as const
 
 for (const [name, [averaging, count]] of Object.entries(CASES))

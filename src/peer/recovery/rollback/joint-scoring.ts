@@ -134,8 +134,8 @@ export class JointScoring {
    * @returns the candidate's evaluation, if that also serves as the validation which is due
    */
   propose(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
-    const { trainer, transport, plan, common, telemetry, clock } = this.#c
-    if (!this.#isFree || !this.#budget.haveAllTime || plan.done >= 1 || common.isEmpty) return undefined
+    const { trainer, transport, plan, telemetry, clock } = this.#c
+    if (!this.#isFree || !this.#budget.haveAllTime || plan.done >= 1) return undefined
     const others = this.#others()
     const { isOwn, copies } = this.#c.candidates.candidateSource(others.length)
     if (others.length >= MOST_AUTHORS || (copies > 0 && 4 * trainer.layout.length * copies > this.#budget.bytes)) {

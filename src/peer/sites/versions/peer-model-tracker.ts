@@ -392,7 +392,6 @@ export class PeerModelTracker {
       refuses: [],
       restored: 0,
       hasRestarted: false,
-      generation: 0,
     }
   }
 

@@ -5,7 +5,6 @@ import { messageOf } from '../../../core/errors.ts'
 import type { Averager, AveragerFactory } from '../../../exchange/averager.ts'
 import { createAverager } from '../../../exchange/averaging/registry.ts'
 import { SummingAverager } from '../../../exchange/power-sgd/summing-averager.ts'
-import { SecureAverager } from '../../../exchange/secure/secure-averager.ts'
 import { withRuleFile } from '../../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 
@@ -46,11 +45,7 @@ export async function openRule(run: RunSpecification, named: string | undefined)
     }
     if (typeof averager?.onStep !== 'function')
       throw invalid('expected `averager` to return an averager, as `synchronousAverager` does')
-    if (
-      averager.shared ||
-      averager instanceof SecureAverager ||
-      (averager instanceof SummingAverager && averager.isSecure)
-    )
+    if (averager.shared || (averager instanceof SummingAverager && averager.isSecure))
       throw invalid('it cannot build on sparse or secure averaging, which also change how a run joins and ends')
     if (Boolean(averager.reduceGradient) !== gradients)
       throw invalid(`it averages ${gradients ? 'no ' : ''}gradients: set averaging.gradients to ${!gradients}`)

@@ -148,14 +148,12 @@ export class CheckpointWriter {
         code: 'VALUES_INVALID',
         message: `Expected the parameters of step ${state.step} to be finite`,
       })
-    const { parameters, progress: origin } = common.toCheckpoint(frozen)
     return await write({
       ...state,
-      parameters,
       tokens,
       othersTokens,
       hosts: member.hosts,
-      progress: origin ? { sites: [], ...saved, ...origin } : saved,
+      progress: logs ? { sites: [], ...saved, version: logs } : saved,
     }).finally(() => frozen === taken || release(state.parameters))
   }
 

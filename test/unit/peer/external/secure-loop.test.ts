@@ -66,7 +66,7 @@ test('--secure chooses summed gradients, and no other setting turns its masks of
   const averagingOf = (key: string, value: string) =>
     parseSpecification('', { overrides: overridesOf({ secure: true, set: [{ key, value, from: '--set' }] }) }).averaging
   t.like(averagingOf('averaging.secure', 'false'), { algorithm: 'all-reduce', compressor: 'powersgd', secure: true })
-  t.like(averagingOf('averaging.algorithm', 'moshpit'), { algorithm: 'moshpit', secure: true })
+  t.throws(() => averagingOf('averaging.algorithm', 'moshpit'), { message: /for masks, write/ })
   t.like(averagingOf('averaging.rank', '4'), { rank: 4, secure: true })
   for (const [key, value] of [
     ['algorithm', 'sparse'],

@@ -11,7 +11,7 @@ import { Disclosure } from '../../../../src/peer/disclosure/disclosure.ts'
 import { StepScaler } from '../../../../src/peer/progress/step-scaler.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
-const MASKED = 'averaging: {algorithm: local-sgd, secure: true}'
+const MASKED = 'averaging: {algorithm: all-reduce, secure: true}'
 
 /** A site whose gradients have the norm `own`, beside sites that claim these. */
 function site(

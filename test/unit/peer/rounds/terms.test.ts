@@ -12,13 +12,6 @@ const cases: [title: string, before: string, after: string, byHand: string[], en
   ['another rate and length', '', 'steps: 50\noptimizer: {learningRate: 0.5}', [], []],
   ['masks that are dropped', SECURE, '', ['protection'], ['protection']],
   ['masks that are added', '', SECURE, [], []],
-  [
-    'a smaller secure group',
-    'averaging: {algorithm: moshpit, secure: true, groupSize: 8}',
-    'averaging: {algorithm: moshpit, secure: true, groupSize: 4}',
-    ['protection'],
-    ['protection'],
-  ],
   ['other columns', '', 'data: {fields: {text: salary}}', ['data'], ['data']],
   ['stages', '', 'stages: 2', ['data'], ['data']],
   ['a setting that no list names', '', 'gradientClip: 0', [], ['settings']],

@@ -20,7 +20,7 @@ for (const [yaml, sentence] of [
   ['stages: 2', /split/],
   ['slices: 2', /split/],
   ['model: { kind: gpt, experts: 4 }', /experts/],
-  ['averaging: { algorithm: moshpit, secure: true, aggregation: mean }', /secure aggregation/],
+  ['averaging: { secure: true }', /secure aggregation/],
 ] as const) {
   test(`a page says before the button why it cannot take part: ${yaml}`, async t => {
     const obstacle = await described(yaml)
