@@ -45,12 +45,14 @@ export interface PeerOptions extends TrainingOptions, NetworkOptions {
   ownText?: boolean
 }
 
+export const addMigrateOption = (command: Command): Command =>
+  command.option('--migrate', 'Go on with a stored run that cannot train exactly as it began; asked at a terminal')
+
 export function addPlaceOptions(command: Command): Command {
-  return command
+  return addMigrateOption(command)
     .option('-d, --directory <path>', 'Run directory with identity, records and checkpoints (default: below runs/)')
     .option('--name <name>', "This peer's name, which others see (default: this host's name)", peerName)
     .option('--rule <file>', "Your copy of the run's own averaging rule (default: what your run.yaml names)")
-    .option('--migrate', 'Go on with a stored run that cannot train exactly as it began; asked at a terminal')
     .option('--tensorboard <folder>', "Write this peer's curves for TensorBoard while it trains")
     .option(
       '--share-metrics',

@@ -13,6 +13,7 @@ import { openRunKey, readRevocations, shownTicket } from '../run/access/run-key.
 import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
 import { type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
 import { readRound } from '../run/checkpoint/stored-rounds.ts'
+import { markMaskedRun, migrateMaskedRuns } from '../run/migrations/masked-run.ts'
 import { storeRouter } from '../run/model/run-router.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
@@ -116,6 +117,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const site = await bindSite(paths, init, resources)
   init = site.init
   await completeReplacement(paths.root)
+  await migrateMaskedRuns(paths.root, init)
   const lastEnd = await prepareToLead(paths, init, signal)
   const announcement = await readAnnouncement(paths)
   const mayLackData = divisionOf(given) !== undefined && (!isFirst || init.experts !== undefined)
@@ -129,6 +131,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     signal,
   )
   const { directory, specification } = own
+  await markMaskedRun(directory.paths.root, specification)
   const run = runId(specification)
   const key = init.public ? undefined : await openRunKey(directory.paths, init.runKey)
   const ticketOf = (peer: PeerId) => key && ticketForOne(key, run, peer)
@@ -212,10 +215,11 @@ async function passAnnouncements(
  */
 export async function createRun(
   given: RunSpecification,
-  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey'>,
+  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate'>,
   signal: AbortSignal,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack()
+  await migrateMaskedRuns(init.directory, init)
   const { directory } = await openOwnRun(
     given,
     // Nothing is sent yet. The run is checked for a site's expert when it starts.
@@ -241,6 +245,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await using resources = new AsyncDisposableStack()
   const path = await joinerDirectory(init.directory, invitation.run, () => previewRun(invitation, init, signal))
   await completeReplacement(path)
+  await migrateMaskedRuns(path, init)
   const directory = await openDirectory(path, resources)
   const site = await bindSite(directory.paths, init, resources)
   init = site.init
@@ -273,6 +278,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   const { round } = (await readAnnouncement(directory.paths)) ?? {}
   const minSites = round?.run === runId(specification) ? round.minimum : undefined
   await directory.claim(specification)
+  await markMaskedRun(path, specification)
   await site.save()
   const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint })
   await joinMachine(resources)
@@ -394,6 +400,7 @@ export async function trainAlone(
   await using resources = new AsyncDisposableStack()
   const site = await bindSite(runPaths(init.directory), init, resources)
   init = site.init
+  await migrateMaskedRuns(init.directory, { ...init, isAlone: true })
   const { router, files, ...own } = await openOwnRun(given, { ...init, audience: 'home' }, resources, signal)
   await site.save()
   const hosting = await openHosting({ ...own, router }, init, signal)

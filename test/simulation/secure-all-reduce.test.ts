@@ -60,8 +60,7 @@ test.serial('a site that missed the end does not wait for those that are long go
   })
   const gone = { dies: 3 }
   const run = await trainSites({ ...FOUR, e: { ports }, x: gone, y: gone, z: gone }, SECURE)
-  t.log(run.warnings('e'), run.result('e').at, run.result('a').at)
-  t.true(run.warnings('e').includes('secure-group-ended'))
+  t.true(run.warnings('e').includes('final-mean-missed'))
   t.true(run.result('e').at < run.result('a').at + 60)
 })
 

@@ -5,6 +5,7 @@ import { addressOption } from '../address-option.ts'
 import { duration, peerId } from '../arguments.ts'
 import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
 import { dataOption, modelOption, validationOption } from '../path-options.ts'
+import { addMigrateOption } from '../peer-options.ts'
 import type { StartOptions } from '../prepare-run.ts'
 import { noteReach } from '../reach-note.ts'
 import { addRedactionOptions } from '../redaction-options.ts'
@@ -17,6 +18,7 @@ interface InviteOptions extends StartOptions {
   for?: string
   revoke?: string
   stay?: boolean
+  migrate?: boolean
 }
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
@@ -56,7 +58,7 @@ export function addInvite(program: Command, run: Runner): void {
     .addOption(dataOption())
     .addOption(validationOption())
     .addOption(modelOption())
-  addSettingOptions(addRedactionOptions(command)).action(run(invite))
+  addSettingOptions(addRedactionOptions(addMigrateOption(command))).action(run(invite))
 }
 
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
@@ -98,7 +100,7 @@ async function createPlannedRun(
   const { prepareStart } = await import('../prepare-run.ts')
   const { createRun } = await import('../../peer/launch.ts')
   const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
-  return await createRun(identified, own, context.signal)
+  return await createRun(identified, { ...own, migrate: options.migrate }, context.signal)
 }
 
 function addressNeeded(): MurmurError {

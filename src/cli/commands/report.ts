@@ -89,11 +89,13 @@ async function showReport(
   if (!force) await requireNothing(file)
   const { reportPage } = await import('../report/report-page.ts')
   const { runTimes } = await import('../report/run-times.ts')
+  const { algorithmsOf } = await import('../../run/migrations/masked-run.ts')
   const own = {
     statement,
     partners,
     demo,
     self: protection?.id,
+    algorithms: specification && (await algorithmsOf(path, specification)),
     times: await runTimes(path, report.model, signal),
     arms: specification && (await mayShareArms(path, specification)) ? arms : undefined,
   }

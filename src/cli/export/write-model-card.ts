@@ -8,6 +8,7 @@ import { hashOfModel } from '../../peer/training/report/scorecard.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { algorithmsOf } from '../../run/migrations/masked-run.ts'
 import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
 import { openReportStore, readReport } from '../../run/records/report-files.ts'
 import { decimal, decline, reportTable } from '../../run/records/report-table.ts'
@@ -67,7 +68,10 @@ export async function writeModelCard(
     ...(runFeatures(specification).siteExperts ? [expertText(expert !== undefined)] : []),
     ...(report && isBest ? [bestText(report, model, state.step)] : []),
     '## Training',
-    markdownTable(['Setting', 'Value'], [...runFacts(specification), ...totals]),
+    markdownTable(
+      ['Setting', 'Value'],
+      [...runFacts(specification, await algorithmsOf(directory, specification)), ...totals],
+    ),
     '## Data protection',
     markdownTable(['Measure', 'Value'], await protection(directory, specification, report, warn)),
     '## Evaluation',

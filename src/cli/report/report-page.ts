@@ -33,6 +33,8 @@ const COLUMNS = new Map([
 interface SiteFacts {
   self?: string | null | undefined
   partners?: string | undefined
+  /** The averaging algorithms that have trained the run. */
+  algorithms?: string | undefined
   times?: RunTimes | undefined
   arms?: AloneSection | undefined
   /** The demo's comparison with its lone peer. */
@@ -47,14 +49,17 @@ interface SiteFacts {
 export function reportPage(
   own: RunReport,
   specification: RunSpecification | undefined,
-  { times, arms, demo, statement, self, partners }: SiteFacts = {},
+  { times, arms, demo, statement, self, partners, algorithms }: SiteFacts = {},
 ): string {
   const report = shareableReport(own)
   const all = reportTable(report)
   const overview = reportOverview(report, self)
   const { titles, rows, notes } = overview?.notable ?? all
   const title = specification ? `Training report: ${specification.name}` : 'Training report'
-  const facts = [...(specification ? runFacts(specification) : []), ['Model SHA-256', report.model] as const]
+  const facts = [
+    ...(specification ? runFacts(specification, algorithms) : []),
+    ['Model SHA-256', report.model] as const,
+  ]
   const overall = overallText(report)
   const site = arms?.site ?? times?.site ?? 'this site'
   const verdict = arms ? `At ${site}: ${arms.advice}` : demo

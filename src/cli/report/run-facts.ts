@@ -5,8 +5,11 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 const baseName = (file: string): string => hubNameOf(file)?.repository ?? file.split(/[\\/]/).findLast(Boolean) ?? ''
 
 /** Returns the settings of a run that may be published: no paths, column names or system prompt. */
-export function runFacts(run: RunSpecification): [name: string, value: string][] {
-  const { model, base, optimizer, schedule, averaging, batch, seed } = run
+export function runFacts(
+  run: RunSpecification,
+  algorithms: string = run.averaging.algorithm,
+): [name: string, value: string][] {
+  const { model, base, optimizer, schedule, batch, seed } = run
   const adapter =
     model.kind === 'adapter' &&
     (model.virtualTokens
@@ -26,7 +29,7 @@ export function runFacts(run: RunSpecification): [name: string, value: string][]
       'Batch size': `${batch}`,
       Seed: `${seed}`,
     }),
-    Averaging: averaging.algorithm,
+    Averaging: algorithms,
   }
   return Object.entries(facts).flatMap(([name, value]) => (value ? [[name, value]] : []))
 }

@@ -9,6 +9,7 @@ import type { Invitation } from '../../run/access/invitation.ts'
 import { readRunKey } from '../../run/access/run-key.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { migrateMaskedRuns } from '../../run/migrations/masked-run.ts'
 import type { CommandContext } from '../command.ts'
 import { readingOf } from '../data/reading-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
@@ -34,6 +35,7 @@ export async function enrolSite(
 ): Promise<Site> {
   if (options.run) requireScriptFlags(context, paths)
   else await openLimits(options)
+  await migrateMaskedRuns(paths.root, options)
   const chosen = await chosenOptions(context, options, 'joiner')
   const own = {
     reading: readingOf(['fields', 'columns', 'format'], options.set),

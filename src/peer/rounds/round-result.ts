@@ -3,8 +3,8 @@ import { hashLong } from '../../core/long-vector.ts'
 import type { PeerId } from '../../network/transport.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import type { FinishedRound } from '../../run/checkpoint/stored-rounds.ts'
+import { maskedMeanOf } from '../../run/migrations/masked-run.ts'
 import { divisionOf } from '../../run/specification/division.ts'
-import { runFeatures } from '../../run/specification/run-features.ts'
 import type { EnrolledSite } from './enrolled-sites.ts'
 import type { SiteResult } from './site-state.ts'
 
@@ -15,8 +15,7 @@ import type { SiteResult } from './site-state.ts'
 export async function resultOf({ round, run, model, checkpoint, specification }: FinishedRound): Promise<SiteResult> {
   const { parameters, progress } = await readPagedCheckpoint(checkpoint, { runId: run })
   const { finalMean, sharedWith = [], notSharedWith = [], missing = [] } = progress?.result ?? {}
-  const { secure, gradientAveraging } = runFeatures(specification)
-  const mayTravel = !divisionOf(specification) && (!secure || gradientAveraging || finalMean)
+  const mayTravel = !divisionOf(specification) && (!maskedMeanOf(specification) || finalMean)
   // A site that declined the final mean has trained the model all the same.
   const contributors = notSharedWith.filter(site => !missing.some(({ peer }) => peer === site.peer))
   const sites = [...sharedWith, ...contributors].map(({ peer }) => peer)

@@ -49,8 +49,6 @@ export const savedProgress = z.object({
   scored: z.object({ model: z.string(), presumed: z.record(z.string(), z.number()) }).optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),
-  /** Present if the checkpoint's parameters are the common mean of a secure run. */
-  generation: z.int().min(0).optional(),
 })
 
 export type KnownSite = z.output<typeof knownSite>
