@@ -14,6 +14,7 @@ import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { markLeft } from '../../peer/sites/left-file.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
+import { settingsForMaskedRun } from '../../run/migrations/masked-run.ts'
 import type { RecordSink } from '../../run/records/recorder.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { CommandContext } from '../command.ts'
@@ -62,7 +63,7 @@ export async function runBridge(
     role === 'joiner' && isEnrolled(runPaths(directory)) ? undefined : await chosenOptions(context, options, role)
   await showPeer(
     context,
-    hooks => {
+    async hooks => {
       const init: LaunchInit = {
         ...peerInit(options, DEFAULT_DIRECTORY),
         ...hooks,
@@ -84,13 +85,14 @@ export async function runBridge(
           await hooks.onListening(where)
         },
       }
-      if (hello.invitation !== undefined) return joinPeer(parseInvitation(hello.invitation), init, over)
+      if (hello.invitation !== undefined) return await joinPeer(parseInvitation(hello.invitation), init, over)
       const { round, ...others } = hello.settings ?? {}
       const nextRound = round === 'next'
       const given = nextRound ? others : hello.settings
       const settings = flags.secure ? { ...SECURE_SETTINGS, ...given, 'averaging.secure': true } : given
-      const { specification, rule } = withRuleFile(externalSpecification(external, settings), init.rule, '.')
-      return startPeer(specification, { ...init, rule, nextRound }, over)
+      const asked = await settingsForMaskedRun(init.directory, settings)
+      const { specification, rule } = withRuleFile(externalSpecification(external, asked), init.rule, '.')
+      return await startPeer(specification, { ...init, rule, nextRound }, over)
     },
     options,
   )

@@ -1,7 +1,7 @@
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
-/** Returns a base model's name without its folders. Runs of earlier releases name their base by a local path. */
+/** Returns a base model's name without its folders, which may name a person. */
 const baseName = (file: string): string => hubNameOf(file)?.repository ?? file.split(/[\\/]/).findLast(Boolean) ?? ''
 
 /** Returns the settings of a run that may be published: no paths, column names or system prompt. */

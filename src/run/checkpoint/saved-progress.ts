@@ -1,8 +1,8 @@
 import * as z from 'zod'
 import { logCounts } from '../../core/log-counts.ts'
 import { modelVersion } from '../../core/model-version.ts'
+import { missedSteps } from '../migrations/checkpoint.ts'
 import { resultSchema } from '../records/event-schema.ts'
-import { missingReason } from '../records/report-schema.ts'
 import { savedShards } from './shard-claims.ts'
 
 const share = z.number().min(0).max(1)
@@ -18,8 +18,7 @@ const knownSite = z.object({
   isExcused: z.boolean(),
   /** Present if the site will not return. A site that left has signed its leaving. */
   gone: z.object({ reason: z.enum(['left', 'removed']), signature: z.string().optional() }).optional(),
-  /** The steps that the site missed. Only earlier releases, which had no `modelVersion`, wrote this. */
-  gap: z.object({ from: z.number(), to: z.number(), steps: z.int(), reason: missingReason }).optional(),
+  ...missedSteps,
 })
 
 /** What a checkpoint stores beside the step, so that a restart neither forgets a site nor starts the clock again. */

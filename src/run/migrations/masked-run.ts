@@ -55,6 +55,16 @@ export async function overridesForMaskedRun(
   return [...others, { key: 'averaging', value, from: 'The stored run' }]
 }
 
+/** Like `overridesForMaskedRun`, for the settings of a user's own loop. */
+export async function settingsForMaskedRun(
+  directory: string,
+  settings: Readonly<Record<string, unknown>> = {},
+): Promise<Record<string, unknown>> {
+  const given = Object.entries(settings).map(([key, value]) => ({ key, value: JSON.stringify(value), from: key }))
+  const overrides = await overridesForMaskedRun(directory, {}, given)
+  return Object.fromEntries(overrides.map(({ key, value }) => [key, JSON.parse(value)]))
+}
+
 interface MigrateInit {
   migrate?: boolean | undefined
   /** Whether the site trains without a network, and so shows nothing. */

@@ -14,7 +14,6 @@ export function asMaskedAllReduce(averaging: Record<string, unknown>): Record<st
 }
 
 /** Migrates the settings of a stored run. */
-export function withMaskedAllReduce(settings: unknown): unknown {
-  if (!isMapping(settings) || !isMaskedMean(settings.averaging)) return settings
-  return { ...settings, averaging: asMaskedAllReduce(settings.averaging) }
+export function withMaskedAllReduce(settings: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  return isMaskedMean(settings.averaging) ? { ...settings, averaging: asMaskedAllReduce(settings.averaging) } : settings
 }

@@ -1,5 +1,6 @@
 // The settings of a stored run, in today's terms. Its text and id never change: see ../specification/run-id.ts.
 import { isMapping } from '../../core/settings/merge.ts'
+import { withMaskedAllReduce } from './masked-settings.ts'
 
 type Settings = Readonly<Record<string, unknown>>
 
@@ -55,6 +56,7 @@ const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withLength },
   { upTo: 8, migrate: withStageSettings },
   { upTo: 8, migrate: withSlices },
+  { upTo: 8, migrate: withMaskedAllReduce },
 ]
 
 /** Returns the settings of a stored specification, without its `version`, as today's schema expects them. */

@@ -2,14 +2,17 @@ import { dirname, join } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { overridesForMaskedRun } from '../migrations/masked-run.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'
 import { withMasksOfFile } from './inherited-masks.ts'
 import { withModelFile } from './model-file.ts'
-import { droppedSettingsText, type Override } from './overrides.ts'
+import { droppedSettingsText, type Override, overridden } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
 import { hasFrozenA } from './private-defaults.ts'
 import { withRuleFile } from './rule-file.ts'
 import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
+import { isStoredYaml } from './stored-yaml.ts'
+import { settingAt } from './unset-keys.ts'
 import { yamlSource } from './yaml-source.ts'
 
 export interface LoadSpecificationInit {
@@ -43,9 +46,10 @@ export interface LoadSpecificationInit {
  */
 export async function loadSpecification(
   path: string | undefined,
-  { overrides, data, model: modelPath, rule, resumes, onDropped }: LoadSpecificationInit = {},
+  { overrides: given, data, model: modelPath, rule, resumes, onDropped }: LoadSpecificationInit = {},
 ): Promise<{ specification: RunSpecification; directory: string; model?: string; rule?: string }> {
   const text = path === undefined ? '' : await read(path)
+  const overrides = resumes ? await overridesToResume(text, path, given, resumes) : given
   const isPrivate = resumes && (await hasPrivateDefaults(parseSpecification(text, { path, overrides, data }), resumes))
   // Lineage is dropped: this is another run than the one whose file this may be, and begins with other parameters.
   const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
@@ -72,6 +76,19 @@ export async function loadSpecification(
 
 export function defaultDirectory(name: string): string {
   return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
+}
+
+/** Adds what a command needs to find the run that it once began. The default directory follows from the run's name. */
+async function overridesToResume(
+  text: string,
+  path = 'run.yaml',
+  overrides: readonly Override[] = [],
+  { directory, moved = same => same }: NonNullable<LoadSpecificationInit['resumes']>,
+): Promise<readonly Override[]> {
+  const file = yamlSource(text, path, MAXIMUM_BYTES).value()
+  if (isStoredYaml(text, file)) return overrides
+  const name = settingAt(overridden(file ?? {}, overrides), 'name') ?? parseSpecification('').name
+  return await overridesForMaskedRun(directory ?? moved(defaultDirectory(String(name))), file, overrides)
 }
 
 /**
