@@ -24,6 +24,7 @@ import { defaultDirectory, loadSpecification } from '../run/specification/load.t
 import { locateFiles } from '../run/specification/locate-files.ts'
 import { LENGTHS, type Override } from '../run/specification/overrides.ts'
 import { parseSpecification } from '../run/specification/parse.ts'
+import { withRequest } from '../run/specification/request.ts'
 import { isSettled, type RunSpecification } from '../run/specification/schema.ts'
 import type { CommandContext } from './command.ts'
 import { fetchData } from './data/fetch-data.ts'
@@ -47,7 +48,7 @@ export async function prepareRun(
   if (given.base) context.output.line('Opening the base and reading the data')
   const located = locateFiles(given, { ...origin, data: options.data }, context.output)
   const { history, ...files } = await ownFiles(context, given, { ...origin, located }, options)
-  const fetched = await fetchModels(context, given, { ...origin, located })
+  const fetched = await fetchModels(context, withRequest(given), { ...origin, located })
   if (isSettled(fetched)) return { identified: fetched, files }
   const { signal } = context
   const contents = await identifyContents(fetched, files.tokenizerFolder ?? '.', signal)

@@ -19,6 +19,7 @@ import { dependsOnSize, loraOnGpu } from '../../run/specification/default-algori
 import { frozenModels } from '../../run/specification/frozen-models.ts'
 import { requireMasksRetained } from '../../run/specification/inherited-masks.ts'
 import { withModelFile } from '../../run/specification/model-file.ts'
+import { withRequest } from '../../run/specification/request.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { settingAt, withoutChoices } from '../../run/specification/unset-keys.ts'
@@ -83,7 +84,7 @@ export async function openOwnRun(
   const { isUnique = false, nextRound, trial, announcement } = init
   const { number = 0, run: announcedRun = '', specification: text, isFinished = false } = announcement?.round ?? {}
   const isBehind = text !== undefined && number > (last?.round ?? 1)
-  const contents = await identifyContents(given, here, signal)
+  const contents = await identifyContents(withRequest(given), here, signal)
   const requested = await requestedRun(contents, { ...init, ...files, history, signal })
   const earlier = isBehind ? parseCanonical(text) : requested.last?.specification
   // `--privacy` decides the algorithm of a run that has not trained yet.
@@ -145,7 +146,7 @@ export async function openOwnRun(
   const specification = init.audience === 'home' ? await withExpertMark(placed, weights) : placed.specification
   const directory = await openDirectory(placed.directory, resources)
   await directory.claim(specification)
-  await recordRequest({ directory: placed.directory, specification }, given)
+  await recordRequest({ directory: placed.directory, specification }, contents)
   const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
   await storeTokenizer(directory.paths, contents, { directory: here })
   await joinMachine(resources)

@@ -4,7 +4,7 @@ import { expectedScope } from './heartbeat-scope.ts'
 import { hasFrozenA, PRIVATE_TIMEOUT } from './private-defaults.ts'
 import { runFeatures } from './run-features.ts'
 import { type RunSpecification, specificationSchema } from './schema.ts'
-import { isUnset, settingAt, withoutChoices } from './unset-keys.ts'
+import { isUnset, leavesAveraging, settingAt, withoutChoices } from './unset-keys.ts'
 
 /**
  * The number of trained parameters above which a new run averages sparsely. Below, the exchanges of `pairwise` fit an
@@ -47,15 +47,14 @@ function averagingWith(run: RunSpecification, algorithm: string): Averaging | un
 }
 
 function inherited(run: RunSpecification, { predecessor, wasNamed }: AlgorithmFacts): Averaging | undefined {
-  if (predecessor && runFeatures(predecessor).secure)
-    return isUnset(run, 'averaging') ? predecessor.averaging : undefined
+  if (predecessor && runFeatures(predecessor).secure) return leavesAveraging(run) ? predecessor.averaging : undefined
   const algorithm = predecessor?.averaging.algorithm ?? ''
   return !wasNamed && DEFAULT_ALGORITHMS.includes(algorithm) ? averagingWith(run, algorithm) : undefined
 }
 
 /** Whether the model's size can change a run's algorithm. Counting the parameters may load the model. */
 export const dependsOnSize = (run: RunSpecification, facts: AlgorithmFacts = {}): boolean =>
-  isUnset(run, 'averaging.algorithm') && !inherited(run, facts) && averagingWith(run, 'sparse') !== undefined
+  isUnset(run, 'averaging') && !inherited(run, facts) && averagingWith(run, 'sparse') !== undefined
 
 /**
  * Returns `AlgorithmFacts.isLoraOnGpu`.

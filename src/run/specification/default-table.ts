@@ -214,14 +214,14 @@ export const DEFAULTS: readonly DefaultRule[] = [
   {
     stage: 'start',
     key: 'sites',
-    isOpen: run => run.sites !== undefined && isUnset(run, 'averaging.algorithm'),
+    isOpen: run => run.sites !== undefined && isUnset(run, 'averaging'),
     value: (run, facts) => {
       const averaging = defaultAveraging(run, facts)
       const { epochs: _, leastSteps: __, ...fixed } = run.sites!
       return when(averaging?.algorithm === 'all-reduce' && !averaging.secure, fixed)
     },
   },
-  { stage: 'start', key: 'averaging', isOpen: run => isUnset(run, 'averaging.algorithm'), value: defaultAveraging },
+  { stage: 'start', key: 'averaging', value: defaultAveraging },
   asInPaper('averaging.aggregation', 'mean', ['choco', 'noloco', 'easgd', 'sparta', 'push-sum']),
   asInPaper('averaging.grid', true, ['moshpit']),
   { stage: 'start', key: 'averaging.every', value: run => when(isFragments(run), 'auto') },

@@ -5,7 +5,7 @@ import type { Override } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
 import { derivedDefaults } from './resolve-defaults.ts'
 import { type RunSpecification, specificationSchema } from './schema.ts'
-import { isUnset } from './unset-keys.ts'
+import { leavesAveraging } from './unset-keys.ts'
 
 /** What a new run.yaml says where its user must choose a value. */
 const examples: Readonly<Record<string, string>> = {
@@ -43,7 +43,7 @@ export function commentedSpecification(specification: RunSpecification = example
   const derived = derivedDefaults(specification)
   const lines = keyTree(specificationSchema).variants[0]!.keys.flatMap(key => {
     const section = yamlLines(key, values[key.name], derived[key.name])
-    return ['', ...(key.name === 'averaging' && isUnset(specification, 'averaging') ? leftOpen(section) : section)]
+    return ['', ...(key.name === 'averaging' && leavesAveraging(specification) ? leftOpen(section) : section)]
   })
   return `${[...head, ...lines].join('\n')}\n`
 }

@@ -2,7 +2,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { type Override, writtenIn } from './overrides.ts'
 import { runFeatures } from './run-features.ts'
 import type { RunSpecification } from './schema.ts'
-import { isUnset } from './unset-keys.ts'
+import { leavesAveraging } from './unset-keys.ts'
 
 /**
  * Adds an override that carries a file's secure aggregation over, since an override of the algorithm replaces the
@@ -23,7 +23,7 @@ export function withMasksOfFile(file: unknown, overrides: readonly Override[]): 
 export function requireMasksRetained(run: RunSpecification, last: RunSpecification | undefined): void {
   if (!last || !runFeatures(last).secure || runFeatures(run).secure) return
   // Some algorithms have `secure: false` by default, so only the user's own words decline the masks.
-  if (isUnset(run, 'averaging') || run.choices?.averaging.includes('secure')) return
+  if (leavesAveraging(run) || run.choices?.averaging.includes('secure')) return
   const { algorithm } = last.averaging
   const message = `This directory's run uses secure aggregation, and these averaging settings do not. Add --secure to keep it. To drop it, set averaging.algorithm=${algorithm} and averaging.secure=false`
   throw new MurmurError({ code: 'RUN_MISMATCH', message })

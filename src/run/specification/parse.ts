@@ -46,15 +46,15 @@ export function parseSpecification(
   const facts = { isFineTuning: !stored && isFineTuning(own, { overrides, data }), isPrivate, data }
   const result = checkSpecification(whole, facts)
   if ('specification' in result) {
-    const choices = choicesOf(result.specification, { file, whole, overrides, isStored: !!stored })
-    const run = {
-      ...result.specification,
-      choices: { ...choices, written: writtenSettings(whole, stored ? file : own, overrides) },
+    const parsed = result.specification
+    const choices = {
+      ...choicesOf(parsed, { file, whole, overrides, isStored: !!stored }),
+      written: writtenSettings(whole, stored ? file : own, overrides),
+      parsed: structuredClone(parsed),
     }
     // Overrides that change nothing leave a stored run its id.
-    return stored && changesBetween(stored.specification, result.specification).length === 0
-      ? { ...stored.specification, choices: run.choices }
-      : run
+    const isSame = stored && changesBetween(stored.specification, parsed).length === 0
+    return { ...(isSame ? stored.specification : parsed), choices }
   }
   const { problems } = result
   throw overrideError(problems, value, applied) ?? source.problem(problems.map(problem => asWritten(problem, written)))
@@ -74,25 +74,18 @@ interface Sources {
 }
 
 /** The keys whose defaults can change after the file has been read. */
-const LATER_KEYS = [
-  ...new Set(
-    DEFAULTS.filter(rule => rule.stage !== 'file' && (!rule.isOpen || rule.key === 'averaging')).map(({ key }) => key),
-  ),
-]
+const LATER_KEYS = [...new Set(DEFAULTS.filter(rule => rule.stage !== 'file' && !rule.isOpen).map(({ key }) => key))]
 
 /** Records which keys the user left unset, so that later defaults may still change them. */
 function choicesOf(run: RunSpecification, { file, overrides, whole, isStored }: Sources): Omit<Choices, 'written'> {
   const averaging = Object.keys(writtenIn('averaging', isStored ? {} : file, overrides)).toSorted()
-  const hasSection =
-    settingAt(file, 'averaging') !== undefined || overrides.some(({ key }) => key.split('.')[0] === 'averaging')
   // The keys that a stored run's algorithm lacks get no new default, so that the run's meaning stays.
   const hasSameAlgorithm = isStored && settingAt(file, 'averaging.algorithm') === run.averaging.algorithm
   const isLeft = (key: string): boolean =>
     key === 'averaging'
-      ? !hasSection
+      ? !isStored && !averaging.includes('algorithm')
       : settingAt(whole, key) === undefined && !(hasSameAlgorithm && key.startsWith('averaging.'))
-  const unnamed = isStored || averaging.includes('algorithm') ? [] : ['averaging.algorithm']
   // Only stages get another batch later.
   const later = LATER_KEYS.filter(key => isLeft(key) && (key !== 'batch' || run.stages))
-  return { unset: unsetEntries(run, [...later, ...unnamed]), averaging }
+  return { unset: unsetEntries(run, later), averaging }
 }

@@ -1,11 +1,13 @@
 // A request is what a user wrote in the file and the flags, without any default. A directory records it, so that the
 // same command resumes the stored run however the defaults change.
 import { changesBetween } from '../../core/settings/changes.ts'
-import { keysOf, withSetting } from '../../core/settings/merge.ts'
+import { CHOOSERS, keysOf, withSetting } from '../../core/settings/merge.ts'
 import type { RunSpecification } from './schema.ts'
-import { type Choices, settingAt } from './unset-keys.ts'
+import { type Choices, settingAt, withoutChoices } from './unset-keys.ts'
 
 export type Request = Choices['written']
+
+const CHOOSER = new RegExp(`\\.(${CHOOSERS.join('|')})$`)
 
 /** The hashes of the files that a run pins. */
 const HASHES = ['base', 'teacher', 'data.tokenizer', 'model', 'averaging'].map(section => `${section}.sha256`)
@@ -13,6 +15,20 @@ const HASHES = ['base', 'teacher', 'data.tokenizer', 'model', 'averaging'].map(s
 /** Files are compared by their contents, wherever they lie, and a run's place among the rounds is no setting. */
 const NOT_COMPARED =
   /^(data\.(paths|images|labels)|(base|teacher|data\.tokenizer|model|averaging)\.(file|module|sha256|bytes|index)|model\.router|round|parent|ancestors|origin)(\.|$)/
+
+/**
+ * Counts what a program has changed in a parsed specification as written. Call it before murmur itself completes the
+ * specification; a second call does nothing.
+ */
+export function withRequest(run: RunSpecification): RunSpecification {
+  if (!run.choices?.parsed) return run
+  const { parsed, ...choices } = run.choices
+  const written = changesBetween(parsed, withoutChoices(run))
+    // For another kind or algorithm only that key is listed, but its whole section is new.
+    .map(({ key }) => key.replace(CHOOSER, ''))
+    .reduce((all, key) => withSetting(all, key, settingAt(run, key) ?? null), choices.written)
+  return { ...run, choices: { ...choices, written } }
+}
 
 /** Returns the request that a specification comes from; undefined for that of a run which has started. */
 export function requestOf({ choices }: RunSpecification): Request | undefined {

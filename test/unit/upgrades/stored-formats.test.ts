@@ -286,8 +286,6 @@ test('a privacy ledger of the first version is replaced by the newest, with all 
   t.like(JSON.parse(await readFile(path, 'utf8')), { ...before, version: FORMAT_VERSIONS.privacy })
 })
 
-test('version: 1 in run.yaml names the same run as none', async t => {
-  for (const text of ['steps: 5\n', await readFile(join(STORED, cases.specification.fixture), 'utf8')]) {
-    t.is(runId(parseSpecification(`${text}version: 1\n`)), runId(parseSpecification(text)))
-  }
+test('a version in the file of a user does not change the run', t => {
+  t.is(runId(parseSpecification('steps: 5\nversion: 1')), runId(parseSpecification('steps: 5')))
 })

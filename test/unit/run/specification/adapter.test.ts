@@ -3,7 +3,7 @@ import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 test('an adapter needs to name nothing but its base', t => {
   const { model, base, data, optimizer, averaging } = parseSpecification('base: small.gguf\nadapter: {rank: 4}')
-  t.deepEqual(model, { kind: 'adapter', rank: 4, alpha: 16, targets: [], context: 64 })
+  t.deepEqual(model, { kind: 'adapter', rank: 4, alpha: 16, targets: [], context: 0 })
   t.is(base?.file, 'small.gguf')
   t.like(data, { kind: 'text', tokenizer: { kind: 'file', file: 'small.gguf' } })
   t.is(optimizer.learningRate, 0.001)

@@ -10,9 +10,15 @@ import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { specificationSchema } from '../../../../src/run/specification/schema.ts'
 import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
+/** The settings of a file, and which of them later defaults may still change. */
+function meaningOf(text: string) {
+  const run = parseSpecification(text)
+  return { ...run, choices: run.choices?.unset }
+}
+
 test('the commented file means exactly the defaults, and says every key of them', t => {
   const text = commentedSpecification()
-  t.deepEqual(parseSpecification(text), parseSpecification(''))
+  t.deepEqual(meaningOf(text), meaningOf(''))
   for (const key of keys(keyTree(specificationSchema))) t.regex(text, new RegExp(`^ *(# )?${key.name}:`, 'm'))
   t.true(text.split('\n').every(line => line.length <= 130))
 })
@@ -21,7 +27,7 @@ test('derived defaults are shown, and follow changes of the file', t => {
   const text = commentedSpecification()
   t.regex(text, /^ {2}# learningRate: 0.0099 /m)
   const changed = text.replace('steps: 2000', 'steps: 300').replace('width: 128', 'width: 256')
-  t.deepEqual(parseSpecification(changed), parseSpecification('steps: 300\nmodel: {width: 256}'))
+  t.deepEqual(meaningOf(changed), meaningOf('steps: 300\nmodel: {width: 256}'))
 })
 
 test('uncommented, another variant is valid', t => {

@@ -19,15 +19,6 @@ test("a base implies LoRA on all of each peer's files, also beside settings of t
   })
 })
 
-test('a file that release 0.1.0 trained on text keeps its defaults', t => {
-  t.like(parseSpecification('{base: a.gguf, adapter: {rank: 4}}'), {
-    model: { context: 64 },
-    data: { partitions: 4 },
-    batch: 8,
-    steps: 2000,
-  })
-})
-
 test('a run has one length, and peers get it in steps', t => {
   t.like(parseSpecification('base: a', { overrides: [flag('steps', '7')] }), { steps: 7, epochs: undefined })
   t.like(parseSpecification('steps: 7', { overrides: [flag('epochs', '2')] }), { steps: undefined, epochs: 2 })

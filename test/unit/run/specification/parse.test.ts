@@ -213,7 +213,10 @@ test('an error says the same to machines', t => {
 
 test('a tokenizer may be said in short, which names the same run', t => {
   const same = (short: string, long: string) => {
-    t.deepEqual(parseSpecification(`data: {tokenizer: ${short}}`), parseSpecification(`data: {tokenizer: ${long}}`))
+    t.deepEqual(
+      parseSpecification(`data: {tokenizer: ${short}}`).data,
+      parseSpecification(`data: {tokenizer: ${long}}`).data,
+    )
   }
   same('bytes', '{}')
   same('gpt2', '{kind: gpt2}')

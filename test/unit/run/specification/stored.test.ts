@@ -45,7 +45,7 @@ test('runs of 46fdce2 go on with a plain, unmasked mean', t => {
   )
   t.deepEqual(
     new Set(added.map(({ key, to }) => `${key}: ${to}`)),
-    new Set(['averaging.aggregation: mean', 'averaging.secure: false', 'averaging.sliced: true']),
+    new Set(['averaging.aggregation: mean', 'averaging.sliced: true', 'averaging.secure: false']),
   )
 })
 

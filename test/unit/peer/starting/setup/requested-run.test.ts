@@ -1,0 +1,60 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import test from 'ava'
+import { trainAlone } from '../../../../../src/peer/launch.ts'
+import { storedRuns } from '../../../../../src/run/checkpoint/place-run.ts'
+import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
+import { runId } from '../../../../../src/run/specification/run-id.ts'
+import type { RunSpecification } from '../../../../../src/run/specification/schema.ts'
+import { folderWith } from '../../../../support/data-files.ts'
+
+const FILE = 'model: {layers: 1, width: 16, heads: 1}\ndata: {tokenizer: bytes}\nsteps: 2\nevaluation: {batches: 1}\n'
+const parsed = (more = '', file = FILE): RunSpecification => parseSpecification(file + more)
+const longer = (steps: number, more = ''): RunSpecification => parsed(more, FILE.replace('steps: 2', `steps: ${steps}`))
+
+async function train(directory: string, run: RunSpecification): Promise<RunSpecification[]> {
+  const init = { directory, compute: { backend: 'cpu', threads: 1 } as const, sinks: [] }
+  await trainAlone(run, init, new AbortController().signal)
+  return await storedRuns(directory)
+}
+
+/** Trains a run as a murmur with other defaults would have: it has `others`, but its user asked only for `FILE`. */
+async function withOtherDefaults(others: Partial<RunSpecification>) {
+  const directory = join(folderWith({}), 'run')
+  const { choices, ...settings } = parsed()
+  const [run] = await train(directory, { ...settings, ...others })
+  await writeFile(join(directory, 'request.json'), JSON.stringify({ run: runId(run!), settings: choices!.written }))
+  return { directory, run: run! }
+}
+
+test('an unchanged request resumes the stored run, whatever its defaults were', async t => {
+  const { directory, run } = await withOtherDefaults({ batch: 3 })
+  const before = await readFile(join(directory, 'run.yaml'), 'utf8')
+  t.deepEqual(await train(directory, parsed()), [run])
+  t.is(await readFile(join(directory, 'run.yaml'), 'utf8'), before)
+})
+
+test("a changed request gets today's defaults, but keeps the model and the algorithm", async t => {
+  const { model, averaging } = parsed(
+    'averaging: {algorithm: sparse}',
+    FILE.replace('heads: 1', 'heads: 1, context: 32'),
+  )
+  const { directory } = await withOtherDefaults({ batch: 3, model, averaging })
+  const [, next] = await train(directory, longer(4))
+  t.like(next, { steps: 4, batch: 8, model: { context: 32 }, averaging: { algorithm: 'sparse' } })
+  await t.throwsAsync(train(directory, parsed('', FILE.replace('layers: 1, ', ''))), { message: /model.layers 1 -> 4/ })
+})
+
+test('what a program changes in a parsed specification is part of its request', async t => {
+  const directory = join(folderWith({}), 'run')
+  await train(directory, parsed())
+  t.like((await train(directory, { ...parsed(), steps: 3 }))[1], { steps: 3 })
+  t.is((await train(directory, parsed())).length, 2)
+})
+
+test('a forgotten --secure does not resume an earlier run without masks', async t => {
+  const directory = join(folderWith({}), 'run')
+  await train(directory, parsed())
+  await train(directory, longer(3, 'averaging: {secure: true}'))
+  await t.throwsAsync(train(directory, parsed()), { message: /has finished 3 steps/ })
+})
