@@ -54,8 +54,14 @@ export default {
     arrow(
       'compute-stands-on-core',
       { path: '^src/compute/' },
-      { path: '^src/(?!core/|compute/)' },
-      'compute imports core alone.',
+      { path: '^src/(?!core/|compute/|run/migrations/model-file\\.ts$)' },
+      'compute imports core alone, and the migration of the model files that it loads.',
+    ),
+    arrow(
+      'model-file-migration-is-a-leaf',
+      { path: '^src/run/migrations/model-file\\.ts$' },
+      {},
+      'compute imports it, and must not reach run through it.',
     ),
     arrow(
       'pretrained-stands-on-compute',
