@@ -10,6 +10,16 @@ import torch
 torch.set_num_threads(1)
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _no_stray_files():
+    def listed():
+        return {path for path in Path(__file__).parents[1].glob("[!.]*") if path.is_file()}
+
+    before = listed()
+    yield
+    assert listed() == before, "A test has written into the source tree"
+
+
 @pytest.fixture(autouse=True)
 def _own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

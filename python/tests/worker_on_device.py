@@ -2,6 +2,7 @@
 
 from math import prod
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import emulated_device as emu
 import pytest
@@ -24,11 +25,13 @@ class Loaded:
 
     def __init__(self, device, factors=None, **options):
         torch.manual_seed(0)
+        self._folder = TemporaryDirectory()  # the worker may read the weights again
         empty, tensors = skeleton(CONFIG), {}
         for name, tensor in type(empty)(empty.config).state_dict().items():
             factor = prod(value for key, value in (factors or {}).items() if key in name)
-            Path(name).write_bytes((factor * tensor).numpy().tobytes())
-            tensors[name] = {"path": name, "offset": 0, "format": "F32", "shape": tensor.shape, "order": {"kind": ""}}
+            path = str(Path(self._folder.name, name))
+            Path(path).write_bytes((factor * tensor).numpy().tobytes())
+            tensors[name] = {"path": path, "offset": 0, "format": "F32", "shape": tensor.shape, "order": {"kind": ""}}
         layers = linear_layers(empty)
         self.device, self.worker = device, Worker()
         self.adapter = bytearray((0.02 * torch.randn(4 * sum(sum(layer["shape"]) for layer in layers))).numpy())
