@@ -1,13 +1,14 @@
 import { readFile } from 'node:fs/promises'
-import { sha256Of } from '../../core/sha256.ts'
 import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
-import { decodeTensorList, encodeTensorList, listPath, type TensorList } from './tensor-list.ts'
+import { earlierDescriptions } from '../../run/migrations/tensor-list.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
+import type { ExternalModel } from './external-trainer.ts'
+import { decodeTensorList, listPath, pinnedTensorList, type TensorList } from './tensor-list.ts'
 
 /**
  * Returns a founder's model as it was described when the run in its directory began, so that the run's id stays the
- * same. A script may draw its fixed tensors anew at each start, or edit its chat template. Earlier releases described
- * no tokenizer, or not even tensor roles, and sampled frozen tensors that are never used. A model that differs in any
- * other way is returned as it is.
+ * same. A script may draw its fixed tensors anew at each start, or edit its chat template. A model that differs in
+ * any other way is returned as it is.
  */
 export async function asFounded<Model extends TensorList>(own: Model, directory: string): Promise<Model> {
   const paths = runPaths(directory)
@@ -21,13 +22,18 @@ export async function asFounded<Model extends TensorList>(own: Model, directory:
     const first = stored?.fixed?.[name]
     return [name, first?.data !== undefined && first.shape.join() === tensor.shape.join() ? first : tensor] as const
   })
-  const tensors = own.tensors.map(({ role: _, ...tensor }) => tensor)
-  const constants = { ...stored?.constants, ...own.constants }
-  const founded = { ...own, constants, fixed: Object.fromEntries(fixed), chatTemplate: stored?.chatTemplate }
-  const descriptions = [
-    founded,
-    { ...founded, tokens: undefined },
-    { ...founded, tensors, fixed: undefined, labels: undefined, features: undefined, tokens: undefined },
-  ]
-  return descriptions.find(model => sha256Of(encodeTensorList(model)) === sha256) ?? own
+  const founded = { ...own, fixed: Object.fromEntries(fixed), chatTemplate: stored?.chatTemplate }
+  return [founded, ...earlierDescriptions(founded, stored)].find(model => pinnedTensorList(model, sha256)) ?? own
+}
+
+/** Names a loop's model by the hash that the directory's runs pin for it, so that they count as runs of this model. */
+export function withPinnedModel(
+  given: RunSpecification,
+  own: ExternalModel,
+  stored: readonly RunSpecification[],
+): RunSpecification {
+  const isOfOwn = ({ model }: RunSpecification): boolean =>
+    model.kind === 'external' && pinnedTensorList(own, model.sha256) !== undefined
+  const run = isOfOwn(given) ? stored.findLast(isOfOwn) : undefined
+  return run ? { ...given, model: run.model } : given
 }

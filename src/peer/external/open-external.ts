@@ -38,6 +38,7 @@ import {
   encodeTensorList,
   layoutOfList,
   listPath,
+  pinnedTensorList,
   type TensorList,
 } from './tensor-list.ts'
 
@@ -46,6 +47,12 @@ interface Place {
   directory: RunDirectory
   transport: Transport
   introducer?: PeerId | undefined
+}
+
+/** A run's list with its very bytes, which are stored and passed on because joiners check their hash. */
+interface EncodedList {
+  list: TensorList
+  content: Uint8Array
 }
 
 /**
@@ -85,7 +92,7 @@ export async function openExternal(
       'This run uses all-reduce, and this trainer does not hand out gradients: in PyTorch, pass the optimizer to `start` or `join`'
     throw new MurmurError({ code: 'SPECIFICATION_INVALID', message, details: { key: 'averaging.algorithm' } })
   }
-  const list = await obtainList(trainer, place, telemetry, signal)
+  const { list, content } = await obtainList(trainer, place, telemetry, signal)
   const isAdapter = specification.model.kind === 'adapter'
   const own = isAdapter ? withAdapterNames(trainer) : trainer
   const layout = layoutOfList(list, specification)
@@ -97,7 +104,7 @@ export async function openExternal(
   const copies = matchFixed(list, own)
   if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
   warnOfOtherBase(trainer, specification, telemetry)
-  await serveFile({ transport, clock: systemClock }, 'tensors', encodeTensorList(list))
+  await serveFile({ transport, clock: systemClock }, 'tensors', content)
   const { root } = place.directory.paths
   const need = new MemoryNeed(telemetry, {
     specification,
@@ -151,30 +158,31 @@ async function obtainList(
   place: Place,
   telemetry: Telemetry,
   signal: AbortSignal,
-): Promise<TensorList> {
+): Promise<EncodedList> {
   const { specification, directory } = place
   const { model } = specification
   const path = listPath(directory.paths.root, specification)
-  const accept = (content: Uint8Array | undefined): TensorList | undefined =>
-    content && (model.kind !== 'external' || sha256Of(content) === model.sha256)
-      ? decodeTensorList(content, path)
-      : undefined
-  const own = model.kind === 'external' ? accept(encodeTensorList(trainer)) : undefined
+  const accept = (content: Uint8Array | undefined): EncodedList | undefined => {
+    if (!content || (model.kind === 'external' && sha256Of(content) !== model.sha256)) return undefined
+    const list = decodeTensorList(content, path)
+    return list && { list, content }
+  }
+  const own = model.kind === 'external' ? accept(pinnedTensorList(trainer, model.sha256)) : undefined
   const known = accept(await readFile(path).catch(() => undefined)) // An unreadable list is obtained anew.
   if (known) return known
   if (!own) telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
-  const list = own ?? (await fetchList(place, accept, signal))
-  await replaceFile(path, temporary => writeFile(temporary, encodeTensorList(list))).catch((error: unknown) => {
+  const found = own ?? (await fetchList(place, accept, signal))
+  await replaceFile(path, temporary => writeFile(temporary, found.content)).catch((error: unknown) => {
     throw storageError('write', path, error)
   })
-  return list
+  return found
 }
 
 async function fetchList(
   { transport, introducer }: Place,
-  accept: (content: Uint8Array) => TensorList | undefined,
+  accept: (content: Uint8Array) => EncodedList | undefined,
   signal: AbortSignal,
-): Promise<TensorList> {
+): Promise<EncodedList> {
   for (let attempt = 0, isStarting = true; isStarting && attempt < LIST_WAIT.attempts; attempt++) {
     if (attempt > 0) await systemClock.sleep(LIST_WAIT.everyMs, signal)
     isStarting = false
@@ -189,8 +197,7 @@ async function fetchList(
       if (list) return list
     }
   }
-  const message =
-    "No peer sent the list of the run's tensors: is the run still going, with a current release of murmur?"
+  const message = "No peer sent the list of the run's tensors: is the run still going?"
   throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
 }
 

@@ -3,8 +3,10 @@ import * as z from 'zod'
 import { layoutAligned } from '../../core/aligned-layout.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutEvenly, layoutParameters, type ParameterLayout } from '../../core/layout.ts'
-import { parseStored } from '../../core/stored-formats.ts'
+import { sha256Of } from '../../core/sha256.ts'
+import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { BOUND_BLOCK } from '../../exchange/compression/codec.ts'
+import { earlierListTexts } from '../../run/migrations/tensor-list.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { rulesOf } from '../member/rules.ts'
@@ -49,6 +51,19 @@ export type TensorList = z.output<typeof tensorListSchema>
  * @throws MurmurError `MODEL_INVALID`
  */
 export function encodeTensorList(model: ExternalModel): Uint8Array {
+  return Buffer.from(JSON.stringify({ version: FORMAT_VERSIONS.tensors, ...listOf(model) }))
+}
+
+/**
+ * Returns the encoded list that has a run's hash, or undefined if the run is of another model.
+ * @throws MurmurError `MODEL_INVALID`
+ */
+export function pinnedTensorList(model: ExternalModel, sha256: string): Uint8Array | undefined {
+  const contents = [encodeTensorList(model), ...earlierListTexts(listOf(model)).map(text => Buffer.from(text))]
+  return contents.find(content => sha256Of(content) === sha256)
+}
+
+function listOf(model: ExternalModel): TensorList {
   const { constants, fixed, labels, features, tokens, chatTemplate } = model
   const { data, error } = tensorListSchema.safeParse({
     tensors: averagedTensors(model),
@@ -59,9 +74,7 @@ export function encodeTensorList(model: ExternalModel): Uint8Array {
     tokens,
     chatTemplate,
   })
-  // A list that uses nothing of version 2 is written as earlier releases wrote it, so that the run's id is the same.
-  const isFirstVersion = !(data && hasRoles(data)) && !(fixed || labels || features || tokens)
-  if (data) return Buffer.from(JSON.stringify(isFirstVersion ? data : { version: 2, ...data }))
+  if (data) return data
   throw new MurmurError({ code: 'MODEL_INVALID', message: `Cannot average these tensors: ${z.prettifyError(error)}` })
 }
 

@@ -12,11 +12,14 @@ import { pinsSameFiles, type Request, requestOf, withModelOf } from '../../../ru
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import type { ExternalModel } from '../../external/external-trainer.ts'
+import { withPinnedModel } from '../../external/founded-model.ts'
 import { type OwnData, settleRun } from './settle-run.ts'
 
 interface RequestInit extends OwnData {
   directory: string
   history: RunHistory
+  external?: ExternalModel | undefined
   signal: AbortSignal
 }
 
@@ -31,11 +34,13 @@ export interface RequestedRun {
 
 /**
  * Compares what a user asks for with what the runs of a directory were started with.
- * @param given the user's specification, with the hashes of its files
+ * @param asked the user's specification, with the hashes of its files
  * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`; see `dataFingerprint`
  */
-export async function requestedRun(given: RunSpecification, init: RequestInit): Promise<RequestedRun> {
+export async function requestedRun(asked: RunSpecification, init: RequestInit): Promise<RequestedRun> {
   const { runs } = await runsFrom(runPaths(init.directory).root)
+  const stored = runs.map(({ specification }) => specification)
+  const given = init.external ? withPinnedModel(asked, init.external, stored) : asked
   const newest = runs.at(-1)
   // A run that came to nothing, often by a mistake, binds its successor to nothing.
   const last =

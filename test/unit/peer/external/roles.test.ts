@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
 import { alignStored, storedValues } from '../../../../src/core/aligned-layout.ts'
+import { sha256Of } from '../../../../src/core/sha256.ts'
 import { rootMeanSquare } from '../../../../src/core/vector.ts'
 import { requirePlausible } from '../../../../src/exchange/aggregation/plausible.ts'
 import { externalSpecification } from '../../../../src/peer/external/external-specification.ts'
@@ -16,7 +17,13 @@ import {
   templatesDiffer,
 } from '../../../../src/peer/external/match-tensors.ts'
 import { SpanMap } from '../../../../src/peer/external/span-map.ts'
-import { encodeTensorList, layoutOfList, listPath, type TensorList } from '../../../../src/peer/external/tensor-list.ts'
+import {
+  encodeTensorList,
+  layoutOfList,
+  listPath,
+  pinnedTensorList,
+  type TensorList,
+} from '../../../../src/peer/external/tensor-list.ts'
 import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
 
 const list: TensorList = {
@@ -69,7 +76,8 @@ test('a founder from before roles keeps the list of its run', async t => {
   const released = '{"tensors":[{"name":"w","shape":[2]},{"name":"mask","shape":[3,3]}],"constants":{}}'
   const directory = await mkdtemp(join(tmpdir(), 'murmur-founded-'))
   t.teardown(() => rm(directory, { recursive: true }))
-  await writeFile(join(directory, 'run.yaml'), canonicalSpecification(externalSpecification(JSON.parse(released))))
+  const model = { kind: 'external', sha256: sha256Of(released), parameters: 11 } as const
+  await writeFile(join(directory, 'run.yaml'), canonicalSpecification({ ...externalSpecification(list), model }))
   const now: TensorList = {
     tensors: [
       { name: 'w', shape: [2], role: 'trained' },
@@ -81,7 +89,7 @@ test('a founder from before roles keeps the list of its run', async t => {
     tokens: ['c'],
     chatTemplate: 'd',
   }
-  t.is(String(encodeTensorList(await asFounded(now, directory))), released)
+  t.is(String(pinnedTensorList(await asFounded(now, directory), model.sha256)), released)
 })
 
 test('a founder keeps its run with a first tokenizer, fewer constants or another template, but not with other tokens', async t => {
