@@ -8,7 +8,10 @@ from base64 import b64encode
 from pathlib import Path
 
 import pytest
+import torch
 from support import HANG_SECONDS
+
+from murmur_mesh._batches import Batches
 
 STORED = Path(__file__).parents[2] / "test/fixtures/stored/d663b0e6"
 
@@ -54,3 +57,16 @@ def test_sparse_sites_of_fb77b2c3_resume_with_their_declared_scheduler():
     Path("loop.py").write_text(Path("loop.py").read_text().replace("{28550 + k}", "0"))
     printed = subprocess.check_output([sys.executable, "loop.py"], text=True, timeout=3 * HANG_SECONDS)
     assert printed == Path("torch.expected.txt").read_text()
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_position_opens_with_and_without_the_length_of_an_epoch():
+    stored = STORED.with_name("fb77b2c3") / "torch-a/batches.pt"
+    saved = torch.load(stored)
+    torch.save(saved[:3], shorter := Path("batches.pt"))
+    step, position = saved[0]
+    for path in stored, shorter:
+        batches = Batches(range(1000), keeps_position=False)
+        batches.resume(path)
+        batches.seek(step)
+        assert next(batches.read(repeats=True)) == position

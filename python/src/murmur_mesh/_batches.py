@@ -12,6 +12,7 @@ import torch
 from ._errors import MurmurError, warn
 from ._files import save_file
 from ._loaders import can_skip, open_epoch, parts_of
+from ._migrations import migrate_batches
 
 T = TypeVar("T")
 
@@ -65,8 +66,8 @@ class Batches(Generic[T]):
         """A seeded script would otherwise shuffle as in its first epoch."""
         try:
             if path.exists():
-                self._marked, self._shuffled, states, *length = torch.load(path, weights_only=True)
-                self._length = self._length or sum(length)  # a stream's; earlier releases saved none
+                self._marked, self._shuffled, states, length = migrate_batches(torch.load(path, weights_only=True))
+                self._length = self._length or length  # a stream does not tell its own
                 self._set_generators(states)
         except Exception as error:  # torch.load has no error type of its own
             warn(f"Some batches may be repeated, because {path} cannot be read: {type(error).__name__}")
