@@ -1,5 +1,6 @@
 import json
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 import torch
@@ -70,31 +71,32 @@ def test_an_interrupted_run_resumes_exactly_under_the_same_invitation():
         assert "murmur_mesh.load" in murmur("export", "my run", flag, "out").stderr
 
 
-def test_a_script_without_a_block_reaches_its_end_with_the_stopped_run_s_model():
-    model, optimizer = with_adam()
-    swarm = murmur_mesh.start(model, optimizer, directory="run", **LOCAL)
+def outlast(swarm, model, optimizer):
     swarm.step(train_step(model, optimizer))
     assert murmur("stop", "run").returncode == 0
-    until(lambda: swarm.step(train_step(model, optimizer)) or swarm.progress == 1)
-    with pytest.warns(murmur_mesh.MurmurWarning, match="further steps are undone"):
-        until(lambda: swarm.step(train_step(model, optimizer)) or swarm.result)
-    swarm.step(train_step(model, optimizer))
+    until(lambda: swarm.step(train_step(model, optimizer)))
+
+
+def test_a_loop_without_a_block_gets_run_ended_and_holds_the_stopped_run_s_model():
+    model, optimizer = with_adam()
+    swarm = murmur_mesh.start(model, optimizer, directory="run", **LOCAL)
+    with pytest.warns(murmur_mesh.MurmurWarning, match="The model is saved in"), pytest.raises(murmur_mesh.RunEnded):
+        outlast(swarm, model, optimizer)
     murmur_mesh.load(final := network(), "run")
     assert torch.equal(vector(model), vector(final))
-    swarm.close()
 
 
-def test_a_save_inside_the_block_gets_the_stopped_run_s_model():
+@pytest.mark.filterwarnings("ignore:The organizer has ended the run")
+def test_run_ended_skips_the_rest_of_the_block_and_a_save_after_it_gets_the_stopped_run_s_model():
     model, optimizer = with_adam()
     with murmur_mesh.start(model, optimizer, directory="run", **LOCAL) as swarm:
-        swarm.step(train_step(model, optimizer))
-        assert murmur("stop", "run").returncode == 0
-        until(lambda: swarm.step(train_step(model, optimizer)) or swarm.progress == 1)
-        for _ in range(5):
-            swarm.step(train_step(model, optimizer))
-        torch.save(vector(model), "model.pt")
+        outlast(swarm, model, optimizer)
+        torch.save(vector(model), "inside.pt")
+    torch.save(vector(model), "after.pt")
     murmur_mesh.load(final := network(), "run")
-    assert torch.equal(torch.load("model.pt"), vector(final))
+    assert torch.equal(torch.load("after.pt"), vector(final))
+    assert swarm.result
+    assert not Path("inside.pt").exists()
 
 
 def test_a_loop_that_skipped_steps_has_made_its_plan_and_was_first_measured_untrained():
@@ -104,7 +106,8 @@ def test_a_loop_that_skipped_steps_has_made_its_plan_and_was_first_measured_untr
         model, optimizer, total_steps=10, evaluate=lambda: first.dist(vector(model)), **LOCAL
     ) as swarm:
         for batch in range(10):
-            swarm.step(1.0 if batch in (0, 4) else train_step(model, optimizer))  # as under GradScaler
+            optimizer.zero_grad()
+            swarm.step(float("nan") if batch in (0, 4) else train_step(model, optimizer))
     assert events(swarm.directory, "progress")[-1]["done"] == 1
     assert events(swarm.directory, "evaluation")[0]["loss"] == 0
 

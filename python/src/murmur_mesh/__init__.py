@@ -3,7 +3,7 @@
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ._errors import MurmurError, MurmurWarning, RunEnded
+from ._errors import AnswerNeeded, MurmurError, MurmurWarning, RunEnded
 from ._experiment import seed_site as _seed_site
 from ._result import Result
 
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from ._swarm import Swarm, describe, join, start
 
 __all__ = [
+    "AnswerNeeded",
     "Comparison",
     "MurmurError",
     "MurmurWarning",

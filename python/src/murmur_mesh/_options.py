@@ -57,6 +57,8 @@ class Options(TypedDict, total=False):
     """
     rule: str | os.PathLike[str] | None
     """Your copy of the file that the run's `averaging.module` names."""
+    migrate: bool
+    """True goes on with a stored run that cannot train exactly as it began. `AnswerNeeded` says when, and why."""
     tensorboard: str | os.PathLike[str] | None
     quiet: bool
     """Prints only warnings."""

@@ -18,7 +18,7 @@ from typing import Any
 
 import numpy as np
 
-from ._errors import MurmurError
+from ._errors import MurmurError, peer_error
 from ._node import murmur_command
 from ._requests import KINDS, STATE_KINDS, Request, Requests, StateRequest
 from ._transfer import Floats
@@ -130,7 +130,7 @@ class Peer:
             thread.join(5)
         self._socket.close()
         self._memory.close()
-        return MurmurError(self._cause or (f"killed by signal {-code}" if code < 0 else f"exit code {code}"), code)
+        return peer_error(self._cause or (f"killed by signal {-code}" if code < 0 else f"exit code {code}"), code)
 
     def _fail(self, cause: str) -> None:
         self._cause = self._cause or cause

@@ -4,7 +4,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ._errors import VALUES_INVALID, MurmurError, warn
+from ._errors import ANSWER_NEEDED, VALUES_INVALID, MurmurError, warn
 from ._peer import Peer
 from ._requests import Requests
 
@@ -12,7 +12,7 @@ FIRST_RETRY_SECONDS = 1.0
 LONGEST_RETRY_SECONDS = 60.0
 # With MODEL_MISMATCH and MODEL_INVALID (of an averaging rule), TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED:
 # a new process would fare no better, and the site would train alone.
-FINAL_EXIT_CODES = 15, 16, 17, 28, VALUES_INVALID
+FINAL_EXIT_CODES = 15, 16, 17, 28, ANSWER_NEEDED, VALUES_INVALID
 
 
 class Session:

@@ -23,8 +23,6 @@ from ._training import Training
 from ._transfer import is_capturing
 from ._turns import Turns
 
-# Share of its steps that a loop may have skipped, and still count as complete.
-MOST_SKIPPED = 0.25
 NOT_AVERAGED = "all-reduce cannot average this step, which did not call optimizer.step(), as in a CUDA graph"
 
 
@@ -46,7 +44,7 @@ class Steps:
         self.has_invited, self._awaits_quorum, self._has_partners = has_invited, awaits_quorum, has_partners
         self.calls = 0
         """Batches, of which several may make a step."""
-        self.steps_by_batches: Counter[int] = Counter()
+        self._steps_by_batches: Counter[int] = Counter()
         self._accumulated = _Accumulated()
         self._clipping, self._own_clipping = Clipping(), OwnClipping(training.site)
         self._pooling = Pooling(training.trained)
@@ -82,7 +80,7 @@ class Steps:
         if self._optimizer.take_step():
             self._is_skipped = self._optimizer.has_overflowed and not self._optimizer.average
             return True
-        usual = next((batches for batches, _ in self.steps_by_batches.most_common(1)), None)
+        usual = next((batches for batches, _ in self._steps_by_batches.most_common(1)), None)
         own = self._accumulated
         self._is_skipped = self._skips.is_found(batches=own.count, usual=usual, loss=own.losses)
         return self._is_skipped
@@ -146,7 +144,7 @@ class Steps:
     def count_step(self) -> None:
         training, step_seconds = self._training, time.perf_counter() - self._returned_at
         own, self._accumulated = self._accumulated, _Accumulated()
-        self.steps_by_batches[own.count] += 1
+        self._steps_by_batches[own.count] += 1
         is_skipped, self._is_skipped = self._is_skipped, False
         training.declared.count_step()
         if training.batches:
@@ -183,14 +181,6 @@ class Steps:
         training.declared.move_to(self._connection.steps)
         if self._skips:
             self._skips.count(is_skipped=is_skipped)
-
-    def count_skipped_steps(self, missing: int) -> None:
-        """Counts skipped updates that `Skips` could not tell. A loop that has seen all its batches is complete."""
-        ((batches, _),) = self.steps_by_batches.most_common(1)
-        made = self.steps_by_batches.total()
-        if missing <= min(self.calls // batches - made, MOST_SKIPPED * (made + missing)):
-            for _ in range(missing):
-                self.count_step()
 
     def _take_reload(self) -> bool:
         """Without partners, whatever the loop loads is the run's model."""

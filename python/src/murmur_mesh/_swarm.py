@@ -13,8 +13,6 @@ from typing_extensions import Self, Unpack
 
 from ._batches import Batches
 from ._connection import Connection
-from ._deprecated.overrun import Overrun
-from ._deprecated.script import Script
 from ._errors import MurmurError, RunEnded, warn
 from ._experiment import is_in_experiment, record_start
 from ._frozen import keep_all_ranks
@@ -43,6 +41,10 @@ ENDS_EARLY = (
     "The batches ended at step {} of total_steps={}. An iterator such as enumerate(loader) is read only once: pass "
     "swarm.batches the loader itself, or `lambda epoch: enumerate(loader)`"
 )
+OUTLASTS_RUN = (
+    "{}, so RunEnded skips the rest of the `with` block, or ends a script without one. The model is saved in {}. "
+    "A loop over swarm.batches(loader) ends with the run"
+)
 
 T = TypeVar("T")
 
@@ -58,8 +60,6 @@ class Swarm:
         self._training = training = Training(model, optimizer, options)
         self._site, self._optimizer = training.site, training.optimizer
         self._turns = Turns(training)
-        self._overrun: Overrun | None = None
-        self._script = Script(has_block=False)
         self._ends_itself = self._has_proposed = False
         self._moves = -1  # of the step, that the batches have followed
         is_joining, wait_for = "invitation" in run, options.get("wait_for") or 0
@@ -84,10 +84,6 @@ class Swarm:
     def steps(self) -> int:
         """Optimizer steps so far. A resumed loop must go on from here; for a late one, see `skip_steps`."""
         return self._connection.steps
-
-    @steps.setter
-    def steps(self, steps: int) -> None:
-        self._connection.steps = steps
 
     @property
     def invitation(self) -> str:
@@ -165,20 +161,14 @@ class Swarm:
 
         A call without an optimizer step since the last one is gradient accumulation, and is only counted.
         An update that was due and skipped, as after an overflow, counts as a step.
+        A loop that goes on after the run is over gets `RunEnded`.
         """
-        if self._overrun:
-            self._training.reshard()
-            self.steps += 1
-            self._overrun.undo_step(self.steps / self._plan.get("steps", math.inf) / max(self._steps.steps_by_batches))
-            return
         if self._connection.is_closed:
             raise MurmurError("The swarm is closed: call step() inside the `with` block, before its batches end")
         self._require_own_weights()
         if self._optimizer and self._optimizer.problem and not self._optimizer.average:
             raise self._optimizer.problem
         self._steps.add_batch(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
-        if self._steps.calls == 1 and not self._ends_itself:
-            self._script.read()
         if self._steps.calls <= FIRST_CHECKS or self._steps.calls % CHECK_EVERY == 0:
             self._training.reshard()
             self._training.frozen.check()
@@ -195,7 +185,8 @@ class Swarm:
         self._steps.count_step()
         if is_overdue:
             self.close()
-            self._overrun = Overrun(self._script, self._training.entries, self.directory, self._why_ended())
+            warn(OUTLASTS_RUN.format(self._why_ended(), self.directory))
+            raise RunEnded
         self._steps.start_timing()
 
     def swapped(self) -> AbstractContextManager[None]:
@@ -220,7 +211,6 @@ class Swarm:
         """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves."""
         if self._turns.order == "leave":
             self.leave()
-        self._stop_undoing()
         if self._connection.is_closed:
             return
         self._require_own_weights()
@@ -231,8 +221,6 @@ class Swarm:
                 raise MurmurError(NEVER_STEPS.format(self._steps.calls))
             if self._connection.has_trained:
                 self._steps.vet_final_weights()
-                if self.progress < 1:
-                    self._steps.count_skipped_steps(self._plan.get("steps", 0) - self.steps)
             self._connection.send_final_fingerprint()
             if self._connection.session:
                 self._connection.session.leave(final_mean=takes_part)
@@ -257,14 +245,12 @@ class Swarm:
             self._connection.stop()
 
     def __enter__(self) -> Self:
-        self._script = Script(has_block=True)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> bool | None:
         if kind is None:
             self.close()
         else:
-            self._stop_undoing()
             self._connection.stop()
         return kind is RunEnded and self._is_over()
 
@@ -291,11 +277,6 @@ class Swarm:
     def _require_own_weights(self) -> None:
         if self._training.reloads.swaps:
             raise MurmurError("The model holds other weights: leave the block of swapped() or reloading() first")
-
-    def _stop_undoing(self) -> None:
-        if self._overrun:
-            self._overrun.close()
-        self._overrun = None
 
     def _is_complete(self) -> bool:
         return self.progress >= 1 or self.steps >= self._plan.get("steps", math.inf)

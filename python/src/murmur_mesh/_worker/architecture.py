@@ -34,7 +34,7 @@ def skeleton(config: Json) -> Any:
     kind = str(config.get("model_type"))
     library = f"transformers {transformers.__version__}"
     if kind not in transformers.CONFIG_MAPPING:
-        remedy = "murmur never runs a model's own code" if "auto_map" in config else "try a newer release"
+        remedy = "murmur never runs a model's own code" if "auto_map" in config else "upgrade transformers"
         raise Refusal("CHECKPOINT_INVALID", f"{library} does not know the architecture {kind[:60]!r}: {remedy}")
     parsed = transformers.CONFIG_MAPPING[kind].from_dict(trusted(config))
     is_encoder = type(parsed) in transformers.MODEL_FOR_MASKED_LM_MAPPING and not config.get("is_decoder")
