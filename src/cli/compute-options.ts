@@ -27,7 +27,7 @@ export function addEngineOptions(command: Command, standardThreads = '1'): Comma
     .addOption(
       new Option(
         '--backend <name>',
-        'Compute backend; auto picks the best that works (see `murmur doctor`); pytorch runs pretrained models with transformers; wasm is a deprecated name for cpu',
+        'Compute backend; auto picks the best that works (see `murmur doctor`); pytorch runs pretrained models with transformers',
       )
         .choices(backendChoices)
         .default('auto'),

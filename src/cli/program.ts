@@ -1,5 +1,4 @@
 import { Command } from 'commander'
-import { REMOVED_BACKEND } from '../core/deprecated.ts'
 import type { Runner } from './command.ts'
 import { addAudit } from './commands/audit.ts'
 import { addBench } from './commands/bench.ts'
@@ -61,7 +60,6 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
       writeErr: text => output.help(text, false),
       outputError: () => {}, // main prints the thrown error
     })
-    .hook('preAction', (_, command) => replaceRemovedBackend(command, output))
     .enablePositionalOptions()
     .showSuggestionAfterError()
   setExamples(program, [
@@ -114,11 +112,4 @@ export function createProgram({ run: runner, output }: ProgramComponents): Comma
   addDoctor(program, run)
   program.helpCommand('help [command]', 'Print help for a command')
   return program
-}
-
-function replaceRemovedBackend(command: Command, output: Output): void {
-  const { name, replacement, notice } = REMOVED_BACKEND
-  if (command.getOptionValue('backend') !== name) return
-  command.setOptionValueWithSource('backend', replacement, 'cli')
-  output.warn(notice(replacement))
 }

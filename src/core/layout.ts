@@ -1,7 +1,5 @@
-import type { Grouped } from './deprecated.ts'
-
 /** A tensor of a model: a parameter that training moves, or a statistic that a layer tracks. */
-export interface TensorSpec extends Grouped {
+export interface TensorSpec {
   name: string
   shape: readonly number[]
   /**

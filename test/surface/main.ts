@@ -33,8 +33,9 @@ if (breaks.length > 0) {
   fail(
     ...breaks,
     '',
-    'These changes can break programs. Keep the old names in src/core/deprecated.ts.',
-    "For one that breaks no released interface: npm run surface -- --accept '<its line>'",
+    "These changes can break programs, and those that follow 0.9.0's manual must keep working.",
+    'Break one only where users gain, and give its upgrade step in CHANGELOG.md. Keep no alias for the old name.',
+    "Then, or if the manual never taught it: npm run surface -- --accept '<its line>'",
   )
 } else if (values.update) await writeFile(RECORD, current)
 else if (current !== String(recorded)) fail('The public surface has grown. Record it with: npm run surface')

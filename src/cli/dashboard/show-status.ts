@@ -1,4 +1,3 @@
-import { withFormerFields } from '../../core/deprecated.ts'
 import type { RunList } from '../../dashboard/api/runs.ts'
 import type { SwarmState } from '../../dashboard/api/state.ts'
 import type { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
@@ -93,9 +92,7 @@ async function repeat(
   { output, clock, signal }: Pick<CommandContext, 'clock' | 'signal' | 'output'>,
 ): Promise<void> {
   const print = ({ value, lines }: Look) =>
-    output.result(withFormerFields(value), () =>
-      lines(output.columns ?? PLAIN_COLUMNS, Number.POSITIVE_INFINITY).join('\n'),
-    )
+    output.result(value, () => lines(output.columns ?? PLAIN_COLUMNS, Number.POSITIVE_INFINITY).join('\n'))
   if (!watch) return print(await look())
   const screen = output.json ? undefined : await output.screen()
   try {

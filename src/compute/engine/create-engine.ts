@@ -1,5 +1,4 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
-import { REMOVED_BACKEND } from '../../core/deprecated.ts'
 import { requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
@@ -42,9 +41,6 @@ export async function orderBackends(choice: BackendChoice, init: BackendOrderIni
   requireEngine()
   if (!backendChoices.includes(choice)) {
     throw new TypeError(`Expected \`backend\` to be one of ${backendChoices.join(', ')}, got ${choice}`)
-  }
-  if (choice === REMOVED_BACKEND.name) {
-    return { names: [REMOVED_BACKEND.replacement, ...eagerBackends], first: 'preferred', replaces: choice }
   }
   if (choice !== 'auto') return { names: unique([choice, ...eagerBackends]), first: 'required' }
   const accelerator = await chooseAccelerator(name => probeBackend(name, init))

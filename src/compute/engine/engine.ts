@@ -1,5 +1,4 @@
 import type { Tensor } from '@tensorflow/tfjs-core'
-import { REMOVED_BACKEND } from '../../core/deprecated.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import type { InputSpec, Model, NamedTensors } from '../models/model.ts'
 import type { ModelMemory } from '../models/model-memory.ts'
@@ -19,7 +18,7 @@ export type BuiltInBackend = TracedBackend | EagerBackend
 export type BackendName = BuiltInBackend | 'pytorch'
 
 /** Values of the option `backend`; `auto` selects the best backend that works on this machine. */
-export const backendChoices = ['auto', ...tracedBackends, ...eagerBackends, 'pytorch', REMOVED_BACKEND.name] as const
+export const backendChoices = ['auto', ...tracedBackends, ...eagerBackends, 'pytorch'] as const
 export type BackendChoice = (typeof backendChoices)[number]
 
 export const isEager = (name: BackendName): name is EagerBackend => (eagerBackends as readonly string[]).includes(name)

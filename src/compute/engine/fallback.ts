@@ -1,4 +1,3 @@
-import { REMOVED_BACKEND, type RemovedBackend } from '../../core/deprecated.ts'
 import { isErrorCode, type MurmurError } from '../../core/errors.ts'
 import { type BackendName, type BuiltInBackend, isEager } from './engine.ts'
 
@@ -7,7 +6,7 @@ export interface BackendNotice {
   reason: 'KERNEL_UNSUPPORTED' | 'BACKEND_UNAVAILABLE'
   /** Kernels that cannot be traced; empty if the backend is unavailable. */
   kernels: readonly string[]
-  from: BackendName | RemovedBackend
+  from: BackendName
   to: BackendName
   /** One readable line about the fallback. */
   message: string
@@ -19,8 +18,6 @@ export interface BackendOrder<Name extends BackendName = BuiltInBackend> {
   names: readonly Name[]
   /** `required` if the first backend was requested by name, and so must be available. */
   first: 'required' | 'preferred'
-  /** What was requested, if it no longer exists. */
-  replaces?: RemovedBackend
 }
 
 export interface FallbackInit {
@@ -42,7 +39,7 @@ interface Fault {
  * @throws the first error if no backend succeeds
  */
 export async function onFirstBackend<T, Name extends BackendName>(
-  { names, first, replaces }: BackendOrder<Name>,
+  { names, first }: BackendOrder<Name>,
   { strict = false, onNotice }: FallbackInit,
   attempt: (name: Name) => Promise<T>,
 ): Promise<T> {
@@ -52,10 +49,6 @@ export async function onFirstBackend<T, Name extends BackendName>(
     if (!isEager(name) && faults.some(({ error }) => error.code === 'KERNEL_UNSUPPORTED')) continue
     try {
       const result = await attempt(name)
-      if (replaces) {
-        const message = REMOVED_BACKEND.notice(name)
-        onNotice?.({ reason: 'BACKEND_UNAVAILABLE', kernels: [], from: replaces, to: name, message })
-      }
       for (const fault of faults) onNotice?.(noticeOf(fault, name))
       return result
     } catch (error) {

@@ -2,9 +2,9 @@ import { readFileSync, realpathSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { FORMER_PACKAGE } from '../../core/deprecated.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
+import { FORMER_PACKAGE } from '../../run/migrations/model-file.ts'
 import { moduleError } from './module-error.ts'
 
 export type ModuleExports = Readonly<Record<string, unknown>>

@@ -16,6 +16,7 @@ import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
 import { type OpenReplicaInit, openReplica } from '../replica/open-replica.ts'
 import { assembleTrainer, initialParameters } from './assemble-trainer.ts'
+import { type BriefConfig, withOptimizerDefaults } from './brief-config.ts'
 import { requireTrainingMemory } from './estimate-memory.ts'
 import { openExpert, withExpertRank } from './open-expert.ts'
 import { type OpenRun, openRun } from './open-run.ts'
@@ -48,8 +49,8 @@ export interface BuildTrainerInit {
  * @throws MurmurError `CORPUS_MISSING`, `CORPUS_TOO_SMALL`, `TOKENIZER_INVALID`, `SPECIFICATION_INVALID`,
  *   `MODEL_MISSING`, `MODEL_MISMATCH`, `MODEL_INVALID`, `KERNEL_UNSUPPORTED`, `BACKEND_UNAVAILABLE`
  */
-export async function buildTrainer(given: TrainerConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
-  const config = withExpertRank(given)
+export async function buildTrainer(given: TrainerConfig | BriefConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
+  const config = withExpertRank(withOptimizerDefaults(given))
   if (!config.division) requireDivisible(config.batch, config.own.compute.microBatches ?? 1)
   else requirePlainCompute(config.division, config.own.compute)
   const { signal, onTokenising, model } = init

@@ -3,6 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { startThread, threadsShareMemory } from '../../core/thread.ts'
 import { type CalledThread, type Remote, ThreadCalls } from '../../core/thread-calls.ts'
 import { copyVector } from '../../core/vector.ts'
+import { type BriefConfig, withOptimizerDefaults } from './brief-config.ts'
 import type { BuildTrainerInit } from './build-trainer.ts'
 import { SteadyParameters } from './steady-parameters.ts'
 import type { Trainer } from './trainer.ts'
@@ -16,7 +17,8 @@ const failure = (message: string, cause?: unknown): MurmurError =>
  * Starts a trainer in its own thread, or in this one in a page that is not isolated, whose threads cannot share memory.
  * @throws MurmurError the errors of `buildTrainer`; the signal's reason
  */
-export async function workerTrainer(config: TrainerConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
+export async function workerTrainer(given: TrainerConfig | BriefConfig, init: BuildTrainerInit = {}): Promise<Trainer> {
+  const config = withOptimizerDefaults(given)
   if (!threadsShareMemory) {
     const { buildTrainer } = await import('./build-trainer.ts')
     return await buildTrainer(config, init)

@@ -1,5 +1,4 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
-import { FORMER_METRICS } from '../../core/deprecated.ts'
 import { costMetrics } from '../../run/records/cost-metrics.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { RunView } from '../view/run-view.ts'
@@ -106,8 +105,6 @@ function swarmRegistry({ peers, totals, alerts, edges }: SwarmState): Registry {
 
 function peerMetrics(registers: Registry[], shown: readonly PeerState[]): void {
   const gauge = (name: string, help: string, value: (peer: PeerState) => number | null): void => {
-    const former = FORMER_METRICS[name]
-    if (former) gauge(former, `Deprecated name of ${name}`, value)
     const metric = new Gauge({ name, help, labelNames: ['peer', 'name'], registers })
     for (const peer of shown) {
       const known = value(peer)

@@ -150,7 +150,7 @@ export function periodFigure(run: RunInfo | undefined, peers: Iterable<PeerState
   return figure('publishes every', periods[periods.length >> 1], steps, `rarest peer: ${steps(periods.at(-1))}`)
 }
 
-/** Reads a setting of a specification that any release may have written. */
+/** Reads a setting of the specification, which the page gets without a schema. */
 export function settingOf(run: RunInfo | undefined, ...path: readonly string[]): unknown {
   return path.reduce<unknown>(
     (table, key) => (table as Record<string, unknown> | null | undefined)?.[key],

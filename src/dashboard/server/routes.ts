@@ -2,7 +2,6 @@ import { type Context, Hono } from 'hono'
 import { compress } from 'hono/compress'
 import { etag } from 'hono/etag'
 import * as z from 'zod'
-import { withFormerFields } from '../../core/deprecated.ts'
 import { isErrorCode, messageOf } from '../../core/errors.ts'
 import { errorBody, type Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
@@ -54,11 +53,11 @@ export function newRoutes(skip = 0): Routes {
 
 function addStateRoutes(routes: Routes, view: RunView): void {
   const { timeline } = view.source
-  routes.get('/api/run', c => c.json(withFormerFields(view.info())))
+  routes.get('/api/run', c => c.json(view.info()))
   routes.get('/api/join', c => joinLink(c, view.source.joinUrl))
   routes.get('/api/state', async c => {
     const { swarm, at } = await view.swarmAt(atQuery.parse(c.req.query()).at, c.req.raw.signal)
-    return c.json(withFormerFields(swarmState(swarm, at, view.context())))
+    return c.json(swarmState(swarm, at, view.context()))
   })
   routes.get('/api/alerts', async c => {
     const { swarm, at } = await view.swarmAt(atQuery.parse(c.req.query()).at, c.req.raw.signal)
@@ -68,14 +67,12 @@ function addStateRoutes(routes: Routes, view: RunView): void {
     const { id, at: asked } = peerQuery.parse(c.req.query())
     const { swarm, at } = await view.swarmAt(asked, c.req.raw.signal)
     const detail = peerDetail(swarm, id, at, view.context())
-    return detail
-      ? c.json(withFormerFields(detail))
-      : c.json(errorBody('PEER_UNKNOWN', 'This peer has no records up to that time'), 404)
+    return detail ? c.json(detail) : c.json(errorBody('PEER_UNKNOWN', 'This peer has no records up to that time'), 404)
   })
   routes.get('/api/curves', etag({ weak: true }), c => c.json(timeline.curves(), 200, { 'cache-control': 'no-cache' }))
   routes.get('/api/exchanges', async c => {
     const { from, to, limit } = exchangesQuery.parse(c.req.query())
-    return c.json(withFormerFields(await timeline.exchanges(from, to, limit, c.req.raw.signal)))
+    return c.json(await timeline.exchanges(from, to, limit, c.req.raw.signal))
   })
   routes.get('/api/events', c => {
     const { before, limit } = eventsQuery.parse(c.req.query())

@@ -73,8 +73,6 @@ export type ExternalStep = Pick<StepReport, 'step' | 'loss'> &
     readings?: readonly Reading[] | undefined
     /** Whether the loop left out this step's update, as after an overflow. @default false */
     skipped?: boolean | undefined
-    /** @deprecated Ignored. */
-    conflict?: number | undefined
   }
 
 interface ExternalSteps {

@@ -18,7 +18,7 @@ const SECTIONS: Readonly<Record<string, RegExp>> = {
   'Custom models': /^compute\/models\//,
   'Custom averaging': /^exchange\//,
   Networking: /^network\//,
-  'Trainers, checkpoints and records': /^(run|compute|deprecated)/,
+  'Trainers, checkpoints and records': /^(run|compute)/,
   'Errors, time and other basics': /./,
 }
 

@@ -141,7 +141,7 @@ serial('a backend that is not here is an error when it is asked for by name', as
 
 serial('a backend asked for by name comes first and is required; eager ones follow, best first', async t => {
   for (const choice of backendChoices) {
-    if (choice === 'auto' || choice === 'wasm' || choice === 'pytorch') continue
+    if (choice === 'auto' || choice === 'pytorch') continue
     const { names, first } = await orderBackends(choice)
     t.is(first, 'required')
     t.is(names[0], choice)
@@ -168,6 +168,6 @@ test('auto can be cancelled', async t => {
 test('options are validated', async t => {
   await t.throwsAsync(createEngine({ threads: 0 }), { message: 'Expected `threads` to be an integer >= 1, got 0' })
   await t.throwsAsync(createEngine({ backend: 'metal' as BackendChoice }), {
-    message: /Expected `backend` to be one of auto, cpu, .*, javascript, .*wasm.*, got metal/,
+    message: /Expected `backend` to be one of auto, cpu, .*, javascript, pytorch, got metal/,
   })
 })

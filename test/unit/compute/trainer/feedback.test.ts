@@ -16,7 +16,9 @@ const text = tinyTextFile(processFolder())
 const [OWN, COPY] = ['expert-0', 'expert-1']
 const { signal } = new AbortController()
 
-async function open(t: ExecutionContext, { build = buildTrainer, memory = Infinity, feedback = true } = {}) {
+type Build = (config: TrainerConfig) => Promise<Trainer>
+
+async function open(t: ExecutionContext, { build = buildTrainer as Build, memory = Infinity, feedback = true } = {}) {
   const specification = tinySpecification(text, {
     model: { layers: 1, width: 16, heads: 2, context: 16, experts: 2, route: 'token', feedback },
     optimizer: { kind: 'muon', learningRate: 0.01 },
