@@ -47,11 +47,10 @@ test.serial('the summary of a resumed run has one starting loss, and status says
   t.like(JSON.parse(await status('--json')), { left: true })
 })
 
-test.serial('the start warns where another key has chosen the algorithm', async t => {
+test.serial('the start names the algorithm that `secure` has chosen', async t => {
   const { folder, yaml } = await runFolder(t, { averaging: { secure: true } })
   const peer = murmurInProcess('start', yaml, '-d', join(folder, 'run'), ...LOCAL)
   await peer.printed(/^starting/m)
   const { stderr } = await peer.stop()
-  t.regex(stderr, /^Averaging algorithm: local-sgd, with secure aggregation$/m)
-  t.regex(stderr, /^warning: .*To use all-reduce, add --secure\./m)
+  t.regex(stderr, /^Averaging algorithm: all-reduce, with secure aggregation$/m)
 })

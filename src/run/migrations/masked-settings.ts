@@ -15,5 +15,7 @@ export function asMaskedAllReduce(averaging: Record<string, unknown>): Record<st
 
 /** Migrates the settings of a stored run. */
 export function withMaskedAllReduce(settings: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-  return isMaskedMean(settings.averaging) ? { ...settings, averaging: asMaskedAllReduce(settings.averaging) } : settings
+  if (!isMaskedMean(settings.averaging)) return settings
+  // Stored settings state every key, and `moshpit` has no `fraction`.
+  return { ...settings, averaging: { fraction: 0.01, ...asMaskedAllReduce(settings.averaging) } }
 }
