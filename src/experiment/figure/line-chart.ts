@@ -1,7 +1,7 @@
 import type { Point } from '../statistics/series.ts'
 import { type Drawing, heading, remarks } from './drawing.ts'
 import { legend } from './legend.ts'
-import { type Domain, linearScale, logScale, type Scale, type ScaleKind } from './scale.ts'
+import { type Domain, linearScale, logScale, type Scale } from './scale.ts'
 import { coordinate, element, estimatedWidth, text } from './svg.ts'
 import { colourClass, dashOf, marker } from './theme.ts'
 
@@ -22,7 +22,7 @@ export interface LineChart {
 export interface ChartAxis {
   /** The axis's name, with its unit. */
   readonly label: string
-  readonly kind: Exclude<ScaleKind, 'symlog'>
+  readonly kind: 'linear' | 'log'
   readonly domain: Domain
   /** The unit of round ticks: 60 for minutes on an axis of seconds. @default 1 */
   readonly unit?: number

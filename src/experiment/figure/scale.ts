@@ -1,6 +1,8 @@
+import { range as integers } from 'd3-array'
+import { type ScaleLinear, scaleLinear, scaleLog, scaleSymlog } from 'd3-scale'
+
 /** Maps the values of an axis to pixels, and selects its ticks. */
 export interface Scale {
-  readonly kind: ScaleKind
   readonly domain: Domain
   /**
    * Returns a value's position. One outside the domain lies outside the range, and one without a logarithm gives NaN.
@@ -9,7 +11,6 @@ export interface Scale {
   readonly ticks: readonly number[]
 }
 
-export type ScaleKind = 'linear' | 'log' | 'symlog'
 export type Domain = readonly [low: number, high: number]
 
 export interface ScaleInit {
@@ -21,63 +22,45 @@ export interface ScaleInit {
 }
 
 /** Ticks at 1, 2 or 5 times a power of ten, in units of `unit`; the domain stays as it is. */
-export function linearScale({ domain, range, ticks }: ScaleInit, unit = 1): Scale {
-  const [low, high] = widened(domain)
-  return scale(
-    'linear',
-    [low, high],
-    range,
-    value => value,
-    linearTicks([low / unit, high / unit], ticks).map(tick => tick * unit),
-  )
+export function linearScale({ domain: given, range, ticks }: ScaleInit, unit = 1): Scale {
+  const domain = widened(given)
+  const round = linearTicks([domain[0] / unit, domain[1] / unit], ticks)
+  return { domain, position: positions(scaleLinear().domain(domain), range), ticks: round.map(tick => tick * unit) }
 }
 
-/** Ticks at powers of ten; if there are few, at 1, 2 and 5 or 1 and 3 times them, or else at round values. In units of `unit`. */
-export function logScale({ domain, range, ticks }: ScaleInit, unit = 1): Scale {
-  if (!(domain[0] > 0)) throw new RangeError(`Expected a logarithmic axis to begin above 0, got ${domain[0]}`)
-  const [low, high] = isWide(domain) ? domain : ([domain[0] / 2, domain[0] * 2] as const)
-  return scale(
-    'log',
-    [low, high],
-    range,
-    Math.log10,
-    logTicks([low / unit, high / unit], ticks).map(tick => tick * unit),
-  )
+/** Ticks at 1, 2 and 5 times the powers of ten, or at fewer of these, or else at round values. In units of `unit`. */
+export function logScale({ domain: given, range, ticks }: ScaleInit, unit = 1): Scale {
+  if (!(given[0] > 0)) throw new RangeError(`Expected a logarithmic axis to begin above 0, got ${given[0]}`)
+  const domain = isWide(given) ? given : ([given[0] / 2, given[0] * 2] as const)
+  const round = logTicks([domain[0] / unit, domain[1] / unit], ticks)
+  return { domain, position: positions(scaleLog().domain(domain), range), ticks: round.map(tick => tick * unit) }
 }
 
 /**
  * Linear within about `threshold` of zero and logarithmic beyond, on both sides: shows a margin of 0.01 and a difference
  * of 2 in one figure. Webber, A bi-symmetric log transformation (2013).
  */
-export function symlogScale({ domain, range, ticks }: ScaleInit, threshold: number): Scale {
-  const [low, high] = widened(domain)
-  const transform = (value: number) => Math.sign(value) * Math.log10(1 + Math.abs(value / threshold))
-  const drawn = scale('symlog', [low, high], range, transform, [])
-  const powers = (end: number) => (end >= threshold ? logTicks([threshold, end], Number.POSITIVE_INFINITY, true) : [])
-  const outward = [
-    0,
-    ...[...powers(high), ...powers(-low).map(value => -value)].toSorted((a, b) => Math.abs(b) - Math.abs(a)),
+export function symlogScale({ domain: given, range, ticks }: ScaleInit, threshold: number): Scale {
+  const domain = widened(given)
+  const position = scaleSymlog(domain, range).constant(threshold).unknown(Number.NaN)
+  const candidates = [
+    ...powersOfTen([threshold, domain[1]]),
+    ...powersOfTen([threshold, -domain[0]]).map(value => -value),
   ]
   const spacing = Math.abs(range[1] - range[0]) / (ticks + 1)
-  const marks: number[] = []
-  // Zero and the outermost powers first; those between them where there is room.
-  for (const value of outward) {
-    const near = marks.some(mark => Math.abs(drawn.position(mark) - drawn.position(value)) < spacing)
-    if (!near) marks.push(value)
-  }
-  return { ...drawn, ticks: marks.toSorted((a, b) => a - b) }
+  // d3 spaces these ticks linearly. Here zero and the outermost powers come first, and the others where there is room.
+  const marks = [0]
+  for (const value of candidates.toSorted((a, b) => Math.abs(b) - Math.abs(a)))
+    if (marks.every(mark => Math.abs(position(mark) - position(value)) >= spacing)) marks.push(value)
+  return { domain, position, ticks: marks.toSorted((a, b) => a - b) }
 }
 
-function scale(
-  kind: ScaleKind,
-  domain: Domain,
-  [start, end]: Domain,
-  transform: (value: number) => number,
-  ticks: readonly number[],
-): Scale {
-  const low = transform(domain[0])
-  const span = transform(domain[1]) - low
-  return { kind, domain, ticks, position: value => start + ((transform(value) - low) / span) * (end - start) }
+/** Leaves an infinite value beyond the range, where d3's own interpolation would make it NaN. */
+function positions(scale: ScaleLinear<number, number>, range: Domain): Scale['position'] {
+  return scale
+    .range(range)
+    .interpolate((start, end) => share => start + share * (end - start))
+    .unknown(Number.NaN)
 }
 
 /** Gives a domain room if its ends are equal, or differ only by rounding, so that no tick could lie between them. */
@@ -88,38 +71,24 @@ function widened([low, high]: Domain): Domain {
 }
 
 const isWide = ([low, high]: Domain): boolean => high - low > 1e-9 * Math.abs(high)
+const powersOfTen = ([low, high]: Domain): number[] =>
+  integers(Math.ceil(Math.log10(low)), Math.log10(high) + 1e-9).map(exponent => Number(`1e${exponent}`))
 
-function linearTicks([low, high]: Domain, most: number): number[] {
-  let step = 10 ** Math.floor(Math.log10((high - low) / most))
-  for (const factor of [2, 2.5, 2]) {
-    if (Math.floor(high / step) - Math.ceil(low / step) + 1 <= most) break
-    step *= factor
-  }
-  const ticks: number[] = []
-  // Rounded, for 3 * 0.1 is not 0.3.
-  for (let i = Math.ceil(low / step - 1e-9); i * step <= high + step * 1e-9; i++)
-    ticks.push(Number((i * step).toPrecision(12)))
-  return ticks
+/** Returns the finest round ticks that fit. d3 takes a count only as a hint. */
+function linearTicks(domain: Domain, most: number): number[] {
+  const choices = integers(2 * most, 0, -1).map(count => scaleLinear().domain(domain).ticks(count))
+  return choices.find(({ length }) => length <= most) ?? []
 }
 
-function logTicks([low, high]: Domain, most: number, powersOnly = false): number[] {
-  const timesPowers = (factors: readonly number[]) => {
-    const ticks: number[] = []
-    for (let power = Math.floor(Math.log10(low)); power <= Math.ceil(Math.log10(high)); power++)
-      ticks.push(...factors.map(factor => Number(`${factor}e${power}`)))
-    return ticks.filter(tick => tick >= low * (1 - 1e-9) && tick <= high * (1 + 1e-9))
-  }
-  const powers = timesPowers([1])
-  if (powers.length >= 3 || powersOnly) {
-    const every = Math.max(1, Math.ceil(powers.length / most))
-    return powers.filter((_, i) => (powers.length - 1 - i) % every === 0)
-  }
-  const finer = [
-    [1, 2, 5],
-    [1, 3],
-  ]
-    .map(timesPowers)
-    .find(({ length }) => length >= 2 && length <= most)
+function logTicks([low, high]: Domain, most: number): number[] {
+  const powers = powersOfTen([low, high])
+  if (powers.length >= most) return powers.filter((_, i) => i % Math.ceil(powers.length / most) === 0)
+  const multiples = scaleLog()
+    .domain([low, high])
+    .ticks(powers.length + 1)
+  const times = (factors: number[]) =>
+    multiples.filter(tick => factors.includes(Number(tick.toExponential(9).split('e')[0])))
+  const fitting = [[1, 2, 5], [1, 3], [1]].map(times).find(({ length }) => length >= 2 && length <= most)
   // Round values only on a short axis, where a logarithm is nearly linear: on others they crowd at the end.
-  return finer ?? (powers.length === 2 ? powers : linearTicks([low, high], most))
+  return fitting ?? linearTicks([low, high], most)
 }

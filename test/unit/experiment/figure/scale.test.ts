@@ -15,6 +15,12 @@ test('a linear scale maps its domain to its range, also to a descending one', t 
   t.deepEqual([2, 3, 4].map(scale.position), [300, 200, 100])
 })
 
+test('an infinite value lies beyond the range, and NaN has no position', t => {
+  const { position } = linearScale({ domain: [2, 4], range: [300, 100], ticks: 5 })
+  t.deepEqual([Infinity, -Infinity, Number.NaN].map(position), [-Infinity, Infinity, Number.NaN])
+  t.is(logScale({ domain: [1, 10], range, ticks: 5 }).position(0), -Infinity)
+})
+
 test('a single value still has a scale', t => {
   const scale = linearScale({ domain: [2, 2], range, ticks: 4 })
   t.is(Math.round(scale.position(2)), 50)
