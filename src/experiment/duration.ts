@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { systemClock } from '../core/clock.ts'
 import { layoutParameters } from '../core/layout.ts'
 import type { Experiment, Settings } from './specification/experiment.ts'
@@ -16,7 +17,7 @@ function stepsFor({ tokens = 0, batch, model }: Settings['run']): number {
 
 /** Cells of all treatments with their tuning, in the unit of `workOf`. */
 export function totalWork({ treatments, seeds }: Pick<Experiment, 'treatments' | 'seeds'>): number {
-  return treatments.reduce((sum, { candidates }) => sum + workOf(candidates[0]!) * cellsOf(candidates, seeds), 0)
+  return sum(treatments, ({ candidates }) => workOf(candidates[0]!) * cellsOf(candidates, seeds))
 }
 
 function cellsOf(candidates: readonly Settings[], seeds: readonly number[]): number {

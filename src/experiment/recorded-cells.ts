@@ -1,5 +1,6 @@
 import { access } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { sum } from 'd3-array'
 import { discard } from '../core/debug-log.ts'
 import { CellCurves } from './cell-curves.ts'
 import { readCellRecord, writeCellRecord } from './cell-file.ts'
@@ -135,9 +136,7 @@ export class RecordedCells {
         finished,
         skipped,
         phase,
-        done:
-          (this.#finishedWork + [...running.values()].reduce((sum, cell) => sum + cell.fraction * cell.work, 0)) /
-          this.#work,
+        done: (this.#finishedWork + sum(running.values(), cell => cell.fraction * cell.work)) / this.#work,
         reused: this.#reusedWork / this.#work,
         running: [...running].map(([name, { fraction }]) => ({ name, fraction })),
       })

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import type { Examples } from '../../compute/data/open-data.ts'
 import { fromBatch } from '../../compute/data/routing/routed-batch.ts'
 import type { Measurement } from '../../compute/engine/measurement.ts'
@@ -48,7 +49,7 @@ export async function openScorer(pool: TrainerPool, { scoring, test }: ScorerIni
     // Examples of any length are packed, so the run's own graph takes any number of them.
     const sized = validation.map(each => ({ batch: each, ...(!lengths && { size: batch }) }))
     const rows = validation.map(each => each.sizes?.length ?? Math.round(batch * fromBatch(each).weight))
-    return { examples: rows.reduce((sum, count) => sum + count, 0), batches: () => sized }
+    return { examples: sum(rows), batches: () => sized }
   }
   const set =
     images && description.kind === 'images'

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import type { RowBox } from './row-chart.ts'
 import type { Scale } from './scale.ts'
 import { element } from './svg.ts'
@@ -14,10 +15,10 @@ export interface Bin {
  * shares.
  */
 export function binCounts(counts: readonly number[], width: number, last: number): Bin[] {
-  const total = counts.reduce((sum, count) => sum + count, 0)
+  const total = sum(counts)
   const bins: Bin[] = []
   for (let from = 0; from <= last; from += width) {
-    const inside = counts.slice(from, from + width).reduce((sum, count) => sum + count, 0)
+    const inside = sum(counts.slice(from, from + width))
     bins.push({ from, share: total > 0 ? inside / total : 0 })
   }
   return bins

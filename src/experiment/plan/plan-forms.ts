@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import prettyBytes from 'pretty-bytes'
 import { MOST_EXPERTS } from '../../compute/data/routing/router.ts'
 import type { ExpertSettings } from '../../compute/models/expert-settings.ts'
@@ -189,7 +190,7 @@ function independent(
 ): Independent {
   const tokens = batch * model.context
   const bytes = speeds.length > 1 ? averaged * BYTES_PER_PARAMETER : 0
-  const period = (every * microBatchesOf(batch) * wholeWork(model, times)) / (sum(speeds) / speeds.length)
+  const period = (every * microBatchesOf(batch) * wholeWork(model, times)) / mean(speeds)!
   // Exchanges never hold training up: a slow link makes them rarer.
   const transfer = bytes / (125 * links.bandwidth)
   const planned = {
@@ -255,5 +256,3 @@ function inSlices({ model, batch, optimizer, peers, times, links }: PlanInit, co
     bubble: 1 - computing / ms,
   }
 }
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)

@@ -133,4 +133,5 @@ function overSites(sites: SiteScore[]) {
   }
 }
 
+/** Unlike d3's, this sum is NaN if a value is, so that a site that diverged shows in the mean. */
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { measuredScore } from '../score.ts'
 import type { Estimate } from '../statistics/estimate.ts'
 import { pairedDifference, verdict } from '../statistics/paired.ts'
@@ -187,10 +188,6 @@ function isAbove({ interval }: Estimate): boolean {
 function names(arms: readonly ArmResult[]): string {
   if (arms.length > MOST_NAMES) return `${arms.length} arms`
   return new Intl.ListFormat('en-GB').format(arms.map(({ name }) => name))
-}
-
-function sum(arms: readonly ArmResult[], count: (arm: ArmResult) => number): number {
-  return arms.reduce((total, arm) => total + count(arm), 0)
 }
 
 /** Capitalises a sentence. Names such as int8 stay as they are. */

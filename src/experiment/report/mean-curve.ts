@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import type { CellRecord, CellSample } from '../cell-record.ts'
 import type { BandPoint } from '../figure/line-chart.ts'
 import { type Point, valueAt } from '../statistics/series.ts'
@@ -30,7 +31,6 @@ export function meanCurve(series: readonly (readonly Point[])[]): BandPoint[] {
   return [...new Set([from, ...own, to])].flatMap(x => {
     const values = runs.map(points => valueAt(points, x)).filter(value => value !== undefined)
     if (values.length < runs.length) return []
-    const mean = values.reduce((sum, value) => sum + value, 0) / values.length
-    return [{ x, y: mean, low: Math.min(...values), high: Math.max(...values) }]
+    return [{ x, y: mean(values)!, low: Math.min(...values), high: Math.max(...values) }]
   })
 }

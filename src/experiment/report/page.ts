@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import type { CellRecord } from '../cell-record.ts'
 import { inlineSvg } from '../figure/drawing.ts'
 import { formatDuration } from '../figure/format.ts'
@@ -89,24 +90,23 @@ export function page(analysis: Analysis, { across, groups }: PageFigures): strin
 function facts({ specification, records, common, groups }: Analysis): string {
   const { baseline, seeds, margin, target, arms } = specification
   const runs = groups.flatMap(group => group.arms.map(arm => arm.runs))
-  const total = (pick: (runs: ArmResult['runs']) => number) => runs.reduce((sum, each) => sum + pick(each), 0)
   const apart = records.filter(record => record.differentModels).length
   const counted = [
     `${records.length} of ${Math.max(
-      total(each => each.planned),
+      sum(runs, each => each.planned),
       arms.length * seeds.length,
     )} done`,
-    total(each => each.censored) > 0
-      ? `${total(each => each.censored)} missed the ${targetName(specification)} (kept as censored)`
+    sum(runs, each => each.censored) > 0
+      ? `${sum(runs, each => each.censored)} missed the ${targetName(specification)} (kept as censored)`
       : '',
-    total(each => each.failed) > 0 ? `${total(each => each.failed)} failed` : '',
+    sum(runs, each => each.failed) > 0 ? `${sum(runs, each => each.failed)} failed` : '',
     apart > 0 ? `${apart} ended with different models and ${apart > 1 ? 'are' : 'is'} not ranked` : '',
   ]
   const goal = targetScoreOf(specification)
   const unit = lossUnit(specification, ' *')
   const commits = [...new Set(records.map(({ versions }) => versions.commit ?? 'unknown'))].sort()
   const versions = [...new Set(records.map(record => record.versions.murmur))].sort()
-  const wall = records.reduce((sum, record) => sum + record.summary.wallSeconds, 0)
+  const wall = sum(records, record => record.summary.wallSeconds)
   return element(
     'dl',
     {},
@@ -139,7 +139,7 @@ function describeMargin(margin: number, unit: string, records: readonly CellReco
   const others = declared.filter(other => other !== undefined && other !== margin)
   const text = `${margin}${unit}`
   if (others.length > 0) return `${text}, changed after the runs, from ${others.join(' and ')}`
-  // Records without a margin are older than it, or than this field.
+  // A record without a margin was written before the file had one.
   return declared.length === 1 && declared[0] === margin ? `${text}, declared before the runs` : text
 }
 

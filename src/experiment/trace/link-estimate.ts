@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import { median } from '../../core/median.ts'
 import type { MeasuredLinks } from '../../network/simulation/links.ts'
 import type { ObservedExchange, PeerTrace } from './peer-trace.ts'
@@ -118,12 +119,10 @@ function typicalBySize(observations: readonly Observation[]): Observation[] {
 }
 
 function typical(alike: readonly Observation[]): Observation {
-  const mean = (of: (observation: Observation) => number) =>
-    alike.reduce((sum, observation) => sum + of(observation), 0) / alike.length
   const { kind, messages, waited } = alike[0]!
-  const ms = mean(({ ms }) => ms) - waited
+  const ms = mean(alike, ({ ms }) => ms)! - waited
   const fastest = Math.min(...alike.map(({ ms }) => ms))
-  return { kind, messages, waited, bytes: mean(({ bytes }) => bytes), ms: ms > 0 ? ms : fastest }
+  return { kind, messages, waited, bytes: mean(alike, ({ bytes }) => bytes)!, ms: ms > 0 ? ms : fastest }
 }
 
 /** Mean milliseconds from a random moment to the end of the step under way: E[T^2] / 2 E[T]. */

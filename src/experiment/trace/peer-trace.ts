@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
 import { median } from '../../core/median.ts'
 import type { ExchangeEvent, Recorded, StepEvent } from '../../core/telemetry.ts'
@@ -98,7 +99,7 @@ class Collector {
   }
 
   #addStep({ stepMs, wallMs, time }: Recorded<StepEvent>): void {
-    const inRounds = [...this.#rounds.values()].reduce((sum, { ms }) => sum + ms, 0)
+    const inRounds = sum(this.#rounds.values(), ({ ms }) => ms)
     for (const [id, { bytes, ms }] of this.#rounds) {
       this.#exchanges.push({ id, kind: 'round', partner: undefined, bytes, ms })
     }
