@@ -1,7 +1,6 @@
 # Claim: with a fifth of the peers attacking, the averaged model of the honest ones is within 2% of the loss of a run without attackers,
 # whatever they do, and without attackers clipping costs at most 0.5%. Attackers know all parameters and this defence.
 name: attacks
-edition: 0.9
 question: How much do attackers harm the honest peers?
 description: >-
   One of five peers keeps to the protocol and lies. Loss of the averaged model of the others, with partners clipped and with

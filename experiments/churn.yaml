@@ -1,7 +1,6 @@
 # Claim: gossip loses little when peers fail and return. Synchronous training stalls at every failure until the other peers detect
 # it. A killed peer resumes from its checkpoint; if it is far behind the swarm, it fetches the swarm's parameters.
 name: churn
-edition: 0.9
 question: How much higher is the loss if peers fail and return?
 description: >-
   Half of the peers are killed at random moments and restarted. They are down for 0%, 10% or 30% of the time.

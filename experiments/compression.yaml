@@ -1,6 +1,5 @@
 # Claim: int8 has no higher loss than float32, with a quarter of the bytes. int4 and sparse deltas have a somewhat higher loss.
 name: compression
-edition: 0.9
 question: Which compression of exchanges leaves the lowest loss at equal token counts?
 description: >-
   Pairwise gossip with values of 32, 16, 8 and 4 bits, and with a random 5% of the parameters at a time (SPARTA).

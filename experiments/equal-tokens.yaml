@@ -1,7 +1,6 @@
 # Declared before the runs: at equal tokens, gossip ends within 0.01 nats of all-reduce with the same optimizer, and better than
 # all-reduce with AdamW.
 name: equal-tokens
-edition: 0.9
 question: Does gossip learn as much as synchronous all-reduce from the same tokens?
 description: >-
   The default model, 0.83 M parameters with a context of 64, on Moby-Dick: four peers on links of 100 Mb/s and 50 ms. Gossip with

@@ -1,7 +1,6 @@
 # Claim: a model whose sequences each take one of four experts has at most the loss of the dense model at equal tokens, though
 # less than half of its parameters are averaged by all peers. A step computes the same graph and takes the same time.
 name: experts
-edition: 0.9
 question: Do experts, one at each peer, lower the loss at equal tokens?
 description: >-
   Four peers with the same dense GPT, against four peers that each host the feed-forward layers for one cluster of the text. Peers

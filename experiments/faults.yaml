@@ -1,6 +1,5 @@
 # Claim: gossip among hundreds of peers hardly notices a fault every two seconds. These are the faults of `murmur chaos`.
 name: faults
-edition: 0.9
 question: How much higher is the loss if something fails every two seconds?
 description: >-
   The faults of murmur chaos in virtual time: peers are killed, replaced, paused and slowed down, links are slow or cut in one or

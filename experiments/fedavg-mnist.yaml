@@ -1,7 +1,6 @@
 # The 2NN of McMahan et al. 2017 (arXiv:1602.05629), Table 1, at C = 0.1, E = 1 and B = 10. MNIST's files are expected where
 # torchvision.datasets.MNIST(".", download=True) puts them. experiments/README.md says how the learning rates were chosen.
 name: fedavg-mnist
-edition: 0.9
 question: How many averaging rounds does FedAvg need for 97% on MNIST, and where is gossip after as many examples?
 measure: rounds to target accuracy
 target: 0.97

@@ -1,6 +1,5 @@
 # training/fedavg-reference.ts checks the FedAvg arm against a plain PyTorch loop.
 name: fedavg
-edition: 0.9
 question: How do FedAvg, all-reduce and gossip compare at 20 sites with two classes each?
 description: >-
   Twenty sites classify noisy seven-segment digits, in 150 steps of 0.2 s on links of 100 Mb/s and 20 ms. FedAvg averages all sites

@@ -1,5 +1,4 @@
 name: hierarchy
-edition: 0.9
 question: Does it pay to average mostly within a region if links between regions are slow?
 description: >-
   Four regions with fast links inside and slow links between them. Partners are random peers of the whole swarm, mostly peers of

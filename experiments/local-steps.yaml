@@ -2,7 +2,6 @@
 # training? Links are fast, so that exchanges keep up with the steps. Heartbeats are far apart, so that the bytes are those of
 # exchanges.
 name: local-steps
-edition: 0.9
 question: Does gossip reach the loss of all-reduce at equal token counts if it exchanges more often or trains longer?
 description: >-
   Gossip every 5, 20 and 50 local steps against all-reduce, in short and in four times longer training, each with the better of

@@ -1,6 +1,5 @@
 # Claim: 32 sites with different classes learn together under sparse averaging, also on narrow links.
 name: many-sites
-edition: 0.9
 question: What do 32 sites learn, and send, when every update goes to every site?
 description: >-
   Thirty-two sites classify noisy seven-segment digits. Each has few of the classes (Dirichlet, alpha 0.1), and makes 100 steps of 0.8 s.

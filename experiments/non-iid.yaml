@@ -1,5 +1,4 @@
 name: non-iid
-edition: 0.9
 question: How much higher is the loss if every peer has its own chapters?
 description: >-
   Every peer gets equal chunks of all chapters of Moby-Dick, or shares of each chapter drawn from a Dirichlet distribution (alpha 0.1): most of

@@ -1,6 +1,5 @@
 # A compressor delays part of each update, which acts like momentum. Does DiLoCo still need its own momentum beside it?
 name: outer-momentum
-edition: 0.9
 question: Which outer momentum suits DiLoCo, with and without a compressor?
 description: >-
   Outer momentum 0.9, 0.5 and none (local SGD), with all values or only the largest 10% of them sent in each round.

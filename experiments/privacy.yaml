@@ -1,6 +1,5 @@
 # Claim: peers that protect their data pay with a higher loss, and with more the smaller their budget is.
 name: privacy
-edition: 0.9
 question: What does it cost in loss to limit what peers reveal about their data?
 description: >-
   Four peers with text of their own that average by gossip. Each protects its data by DP-SGD with the given epsilon, or not at all.

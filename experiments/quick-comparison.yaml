@@ -1,7 +1,6 @@
 # A first experiment, small enough for two minutes. All arms have one learning rate;
 # sync-vs-gossip and training/different-data.yaml tune it for each.
 name: quick-comparison
-edition: 0.9
 question: Does gossip learn more than all-reduce in equal time, with a straggler, and with different data at each peer?
 description: >-
   Four peers train a tiny GPT on links of 100 Mb/s and 10 ms. All-reduce averages every gradient, pairwise gossip averages with one

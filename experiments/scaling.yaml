@@ -1,5 +1,4 @@
 name: scaling
-edition: 0.9
 question: Does the consensus distance of gossip grow with the number of peers?
 description: >-
   Every peer makes the same number of steps with the same batch size and a constant learning rate, so the cause of the distance

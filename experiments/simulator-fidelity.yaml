@@ -1,5 +1,4 @@
 name: simulator-fidelity
-edition: 0.9
 question: How accurate is the simulator?
 description: >-
   Every cell runs with real processes on this machine, and again in virtual time with the speeds and links that the real run

@@ -1,5 +1,4 @@
 name: site-attacks
-edition: 0.9
 question: How much does one Byzantine site of five harm sites with disjoint examples?
 description: >-
   Four honest sites hold nearly disjoint classes of noisy digits, and the fifth has a copy of the first one's. They keep pace, share

@@ -1,6 +1,5 @@
 # Claim: on links that are slow for the model, sparse updates learn more than pairwise gossip, and nobody waits.
 name: slow-links
-edition: 0.9
 question: Which algorithm learns most when the link is slow for the model?
 description: >-
   Eight peers train a GPT of 0.12 M parameters on parts of one text. R is the number of steps in which a link sends one byte a parameter:

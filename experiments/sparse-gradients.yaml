@@ -1,5 +1,4 @@
 name: sparse-gradients
-edition: 0.9
 question: How much of each gradient must be sent at once if the rest is sent later?
 description: >-
   All-reduce with all values in float32 and int8, with the largest 10% and 1%, and with a random 10%. What is left out is added

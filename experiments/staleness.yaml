@@ -1,6 +1,5 @@
 # Slow links make deltas about ten steps old.
 name: staleness
-edition: 0.9
 question: Should peers damp, refuse or fully apply late deltas?
 description: >-
   Links are so slow that an exchange takes many steps. All staleness policies are compared.

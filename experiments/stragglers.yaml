@@ -1,7 +1,6 @@
 # Claim: if one peer is five times slower than the others, gossip reaches the target loss at least three times faster than
 # synchronous training, which waits for that peer. Links are fast, so that only the slow peer makes the difference.
 name: stragglers
-edition: 0.9
 question: Which algorithm reaches a target loss first if one peer is slow?
 description: >-
   Eight peers on fast links, all equally fast or one of them five times slower. Each makes its own steps, as in a real run.

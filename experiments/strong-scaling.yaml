@@ -1,6 +1,5 @@
 # Claim: 8 peers reach the target loss at least 6 times sooner than one, and 16 at least 10 times.
 name: strong-scaling
-edition: 0.9
 question: How much sooner do more peers reach the same loss?
 description: >-
   The default model, 0.83 M parameters. On a local network 16 peers make 1,200 steps each, 8 peers 2,000, and one peer alone 12,000: a tenth

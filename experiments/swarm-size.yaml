@@ -1,5 +1,4 @@
 name: swarm-size
-edition: 0.9
 question: With stragglers and churn, does gossip or all-reduce reach a loss sooner as the swarm grows?
 description: >-
   Peers divide one set of digits, with eight images a step each, so more peers make a larger batch. A step takes a second, and one in

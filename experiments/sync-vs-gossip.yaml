@@ -2,7 +2,6 @@
 # tiny, and a peer's batch is large for it. Where the batch of one peer is mostly noise, eight of them together learn more from
 # each token, whatever the algorithm.
 name: sync-vs-gossip
-edition: 0.9
 question: Which algorithm reaches the lowest loss in equal time on links of the internet?
 description: >-
   Synchronous all-reduce, gossip and other algorithms, each with its own tuned learning rate, compared at equal tokens, time

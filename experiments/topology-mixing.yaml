@@ -1,6 +1,5 @@
 # How many rounds does each topology need, and does a failed exchange cost one exchange or a whole round?
 name: topology-mixing
-edition: 0.9
 question: Which topology brings 1,024 peers to consensus in the fewest rounds, with and without failures?
 description: >-
   Vectors are averaged without training. Random matching also runs with 16,384 peers.

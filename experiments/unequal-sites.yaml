@@ -1,6 +1,5 @@
 # Claim: sites that differ in labels, size and speed end with a better model if they keep pace, or weigh their means, than if they run freely.
 name: unequal-sites
-edition: 0.9
 question: Which rule gives the best model when sites differ in data, size and speed?
 description: >-
   Sixteen sites classify noisy seven-segment digits. Each has few of the classes and its own number of examples (Dirichlet, alpha 0.1).

@@ -33,6 +33,6 @@ arms:
   - name: all-reduce
     run: { averaging: { algorithm: all-reduce } }
   - name: pairwise gossip
-    run: { averaging: { algorithm: pairwise, every: 5 } }
+    run: { averaging: { algorithm: pairwise, every: 5, secondMoment: local } }
   - name: gossip, pooled moment
     run: { averaging: { algorithm: pairwise, every: 5, secondMoment: pooled } }

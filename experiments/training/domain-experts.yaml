@@ -23,7 +23,7 @@ compute: { base: 100, stragglers: { probability: 0 } }
 links: { kind: relative, stepsToSendInt8Model: 50 }
 arms:
   - name: dense, pairwise
-    run: { averaging: { algorithm: pairwise } }
+    run: { averaging: { algorithm: pairwise, secondMoment: local } }
   - name: dense, sparse
     run: { averaging: { algorithm: sparse } }
   - name: experts, pairwise
@@ -31,9 +31,9 @@ arms:
       model: { experts: 4 }
       # The router numbers its clusters freely, so each host finds its text in the whole corpus.
       data: { partitions: 1 }
-      averaging: { algorithm: pairwise }
+      averaging: { algorithm: pairwise, secondMoment: local }
   # A control, since an expert's host sees some text of other domains: here every peer has all four.
   - name: dense, mixed text
     run:
       data: { partition: iid }
-      averaging: { algorithm: pairwise }
+      averaging: { algorithm: pairwise, secondMoment: local }

@@ -1,6 +1,5 @@
 # Chooses the learning rates of the built-in fedavg-mnist: with another seed, on held-out training images, and without the test set.
 name: fedavg-mnist-rates
-edition: 0.9
 question: Which learning rate suits FedAvg and gossip on MNIST?
 measure: accuracy
 seeds: [1000]

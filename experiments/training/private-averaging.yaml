@@ -21,15 +21,24 @@ run:
 compute: { base: 500, stragglers: { probability: 0 } }
 links: { kind: lan }
 arms:
-  - { name: alone 0.04, peers: 1, run: { optimizer: { learningRate: 0.04 } } }
-  - { name: pairwise 0.04, run: { optimizer: { learningRate: 0.04 }, averaging: { algorithm: pairwise } } }
+  - name: alone 0.04
+    peers: 1
+    run: { optimizer: { learningRate: 0.04 }, averaging: { algorithm: pairwise, secondMoment: local } }
+  - name: pairwise 0.04
+    run: { optimizer: { learningRate: 0.04 }, averaging: { algorithm: pairwise, secondMoment: local } }
   - { name: sparse 0.04, run: { optimizer: { learningRate: 0.04 }, averaging: { algorithm: sparse } } }
   - { name: all-reduce 0.04, run: { optimizer: { learningRate: 0.04 }, averaging: { algorithm: all-reduce } } }
-  - { name: alone 0.08, peers: 1, run: { optimizer: { learningRate: 0.08 } } }
-  - { name: pairwise 0.08, run: { optimizer: { learningRate: 0.08 }, averaging: { algorithm: pairwise } } }
+  - name: alone 0.08
+    peers: 1
+    run: { optimizer: { learningRate: 0.08 }, averaging: { algorithm: pairwise, secondMoment: local } }
+  - name: pairwise 0.08
+    run: { optimizer: { learningRate: 0.08 }, averaging: { algorithm: pairwise, secondMoment: local } }
   - { name: sparse 0.08, run: { optimizer: { learningRate: 0.08 }, averaging: { algorithm: sparse } } }
   - { name: all-reduce 0.08, run: { optimizer: { learningRate: 0.08 }, averaging: { algorithm: all-reduce } } }
-  - { name: alone 0.16, peers: 1, run: { optimizer: { learningRate: 0.16 } } }
-  - { name: pairwise 0.16, run: { optimizer: { learningRate: 0.16 }, averaging: { algorithm: pairwise } } }
+  - name: alone 0.16
+    peers: 1
+    run: { optimizer: { learningRate: 0.16 }, averaging: { algorithm: pairwise, secondMoment: local } }
+  - name: pairwise 0.16
+    run: { optimizer: { learningRate: 0.16 }, averaging: { algorithm: pairwise, secondMoment: local } }
   - { name: sparse 0.16, run: { optimizer: { learningRate: 0.16 }, averaging: { algorithm: sparse } } }
   - { name: all-reduce 0.16, run: { optimizer: { learningRate: 0.16 }, averaging: { algorithm: all-reduce } } }

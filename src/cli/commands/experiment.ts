@@ -67,7 +67,6 @@ async function experiment(context: CommandContext, options: ExperimentOptions, n
   const { onlyArms } = await import('../../experiment/specification/experiment.ts')
   const { tableWithin } = await import('../table.ts')
   const read = await loadExperiment(name, options.set)
-  for (const notice of read.notices ?? []) output.warn(notice)
   if (!read.command) requireEngine('An experiment without `command`')
   const loaded = read.command ? read : await identifyRuns(read, context, { path: name, overrides: options.set })
   const wanted = options.arm === undefined ? loaded : onlyArms(loaded, options.arm)

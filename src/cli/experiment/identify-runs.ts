@@ -43,12 +43,8 @@ export async function identifyRuns(
       }
       const fetched = await fetchModels(context, locateFiles(settings.run, origin, report), {})
       const run = await identifyFiles(fetched, '.', context.signal)
-      // Under an edition, the data may have given the run `sites`, on which further defaults depend.
-      candidates.push({
-        ...settings,
-        test,
-        run: run.choices ? withoutChoices(resolveDefaults(run, { start: {} })) : run,
-      })
+      // The data may have given the run `sites`, on which further defaults depend.
+      candidates.push({ ...settings, test, run: withoutChoices(resolveDefaults(run, { start: {} })) })
     }
     treatments.push({ ...treatment, candidates })
   }

@@ -6,7 +6,8 @@ import { settingAt, unsetEntries } from '../../run/specification/unset-keys.ts'
 import { coveringPartitions } from '../cells/site-data.ts'
 
 /**
- * Checks and completes the `run` of a cell. Unless it says otherwise, the peers cover the data once.
+ * Checks and completes the `run` of a cell. Unless it says otherwise, the peers cover the data once. The run retains
+ * its `choices`, since some defaults depend on its data.
  * @param peers undefined where the experiment divides no data
  */
 export function checkRun(stated: unknown, peers: number | undefined): ReturnType<typeof checkSpecification> {
@@ -18,7 +19,6 @@ export function checkRun(stated: unknown, peers: number | undefined): ReturnType
   if (peers !== undefined && isUnset('data.partitions'))
     return checkRun(merged(stated, { data: { partitions: coveringPartitions(run, peers) } }), peers)
   const keys = DEFAULTS.map(({ key }) => key)
-  // The run retains its `choices`, since some defaults depend on its data.
   const choices = { unset: unsetEntries(run, keys.filter(isUnset)), averaging: [], written: {} }
   return { specification: resolveDefaults({ ...run, choices }, { start: {} }) }
 }

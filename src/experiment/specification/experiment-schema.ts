@@ -121,13 +121,8 @@ const arm = z.strictObject({
   candidates: candidates.optional(),
 })
 
-/** The editions that a file can name. YAML reads a name such as 0.9 as a number. */
-const edition = z.literal(['0.9', 0.9])
-
 export const experimentSchema = z.strictObject({
   name,
-  /** The release whose defaults complete `run`, as they do for `murmur start`. @default those of the first experiments */
-  edition: edition.optional(),
   /** The question, in one sentence. The report begins with its answer. */
   question: prose(300),
   /** What is compared, and how. */

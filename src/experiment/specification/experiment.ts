@@ -7,6 +7,7 @@ import { type Problem, problemsIn, wrongValue } from '../../core/settings/proble
 import { sha256Of } from '../../core/sha256.ts'
 import type { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import type { linksSchema } from '../../network/simulation/links.ts'
+import { migrateExperiment } from '../../run/migrations/experiment.ts'
 import { type Override, overridden, overrideError } from '../../run/specification/overrides.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -117,7 +118,7 @@ export function parseExperiment(
   { recordings = noRecording, overrides = [] }: ParseExperimentInit = {},
 ): Experiment {
   const source = yamlSource(text, path, MAXIMUM_BYTES)
-  const value = source.value()
+  const value = migrateExperiment(source.value())
   const parsed = experimentSchema.safeParse(value)
   if (!parsed.success) throw source.problem(problemsIn(experimentSchema, value, parsed.error))
   const definition = parsed.data

@@ -178,20 +178,19 @@ test("an algorithm follows its paper in new runs and experiments, and a stored r
   )
 })
 
-test('a run has the defaults of `start`, with or without an edition', t => {
+test('a run gets the defaults of `start`, with or without `edition: 0.9`', t => {
   const data = { kind: 'images', images: 'builtin:digits', partitions: 8 }
   for (const algorithm of ['pairwise', 'fragments']) {
     const run = { model: { kind: 'mlp' }, data, steps: 100, sites: {}, averaging: { algorithm } }
     const started = withoutChoices(resolveDefaults(parseSpecification(JSON.stringify(run)), { start: {} }))
-    for (const edition of [0.9, '0.9', undefined]) t.deepEqual(withoutChoices(runOf({ edition, run })), started)
+    for (const edition of [undefined, 0.9, '0.9']) t.deepEqual(withoutChoices(runOf({ edition, run })), started)
   }
-  t.throws(() => experimentOf({ edition: 7 }), { message: /`edition` to be .*0\.9/ })
+  t.throws(() => experimentOf({ edition: 7 }), { message: /`edition`/ })
 })
 
-test("built-in experiments name today's defaults, and fedavg's gossip has those of a new run", async t => {
+test("built-in experiments name no files, and fedavg's gossip has those of a new run", async t => {
   for (const name of await shippedExperiments()) {
-    const { text } = await loadExperiment(name)
-    t.notRegex(text, /paths:/, name)
+    t.notRegex((await loadExperiment(name)).text, /paths:/, name)
   }
   for (const { candidates } of (await loadExperiment('fedavg')).treatments.slice(-2)) {
     const { averaging } = candidates[0]!.run
