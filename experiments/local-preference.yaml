@@ -1,7 +1,6 @@
 # Claim: where tokens prefer a peer's own experts, half as many pass copies and half as many updates of the copies are needed, for at
 # most 0.01 nats. The mean meets that for 16 experts without feedback. It does not for eight, nor with feedback.
 name: local-preference
-edition: 0.9
 question: Does it cost loss to prefer a peer's own experts, and to update the copies half as often?
 description: >-
   The four peers of the experiment mixture, each of which trains four of 16 experts, without feedback. In one arm tokens choose freely, and copies are
@@ -13,7 +12,7 @@ seeds: 5
 samples: 4
 peers: 4
 run:
-  model: { layers: 2, width: 64, heads: 4, context: 128, experts: 16, route: token, shared: 0.5 }
+  model: { layers: 2, width: 64, heads: 4, context: 128, experts: 16, route: token, feedback: false }
   data: { partitions: 4 }
   batch: 4
   steps: 1000

@@ -1,7 +1,6 @@
 # Claim: where each expert is trained by one peer and copied by the others now and then, the loss is at most 0.01 nats above that of
 # peers that train all experts and average everything, for at most a third of the bytes.
 name: mixture
-edition: 0.9
 question: Does training each expert at one peer cost loss, against averaging all of them?
 description: >-
   Four peers with a GPT whose layers choose one of eight experts for every token, on Moby-Dick. Half of the feed-forward units are shared
@@ -28,11 +27,11 @@ compute: { base: 400 }
 links: { kind: wan }
 arms:
   - name: averaged
-    run: { model: { experts: 8, route: token, shared: 0.5, copyEvery: 0 } }
+    run: { model: { experts: 8, route: token, copyEvery: 0 } }
   - name: copied
-    run: { model: { experts: 8, route: token, shared: 0.5, feedback: true }, averaging: { every: 53 } }
+    run: { model: { experts: 8, route: token }, averaging: { every: 53 } }
   - name: copied, no feedback
-    run: { model: { experts: 8, route: token, shared: 0.5, copyShare: 1 } }
+    run: { model: { experts: 8, route: token, feedback: false, copyShare: 1 } }
   - name: copied, no shared units
-    run: { model: { experts: 8, route: token, feedback: true }, averaging: { every: 53 } }
+    run: { model: { experts: 8, route: token, shared: 0 }, averaging: { every: 53 } }
   - name: dense

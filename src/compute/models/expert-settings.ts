@@ -2,8 +2,7 @@ import * as z from 'zod'
 import { count, keyDocumentation } from '../../core/settings/setting.ts'
 import { MOST_EXPERTS } from '../data/routing/router.ts'
 
-// The settings of a mixture of experts. They are absent from dense models, so that they do not change the ids of those
-// models' runs.
+// The settings of a mixture of experts, which dense models lack.
 
 const routes = ['sequence', 'token'] as const
 
@@ -11,6 +10,9 @@ const TOKEN = 'route: token'
 
 /** The default of `copyShare` without feedback, the best of four values on one seed: docs/internals/decisions/measured-defaults.md. Another default would change runs but not their ids. */
 const COPY_SHARE = 0.75
+
+/** The `shared` of a new run: docs/internals/decisions/measured-defaults.md#experts. A model without the key has no shared units. */
+export const SHARED_UNITS = 0.5
 
 /**
  * Returns the default of `copyShare`. With feedback, an expert also learns from the tokens that pass its copies, so
@@ -41,9 +43,10 @@ export const expertSettings = {
       only: 'route: sequence',
       form: '64 hexadecimal digits',
     }),
-  shared: z.number().min(0.1).max(0.9).optional().register(keyDocumentation, {
+  shared: z.number().min(0).max(0.9).optional().register(keyDocumentation, {
     description:
-      'Fraction of the feed-forward units that form a shared expert, which sees every token and which all peers train. Each routed expert has the remaining size.',
+      'Fraction of the feed-forward units that form a shared expert, which sees every token and which all peers train. Each routed expert has the remaining size. 0: none.',
+    default: SHARED_UNITS,
     only: TOKEN,
     source: 'Dai et al. 2024, arXiv:2401.06066',
   }),
@@ -71,14 +74,14 @@ export const expertSettings = {
   }),
   copyShare: z.number().min(0.1).max(1).optional().register(keyDocumentation, {
     description:
-      "Tokens routed to copies in training, relative to an even split; the rest go to the peer's own experts. 1 leaves routing unbiased, and is the default with `feedback`.",
-    default: COPY_SHARE,
+      "Tokens routed to copies in training, relative to an even split; the rest go to the peer's own experts. 1 leaves routing unbiased. Without `feedback` the default is 0.75.",
+    default: 1,
     only: TOKEN,
   }),
   feedback: z.boolean().optional().register(keyDocumentation, {
     description:
-      "Sends the gradients of expert copies to the experts' hosts, which doubles the copy traffic. Without it, an expert learns only from its hosts' tokens.",
-    default: false,
+      "Sends the gradients of expert copies to the experts' hosts, which doubles the copy traffic. Without it, an expert learns only from its hosts' tokens. Off with `copyEvery: 0` or SGD.",
+    default: true,
     only: TOKEN,
   }),
 }
@@ -96,15 +99,15 @@ export interface ExpertSettings {
 }
 
 /**
- * Fills in the defaults of a model with experts. Those of `copyShare` and `feedback` are left out instead, so that checkpoints which are
- * older than these keys still open.
+ * Fills in the constant defaults of a model with experts. Those of `shared` and `feedback` are in the run's table of
+ * defaults. That of `copyShare` is left out, so that it follows a later change of `feedback`.
  */
 export function withRoute<T extends ExpertSettings>(given: T): T {
   if (given.experts === undefined) return given
   const model = { ...given }
-  if (model.copyShare === defaultCopyShare(model)) delete model.copyShare
-  if (!model.feedback) delete model.feedback
   const { route = 'sequence', router = '', topK = 1, capacity = 1.25, copyEvery = 25 } = model
+  if (route === 'sequence' && !model.feedback) delete model.feedback
+  if (model.feedback !== undefined && model.copyShare === defaultCopyShare(model)) delete model.copyShare
   return route === 'sequence' ? { ...model, route, router } : { ...model, route, topK, capacity, copyEvery }
 }
 

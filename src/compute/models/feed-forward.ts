@@ -43,7 +43,7 @@ export function feedForwardLayer(init: FeedForwardInit, name: string, slice: Sli
     }
   }
   // Without feedback, an expert learns from the tokens of the peers that train it, shared units from those of all peers.
-  const units = shared === undefined ? 0 : Math.max(1, Math.floor(shared * inner))
+  const units = shared ? Math.max(1, Math.floor(shared * inner)) : 0
   const layers = [
     routedLayer(init, name, path => dense(path, inner - units)),
     ...(units > 0 ? [dense(name, units)] : []),

@@ -13,7 +13,7 @@ export const FEATURES = {
   mixture: { name: 'Token mixture', by: '`model.experts` with `route: token`' },
   copies: { name: 'Expert copies', by: 'the default of a token mixture' },
   someExperts: { name: 'Training only some experts', by: 'the default with expert copies' },
-  feedback: { name: 'Expert feedback', by: '`model.feedback`' },
+  feedback: { name: 'Expert feedback', by: 'the default with expert copies, except under SGD' },
   stages: { name: 'Pipeline parallelism', by: '`stages`' },
   builtInStages: { name: 'Pipeline parallelism without PyTorch', by: '`stages` on a built-in backend' },
   denseStages: { name: 'Pipeline parallelism without LoRA', by: '`stages` without a `base`' },

@@ -1,5 +1,6 @@
 // Every default that depends on another setting or on a fact stands in the table below. Constant ones stand beside their settings.
-import { hasSiteExperts, transformerOf } from '../../compute/models/registry.ts'
+import { SHARED_UNITS } from '../../compute/models/expert-settings.ts'
+import { hasSiteExperts, mixtureOf, transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
 import { defaultAveraging } from './default-algorithm.ts'
@@ -127,6 +128,15 @@ export const DEFAULTS: readonly DefaultRule[] = [
     stage: 'file',
     key: 'model.inner',
     value: ({ model }) => (model.kind === 'llama' ? INNER_BY_WIDTH * model.width : undefined),
+  },
+  { stage: 'file', key: 'model.shared', value: ({ model }) => when(mixtureOf(model), SHARED_UNITS) },
+  {
+    stage: 'file',
+    key: 'model.feedback',
+    value: run => {
+      const { mixture, copies, sgd } = runFeatures(run)
+      return when(mixture, copies && !sgd)
+    },
   },
   {
     stage: 'file',

@@ -15,14 +15,11 @@ test('a model whose tokens choose their experts has settings of its own', t => {
   const { model } = parseSpecification('model: {experts: 4, route: token, topK: 2}')
   t.like(model, { experts: 4, route: 'token', topK: 2, capacity: 1.25, copyEvery: 25 })
   t.false('router' in model)
-  t.false('copyShare' in model, 'the id of an older run stays')
-  t.deepEqual(parseSpecification('model: {experts: 4, route: token, topK: 2, copyShare: 0.75}').model, model)
+  t.deepEqual(parseSpecification('model: {experts: 4, route: token, topK: 2, copyShare: 1}').model, model)
   t.throws(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, copyShare: 0.5}'), {
     message: /`model.copyShare` to be left out, as there are no copies/,
   })
-  t.deepEqual(parseSpecification('model: {experts: 4, route: token, topK: 2, feedback: false}').model, model)
   t.notThrows(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, feedback: false}'))
-  t.false('copyShare' in parseSpecification('model: {experts: 4, route: token, feedback: true, copyShare: 1}').model)
   t.throws(() => parseSpecification('model: {experts: 4, route: token, copyEvery: 0, feedback: true}'), {
     message: /`model.feedback` to be left out, as there are no copies/,
   })
@@ -49,6 +46,16 @@ test('a model whose tokens choose their experts has settings of its own', t => {
   t.notThrows(() =>
     parseSpecification('model: {experts: 2, route: token, copyEvery: 0}\naveraging: {algorithm: all-reduce}'),
   )
+})
+
+test('a mixture gets shared units, and feedback wherever that works, unless it says otherwise', t => {
+  const modelOf = (keys: string, rest = '') => parseSpecification(`{model: {experts: 4, ${keys}}, ${rest}}`).model
+  t.like(modelOf('route: token'), { shared: 0.5, feedback: true })
+  t.like(modelOf('route: token, shared: 0, feedback: false'), { shared: 0, feedback: false })
+  t.like(modelOf('route: token, copyEvery: 0'), { shared: 0.5, feedback: false })
+  t.like(modelOf('route: token', 'optimizer: {kind: sgd}'), { shared: 0.5, feedback: false })
+  t.like(modelOf('route: token, copyShare: 0.75'), { feedback: true, copyShare: 0.75 })
+  t.like(modelOf('route: sequence'), { shared: undefined, feedback: undefined })
 })
 
 test('experts need an algorithm that averages shard by shard', t => {
