@@ -8,6 +8,7 @@ import { sha256Of } from '../../core/sha256.ts'
 import type { computeTimeSchema } from '../../network/simulation/compute-time.ts'
 import type { linksSchema } from '../../network/simulation/links.ts'
 import { migrateExperiment } from '../../run/migrations/experiment.ts'
+import { withImpliedAlgorithm } from '../../run/specification/implied-kinds.ts'
 import { type Override, overridden, overrideError } from '../../run/specification/overrides.ts'
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -224,7 +225,7 @@ function checkSettings(whole: unknown, { recordings, overrides, program }: Check
   }
   if (settings.environment && !program)
     return { problems: [wrongValue(['environment'], settings.environment, 'left out without a `command`')] }
-  const stated = overridden(writtenRun, overrides) as Program['settings']
+  const stated = overridden(withImpliedAlgorithm(writtenRun, overrides), overrides) as Program['settings']
   const unused =
     program && ['compute', 'churn', 'faults', 'attack', 'privacy', 'mixing', 'fedavg', 'test'].find(key => given[key])
   if (unused)

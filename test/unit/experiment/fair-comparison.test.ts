@@ -185,6 +185,7 @@ test('a run gets the defaults of `start`, with or without `edition: 0.9`', t => 
     const started = withoutChoices(resolveDefaults(parseSpecification(JSON.stringify(run)), { start: {} }))
     for (const edition of [undefined, 0.9, '0.9']) t.deepEqual(withoutChoices(runOf({ edition, run })), started)
   }
+  t.like(runOf({ run: { averaging: { secure: true } } }).averaging, { algorithm: 'all-reduce', secure: true })
   t.throws(() => experimentOf({ edition: 7 }), { message: /`edition`/ })
 })
 
