@@ -8,7 +8,7 @@ const routes = ['sequence', 'token'] as const
 
 const TOKEN = 'route: token'
 
-/** The default of `copyShare` without feedback, the best of four values on one seed: docs/internals/decisions/measured-defaults.md. Another default would change runs but not their ids. */
+/** The default of `copyShare` without feedback, the best of four values on one seed: docs/internals/decisions/measured-defaults.md. */
 const COPY_SHARE = 0.75
 
 /** The `shared` of a new run: docs/internals/decisions/measured-defaults.md#experts. A model without the key has no shared units. */
@@ -99,15 +99,14 @@ export interface ExpertSettings {
 }
 
 /**
- * Fills in the constant defaults of a model with experts. Those of `shared` and `feedback` are in the run's table of
- * defaults. That of `copyShare` is left out, so that it follows a later change of `feedback`.
+ * Fills in the constant defaults of a model with experts. Those of `shared`, `feedback` and `copyShare` are in the
+ * run's table of defaults.
  */
 export function withRoute<T extends ExpertSettings>(given: T): T {
   if (given.experts === undefined) return given
   const model = { ...given }
   const { route = 'sequence', router = '', topK = 1, capacity = 1.25, copyEvery = 25 } = model
   if (route === 'sequence' && !model.feedback) delete model.feedback
-  if (model.feedback !== undefined && model.copyShare === defaultCopyShare(model)) delete model.copyShare
   return route === 'sequence' ? { ...model, route, router } : { ...model, route, topK, capacity, copyEvery }
 }
 

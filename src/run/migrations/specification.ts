@@ -50,6 +50,13 @@ function withSlices(settings: Settings): Settings {
   return algorithm === 'fragments' && every !== 'auto' ? filled(settings, 'averaging', { sliced: true }) : settings
 }
 
+/** Up to release 0.9.0, a mixture had shared units and feedback only where it said so, and stored no default `copyShare`. */
+function withPlainMixture(settings: Settings): Settings {
+  const { route, copyEvery, feedback } = sectionOf(settings, 'model')
+  const ofCopies = copyEvery !== 0 && { copyShare: feedback ? 1 : 0.75 }
+  return route === 'token' ? filled(settings, 'model', { shared: 0, feedback: false, ...ofCopies }) : settings
+}
+
 /** Up to release 0.9.0, a run had the lowest version that its keys needed, so its version does not tell its age. */
 const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withPlainMean },
@@ -57,6 +64,7 @@ const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withStageSettings },
   { upTo: 8, migrate: withSlices },
   { upTo: 8, migrate: withMaskedAllReduce },
+  { upTo: 8, migrate: withPlainMixture },
 ]
 
 /** Returns the settings of a stored specification, without its `version`, as today's schema expects them. */

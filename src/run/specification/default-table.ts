@@ -1,5 +1,5 @@
 // Every default that depends on another setting or on a fact stands in the table below. Constant ones stand beside their settings.
-import { SHARED_UNITS } from '../../compute/models/expert-settings.ts'
+import { defaultCopyShare, SHARED_UNITS } from '../../compute/models/expert-settings.ts'
 import { hasSiteExperts, mixtureOf, transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
@@ -136,6 +136,14 @@ export const DEFAULTS: readonly DefaultRule[] = [
     value: run => {
       const { mixture, copies, sgd } = runFeatures(run)
       return when(mixture, copies && !sgd)
+    },
+  },
+  {
+    stage: 'file',
+    key: 'model.copyShare',
+    value: ({ model }) => {
+      const mixture = mixtureOf(model)
+      return mixture?.copyEvery ? defaultCopyShare(mixture) : undefined
     },
   },
   {

@@ -41,8 +41,14 @@ export function requestOf({ choices }: RunSpecification): Request | undefined {
 export const pinsSameFiles = (a: RunSpecification, b: RunSpecification): boolean =>
   HASHES.every(key => settingAt(a, key) === settingAt(b, key))
 
-/** These may change while a run goes on, since the shared adapter has the same tensors with and without sites' experts. */
-export const OF_EXPERTS = ['model.expert', 'model.expertRate', 'model.skipExpertEvery']
+/** These may change while a run goes on, since they say how experts train, and leave the shared tensors as they are. */
+export const OF_EXPERTS = [
+  'model.expert',
+  'model.expertRate',
+  'model.skipExpertEvery',
+  'model.feedback',
+  'model.copyShare',
+]
 
 /**
  * Gives a changed request the model of the run that it continues, wherever both leave it to the defaults. Other

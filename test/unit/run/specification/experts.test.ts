@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { parseCanonical } from '../../../../src/run/specification/canonical.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { withModelOf } from '../../../../src/run/specification/request.ts'
 import { canonicalSpecification } from '../../../../src/run/specification/run-id.ts'
 
 test('a model with experts says how they are chosen; one without says nothing of them', t => {
@@ -50,12 +52,25 @@ test('a model whose tokens choose their experts has settings of its own', t => {
 
 test('a mixture gets shared units, and feedback wherever that works, unless it says otherwise', t => {
   const modelOf = (keys: string, rest = '') => parseSpecification(`{model: {experts: 4, ${keys}}, ${rest}}`).model
-  t.like(modelOf('route: token'), { shared: 0.5, feedback: true })
-  t.like(modelOf('route: token, shared: 0, feedback: false'), { shared: 0, feedback: false })
+  t.like(modelOf('route: token'), { shared: 0.5, feedback: true, copyShare: 1 })
+  t.like(modelOf('route: token, shared: 0, feedback: false'), { shared: 0, feedback: false, copyShare: 0.75 })
   t.like(modelOf('route: token, copyEvery: 0'), { shared: 0.5, feedback: false })
   t.like(modelOf('route: token', 'optimizer: {kind: sgd}'), { shared: 0.5, feedback: false })
   t.like(modelOf('route: token, copyShare: 0.75'), { feedback: true, copyShare: 0.75 })
   t.like(modelOf('route: sequence'), { shared: undefined, feedback: undefined })
+})
+
+test('a stored mixture without shared units or feedback gets neither, also with an override', t => {
+  const stored = readFileSync(new URL('../../../fixtures/stored/59cbaf19/mixture-a/run.yaml', import.meta.url), 'utf8')
+  const { model } = parseSpecification(stored, { overrides: [{ key: 'steps', value: '500', from: '--steps' }] })
+  t.like(model, { shared: 0, feedback: false, copyShare: 0.75 })
+})
+
+test('a changed request retains the shared units of its run, but not feedback that its optimizer lacks', t => {
+  const model = 'model: {experts: 2, route: token'
+  const earlier = parseSpecification(`${model}, shared: 0}`)
+  const changed = withModelOf(parseSpecification(`${model}}\noptimizer: {kind: sgd}`), earlier, {})
+  t.like(changed.model, { shared: 0, feedback: false, copyShare: 0.75 })
 })
 
 test('experts need an algorithm that averages shard by shard', t => {
