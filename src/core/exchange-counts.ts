@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import type { ExchangeFailure, ExchangeOutcome } from './telemetry.ts'
 
 /** Exchanges by outcome: tried = ok + sum of failed. */
@@ -22,6 +23,5 @@ export function sumExchanges(counts: readonly ExchangeCounts[]): ExchangeCounts 
       failed[reason] = (failed[reason] ?? 0) + times
     }
   }
-  const total = (pick: (count: ExchangeCounts) => number) => counts.reduce((sum, count) => sum + pick(count), 0)
-  return { tried: total(({ tried }) => tried), ok: total(({ ok }) => ok), failed }
+  return { tried: sum(counts, ({ tried }) => tried), ok: sum(counts, ({ ok }) => ok), failed }
 }

@@ -1,3 +1,4 @@
+import { quantile } from 'd3-array'
 import type { Trainer } from '../../compute/trainer/trainer.ts'
 import { workerTrainer } from '../../compute/trainer/worker-trainer.ts'
 import { abortable } from '../../core/abortable.ts'
@@ -82,8 +83,7 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
   }
   measured.abort()
   const passed = calls.filter(({ shard }) => shard === splitShardName(division.kind, 1))
-  const times = passed.flatMap(({ ms }) => ms).toSorted((a, b) => a - b)
-  const quantile = (share: number) => times[Math.floor(share * times.length)]!
+  const times = passed.flatMap(({ ms }) => ms)
   const bytes = calls.reduce((sum, { bytesSent, bytesReceived }) => sum + bytesSent + bytesReceived, 0)
   const { activations } = shardOf(parts[0]!)!
   const tokens = (times.length * activations) / partsPresets[init.preset].width
@@ -93,7 +93,7 @@ export async function benchmarkParts(init: PartsBenchmarkInit, signal: AbortSign
     fractionOfIdeal: median(repetitions.map(({ ideal, reached }) => reached / ideal)),
     tokensPerSecond: median(repetitions.map(({ reached }) => reached)),
     bytesPerToken: bytes / tokens,
-    callMs: { p50: quantile(0.5), p95: quantile(0.95) },
+    callMs: { p50: quantile(times, 0.5)!, p95: quantile(times, 0.95)! },
   }
 }
 

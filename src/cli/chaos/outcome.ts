@@ -54,9 +54,3 @@ function resourcesText({ minutes, memory, heap, handles, connections }: Resource
 const signedCount = (value: number) => `${value < 0 ? '' : '+'}${value.toFixed(1)}`
 
 const signed = (share: number) => `${share < 0 ? '' : '+'}${(100 * share).toFixed(2)}%`
-
-/** The value below which the given share of the values lies; 0 for none. */
-export function quantile(values: readonly number[], share: number): number {
-  const sorted = values.toSorted((a, b) => a - b)
-  return sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0
-}

@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import { median } from '../../core/median.ts'
 import type { Usage } from './peer-process.ts'
 
@@ -54,8 +55,8 @@ const span = (history: readonly Usage[]) => (history.at(-1)?.at ?? 0) - (history
 
 /** Returns the slope of the least-squares line through the points. */
 function slope(points: readonly (readonly [x: number, y: number])[]): number {
-  const mean = (pick: 0 | 1) => points.reduce((sum, point) => sum + point[pick], 0) / points.length
-  const [meanX, meanY] = [mean(0), mean(1)]
+  const meanX = mean(points, ([x]) => x) ?? 0
+  const meanY = mean(points, ([, y]) => y) ?? 0
   const covariance = points.reduce((sum, [x, y]) => sum + (x - meanX) * (y - meanY), 0)
   return covariance / points.reduce((sum, [x]) => sum + (x - meanX) ** 2, 0)
 }

@@ -1,5 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { quantile } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { faultSchedule } from '../../experiment/faults/fault-schedule.ts'
@@ -18,7 +19,7 @@ import { type ChaosPeer, ChaosSwarm, type ChaosSwarmInit } from './chaos-swarm.t
 import { Injector } from './injector.ts'
 import { lossGap, ModelSamples } from './loss-curve.ts'
 import { NamespaceSites } from './namespace-sites.ts'
-import { type ChaosOutcome, outcomeText, quantile } from './outcome.ts'
+import { type ChaosOutcome, outcomeText } from './outcome.ts'
 import { hasOwnNetwork } from './own-network.ts'
 import { type ResourceTrend, resourceTrend } from './resource-trend.ts'
 import { ShapedLinks } from './shaped-links.ts'
@@ -73,7 +74,7 @@ export async function runChaos(context: CommandContext, init: ChaosInit): Promis
       lossGap: lossGap(disturbed.curve, undisturbed.curve),
       goodput: tokens / disturbed.processorMs / (undisturbed.tokens / undisturbed.processorMs),
     }),
-    recoverSeconds: { p50: quantile(recoveries, 0.5), p95: quantile(recoveries, 0.95) },
+    recoverSeconds: { p50: quantile(recoveries, 0.5) ?? 0, p95: quantile(recoveries, 0.95) ?? 0 },
     exchangesLost,
     disconnectionsAfterClockJumps,
   }

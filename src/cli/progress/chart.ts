@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import { type Span, span } from './line.ts'
 
 const TICKS = '▁▂▃▄▅▆▇█'
@@ -20,7 +21,7 @@ export function sparkline(
   const means = resample(values.filter(Number.isFinite), width)
   const [low, high] = between ?? [Math.min(...means), Math.max(...means)]
   const range = high - low
-  return means.map(mean => TICKS[range === 0 ? 0 : Math.round(((mean - low) / range) * (TICKS.length - 1))]).join('')
+  return means.map(each => TICKS[range === 0 ? 0 : Math.round(((each - low) / range) * (TICKS.length - 1))]).join('')
 }
 
 /** Returns the means of `width` groups of adjacent values, or the values themselves if there are at most `width`. */
@@ -28,6 +29,6 @@ function resample(values: readonly number[], width: number): readonly number[] {
   if (values.length <= width) return values
   return Array.from({ length: width }, (_, i) => {
     const group = values.slice(Math.floor((i * values.length) / width), Math.floor(((i + 1) * values.length) / width))
-    return group.reduce((sum, value) => sum + value, 0) / group.length
+    return mean(group)!
   })
 }

@@ -1,6 +1,7 @@
+import { sum } from 'd3-array'
 import prettyBytes from 'pretty-bytes'
 import type { Residency } from '../weights/base-weights.ts'
-import { type MemoryNeeds, total } from './memory-needs.ts'
+import type { MemoryNeeds } from './memory-needs.ts'
 
 /** How block-wise fine-tuning holds the frozen base and the activations, which trades memory for speed. */
 export interface Strategy {
@@ -15,7 +16,7 @@ export interface Strategy {
 /** Returns the fastest strategy that fits into `room` bytes, or else the smallest. */
 export function chooseStrategy(needs: MemoryNeeds, room: number): Strategy {
   const strategy = (residency: Residency, recomputes: boolean, held = needs.tensors): Strategy => {
-    const weights = total(held.map(tensor => tensor[residency])) + (residency === 'stored' ? needs.expanded : 0)
+    const weights = sum(held.map(tensor => tensor[residency])) + (residency === 'stored' ? needs.expanded : 0)
     const reading = held.length < needs.tensors.length ? needs.readAhead : 0
     return {
       residency,
@@ -37,7 +38,7 @@ export function chooseStrategy(needs: MemoryNeeds, room: number): Strategy {
 
 /** Returns a line such as `base in Q4_K (3 GB of 4.5 GB read from disk), activations recomputed`. */
 export function describeStrategy({ residency, held, recomputes }: Strategy, { tensors }: MemoryNeeds): string {
-  const bytesOf = (some: MemoryNeeds['tensors']): number => total(some.map(tensor => tensor[residency]))
+  const bytesOf = (some: MemoryNeeds['tensors']): number => sum(some.map(tensor => tensor[residency]))
   const [commonest] = [...Map.groupBy(tensors, ({ format }) => format)].sort(
     ([, a], [, b]) => bytesOf(b) - bytesOf(a),
   )[0]!

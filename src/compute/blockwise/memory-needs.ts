@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { bytesOf, type Graph } from '../engine/graph.ts'
 import { activationBytes } from '../engine/liveness.ts'
 import type { AdaptedPart } from '../models/adapter.ts'
@@ -42,14 +43,12 @@ export interface MemoryNeeds {
   tensors: readonly { name: string; format: string; float32: number; stored: number }[]
 }
 
-export const total = (values: Iterable<number>): number => [...values].reduce((sum, value) => sum + value, 0)
-
 /** Predicts a workload's memory by tracing one block of each kind, for the largest shape. */
 export async function memoryNeeds(weights: BaseWeights, workload: Workload): Promise<MemoryNeeds> {
   const { parts } = workload
   const loads = parts.map(part => loadedAtOnce(weights, part))
   const largest = (bytes: (range: WeightRange) => number): number =>
-    Math.max(...loads.map(ranges => total(ranges.map(bytes))))
+    Math.max(...loads.map(ranges => sum(ranges.map(bytes))))
   const names = parts
     .toSorted((a, b) => Number(isEmbedding(a)) - Number(isEmbedding(b)))
     .flatMap(({ base }) => [...base.parameters.map(({ name }) => name), ...(base.borrowed ?? [])])
@@ -89,14 +88,14 @@ async function activationNeeds({
     }
     const traced = await tracePart(equal[0]!, shape, {})
     graphs.push(traced.forward, ...(traced.backward && tapes > 0 ? [traced.backward] : []))
-    kept.push(...equal.map(() => FLOAT * total(traced.kept.values())))
+    kept.push(...equal.map(() => FLOAT * sum(traced.kept.values())))
   }
   // Each shape has sessions of its own.
-  const sessions = (total(graphs.map(sessionBytes)) * total(tokens)) / count
+  const sessions = (sum(graphs.map(sessionBytes)) * sum(tokens)) / count
   const streams = FLOAT * count * width * (STREAMS + tapes * parts.length)
-  return { working: RUNTIME_BYTES + sessions + streams + Math.max(0, ...kept), activations: tapes * total(kept) }
+  return { working: RUNTIME_BYTES + sessions + streams + Math.max(0, ...kept), activations: tapes * sum(kept) }
 }
 
 const sessionBytes = (graph: Graph): number =>
   ARENA_FACTOR * activationBytes(graph) +
-  CONSTANT_COPIES * total(graph.nodes.map(({ data, outputs }) => (data ? bytesOf(outputs[0]!) : 0)))
+  CONSTANT_COPIES * sum(graph.nodes.map(({ data, outputs }) => (data ? bytesOf(outputs[0]!) : 0)))

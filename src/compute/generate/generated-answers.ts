@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import { type Answer, type AnswerTokens, answersOf, answerText } from '../data/examples/answers.ts'
 import type { Example } from '../data/examples/encode-conversation.ts'
 import { chrF } from './chrf.ts'
@@ -49,7 +50,7 @@ export async function generateAnswers(
 
 /** Returns the answers' mean chrF and the share that ended by themselves, or neither if there are no answers. */
 export function answerMetrics(answers: readonly GeneratedAnswer[]): { chrF?: number; ended?: number } {
-  const mean = (key: 'chrF' | 'ended'): number =>
-    answers.reduce((sum, each) => sum + Number(each[key]), 0) / answers.length
-  return answers.length > 0 ? { chrF: mean('chrF'), ended: mean('ended') } : {}
+  return answers.length > 0
+    ? { chrF: mean(answers, ({ chrF }) => chrF)!, ended: mean(answers, ({ ended }) => Number(ended))! }
+    : {}
 }

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
 import { MOST_SPANS, type PassPacking } from '../../core/stage-host.ts'
 import type { Example } from '../data/examples/encode-conversation.ts'
@@ -39,9 +40,7 @@ export function passLimits(context: number, batch: number): PassLimits {
   return { context, examples: batch, capacity, rows: batch > SMALL_BATCH ? 2 * capacity : capacity }
 }
 
-const total = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0)
-
-export const rowsOf = ({ prefix, sizes }: PassPacking): number => prefix + total(sizes)
+export const rowsOf = ({ prefix, sizes }: PassPacking): number => prefix + sum(sizes)
 
 /** Returns the rows of a pass that go to the head, ascending. */
 export const headRows = ({ spans }: PassPacking): number[] =>
@@ -76,11 +75,11 @@ export function packPasses(examples: readonly Example[], tokens: number, limits:
   const sizeOf = (example: Example): number => example.tokens.length - 1 - prefix
   const fits = (group: readonly Example[]): boolean =>
     group.length <= limits.examples &&
-    prefix + total(group.map(sizeOf)) <= limits.rows &&
-    total(group.map(({ trained }) => trained.filter(Boolean).length)) <= limits.capacity &&
+    prefix + sum(group.map(sizeOf)) <= limits.rows &&
+    sum(group.map(({ trained }) => trained.filter(Boolean).length)) <= limits.capacity &&
     // PyTorch pads every example to the longest.
     group.length * sizeOf(group[0]!) <= 2 * limits.rows
-  const all = total(examples.map(sizeOf))
+  const all = sum(examples.map(sizeOf))
   const count = Math.max(1, Math.min(Math.ceil(all / tokens), Math.floor((PROMPT_SHARE * all) / prefix)))
   const groups: Example[][] = []
   let packed = 0
@@ -92,7 +91,7 @@ export function packPasses(examples: readonly Example[], tokens: number, limits:
     packed += sizeOf(example)
   }
   const passes = groups.map(passOf).filter(({ trained }) => trained > 0)
-  const trained = total(passes.map(pass => pass.trained))
+  const trained = sum(passes.map(pass => pass.trained))
   return passes.map(({ batch, packing, ...pass }) => ({ batch, packing, share: pass.trained / trained }))
 }
 

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { sumExchanges } from '../../core/exchange-counts.ts'
 import { areMany } from '../../core/spread.ts'
 import { costOf, noCost, sumCosts } from '../../run/records/cost-totals.ts'
@@ -23,9 +24,8 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
   // A peer that was lost early would spoil the result of those that finished.
   const counted =
     [active, live, states.filter(({ presence }) => presence === 'left'), states].find(peers => peers.length > 0) ?? []
-  const sum = (pick: (state: PeerState) => number) => states.reduce((total, state) => total + pick(state), 0)
-  const tokens = sum(state => state.tokens)
-  const bytesSent = sum(state => state.bytesSent)
+  const tokens = sum(states, state => state.tokens)
+  const bytesSent = sum(states, state => state.bytesSent)
   // A swarm known from heartbeats alone trained and sent before the observer joined.
   const tokensBefore = records.reduce(
     (total, { summary, reported }) => total + (summary ? 0 : (reported?.tokensBefore ?? 0)),
@@ -59,7 +59,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     tokens,
     tokensPerSecond: Math.min(
       Number.MAX_VALUE,
-      sum(state => state.tokensPerSecond ?? 0),
+      sum(states, state => state.tokensPerSecond ?? 0),
     ), // untrusted input
     ...(live.length === 0 && meanSpeed(recorded, counted)),
     ...slowestPeer(swarm, counted),
@@ -85,7 +85,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     bytesSent,
     bytesPerToken: knowsBytes && bytesPerToken > 0 ? finite(bytesPerToken) : null,
     cost: costOf(states.map(({ id }) => swarm.peers.get(id)?.summary?.cost ?? noCost).reduce(sumCosts, noCost)),
-    warnings: sum(state => state.warnings),
+    warnings: sum(states, state => state.warnings),
   }
 }
 

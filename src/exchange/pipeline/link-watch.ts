@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import type { Clock } from '../../core/clock.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
@@ -78,7 +79,7 @@ export class LinkWatch {
     const transferMs = Math.max(0, pass.linkMs / this.#c.stage.count / 2 - pass.openMs)
     if (this.#msPerValue.push(transferMs / pass.values) > REMEMBERED) this.#msPerValue.shift()
     const passes = this.#passes
-    const total = (key: keyof TimedPass): number => passes.reduce((sum, each) => sum + each[key], 0)
+    const total = (key: keyof TimedPass): number => sum(passes, each => each[key])
     passes.push(pass)
     if (total('share') < (STEPS[this.#measurements] ?? STEPS.at(-1)!) - 1e-6) return
     const { clock, stage, telemetry } = this.#c

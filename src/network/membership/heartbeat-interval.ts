@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { MAX_INTERVAL_MS, type ReportedExchange, type Status } from './status.ts'
 
 /**
@@ -47,10 +48,11 @@ export class GrowingInterval {
     const recent = this.#recent
     if (!(ms > 0 && bytesSent > 0)) return
     if (recent.push({ bytes: bytesSent, ms, began: now - ms }) > MEASURED.exchanges) recent.shift()
-    const sum = (key: 'bytes' | 'ms'): number => recent.reduce((total, each) => total + each[key], 0)
-    const together = sum('bytes') / (now - Math.min(...recent.map(({ began }) => began)))
-    const rate = Math.max(together, sum('bytes') / sum('ms'))
-    this.#budget = sum('ms') / recent.length < MEASURED.leastMs ? Infinity : LINK.share * rate
+    const bytes = sum(recent, each => each.bytes)
+    const allMs = sum(recent, each => each.ms)
+    const together = bytes / (now - Math.min(...recent.map(({ began }) => began)))
+    const rate = Math.max(together, bytes / allMs)
+    this.#budget = allMs / recent.length < MEASURED.leastMs ? Infinity : LINK.share * rate
   }
 
   /** How many exchanges a status may report; at least one. With all of them it would grow with the interval, and save nothing. */

@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import * as z from 'zod'
 import type { Random } from '../../core/random.ts'
 import type { PeerId } from '../transport.ts'
@@ -109,10 +110,9 @@ function modelledTime(given: z.output<typeof modelled>, random: Random): Compute
 function recordedTime({ peers: recordings }: RecordedComputeTime, peers: readonly PeerId[]): ComputeTime {
   const placeOf = places(peers)
   const recordingOf = (peer: PeerId) => recordings[placeOf(peer) % recordings.length]!
-  const mean = (steps: readonly number[]) => steps.reduce((sum, ms) => sum + ms, 0) / steps.length
-  const base = mean(recordings.map(({ steps }) => mean(steps)))
+  const base = mean(recordings, ({ steps }) => mean(steps))!
   return {
-    speed: peer => base / mean(recordingOf(peer).steps),
+    speed: peer => base / mean(recordingOf(peer).steps)!,
     steps(peer, life = 0) {
       const { steps, offset } = recordingOf(peer)
       // The first step of a session warms up: it is not the one that follows the last.

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { type ExchangeCounts, sumExchanges } from '../../core/exchange-counts.ts'
 import { mergeStaleness, type StalenessQuantiles, stalenessQuantiles } from './staleness-counts.ts'
 import { type PeerSummary, tokensPerSecond } from './summary.ts'
@@ -29,10 +30,9 @@ export interface SwarmSummary {
 
 /** Adds up the summaries of several peers. Sums over no peers are 0. Pure. */
 export function summarizeSwarm(peers: readonly PeerSummary[]): SwarmSummary {
-  const total = (pick: (peer: PeerSummary) => number) => peers.reduce((sum, peer) => sum + pick(peer), 0)
-  const tokens = total(peer => peer.tokens)
-  const bytesSent = total(peer => peer.bytesSent)
-  const rate = total(peer => tokensPerSecond(peer) ?? 0)
+  const tokens = sum(peers, peer => peer.tokens)
+  const bytesSent = sum(peers, peer => peer.bytesSent)
+  const rate = sum(peers, peer => tokensPerSecond(peer) ?? 0)
   return {
     peers: peers.length,
     tokens,
@@ -41,8 +41,8 @@ export function summarizeSwarm(peers: readonly PeerSummary[]): SwarmSummary {
     bytesSent: { perPeer: ratio(bytesSent, peers.length), perToken: ratio(bytesSent, tokens) },
     tokensPerSecond: { perPeer: ratio(rate, peers.length), total: rate },
     trainingShare: ratio(
-      total(peer => peer.pace.stepMs),
-      total(peer => peer.pace.wallMs),
+      sum(peers, peer => peer.pace.stepMs),
+      sum(peers, peer => peer.pace.wallMs),
     ),
   }
 }

@@ -1,3 +1,4 @@
+import { mean } from 'd3-array'
 import type { PeerTrainer } from '../../../compute/trainer/trainer.ts'
 import type { Clock } from '../../../core/clock.ts'
 import { median } from '../../../core/median.ts'
@@ -252,8 +253,7 @@ function reportingCalls({ membership, telemetry, trainer }: ShardHostingComponen
       for (const peer of laterHosts) remember(named, peer, true, MOST_NAMED)
       telemetry.record(laterHosts.length > 0 ? { ...event, laterHosts } : event)
       const { partner, shard, ms, failed, bytesSent, bytesReceived } = event
-      const mean = ms.length > 0 ? ms.reduce((sum, each) => sum + each, 0) / ms.length : 0
-      membership.reportCalls({ partner, shard, ok: ms.length, ms: mean, failed, bytesSent, bytesReceived })
+      membership.reportCalls({ partner, shard, ok: ms.length, ms: mean(ms) ?? 0, failed, bytesSent, bytesReceived })
     },
   }
 }

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import prettyBytes from 'pretty-bytes'
 import { trainingBytes } from '../../../compute/trainer/memory-limit.ts'
 import type { Trainer } from '../../../compute/trainer/trainer.ts'
@@ -74,6 +75,5 @@ function waitingWatch(onWaiting: (share: number) => void): (event: TelemetryEven
  */
 function waitingShare(steps: readonly StepTimes[]): number {
   const usual = steps.toSorted((a, b) => b.wallMs - a.wallMs).slice(1)
-  const total = (key: keyof StepTimes) => usual.reduce((sum, step) => sum + step[key], 0)
-  return 1 - total('stepMs') / total('wallMs')
+  return 1 - sum(usual, step => step.stepMs) / sum(usual, step => step.wallMs)
 }
