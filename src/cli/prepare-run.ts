@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { readsBefore } from '../compute/data/files/reader-version.ts'
 import type { Fields } from '../compute/data/files/record-schema.ts'
 import { MurmurError } from '../core/errors.ts'
 import { completeReplacement } from '../peer/rounds/replace-run.ts'
@@ -86,8 +85,8 @@ async function ownFiles(
   const { data, validation, reading } = own
   const isRemembered = data && !named.data && !isDeepStrictEqual(data, dataFiles(given))
   if (isRemembered) context.output.line(`Reading ${data.join(', ')}, as at the last start of this run`)
-  // The records' fields are checked only for a new run, and not under the rules of a `data.reader` below 3.
-  const fields = stored || readsBefore(3, reading ?? {}) ? undefined : fieldsOf(given)
+  // The records' fields are checked only for a new run.
+  const fields = stored ? undefined : fieldsOf(given)
   // A node that hosts a later stage or slice need not have the files of run.yaml.
   if (named.data || (fields && !divisionOf(given))) await checkOwnData(given, { data, validation, reading }, fields)
   // A run directory has its own copy of the tokenizer, whose path is then relative to that directory.

@@ -24,7 +24,7 @@ export const FORMAT_VERSIONS = {
   key: 1,
   'model-sources': 1,
   models: 1,
-  'own-data': 4,
+  'own-data': 5,
   'personal-details': 1,
   privacy: 2,
   report: 1,

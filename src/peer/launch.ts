@@ -280,7 +280,8 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await directory.claim(specification)
   await markMaskedRun(path, specification)
   await site.save()
-  const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint })
+  const reads = { trains: !shared?.part && !init.external, isAgreed: init.migrate || continues !== undefined }
+  const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint }, reads)
   await joinMachine(resources)
   const { partition } = init
   const fetch = (file: 'tokenizer' | 'router') => fileOf(transport, introducer, file, signal)

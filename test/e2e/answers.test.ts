@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { Comparison } from '../../src/cli/compare/comparison.ts'
@@ -44,7 +44,6 @@ test.serial('a base that never learned the end of a turn learns labels, and stop
     return samples[0]!.spans.filter(span => span.trained).map(({ text }) => text.trim())
   }
   t.deepEqual(await trained(base), ['b', 'd</s>'])
-  t.deepEqual(await trained(base, '--set', 'data.reader=3'), ['b<stop>', 'd<stop>'])
   t.deepEqual(await trained(await tinyModelFolder(t)), ['b<stop>', 'd<stop>'])
 })
 
@@ -57,28 +56,6 @@ test.serial('a document gets no second begin or end token, and turn markers a wa
     [marks, marks],
   )
   t.regex(warnings.join(), /markers in 1 record.*questions are trained/)
-})
-
-test.serial('a run with the data record of release 0.3.0 keeps pooling the splits of a table', async t => {
-  const rows = numbers.map(n => `${n},a,${n < 30 ? 'train' : 'test'}\n`)
-  const [path, run] = [fileWith('a.csv', `prompt,completion,split\n${rows.join('')}`), folderWith({})]
-  const train = [
-    'train',
-    '--base',
-    await tinyModelFolder(t),
-    '--data',
-    path,
-    '--steps',
-    '1',
-    '-d',
-    run,
-    ...cpu,
-    '--json',
-  ]
-  t.regex(await printed(...train), /27 for training/)
-  const record = join(run, 'own-data.json')
-  writeFileSync(record, readFileSync(record, 'utf8').replace('"version": 4', '"version": 1'))
-  for (const start of ['first', 'second']) t.regex(await printed(...train), /36 for training/, start)
 })
 
 test.serial('long answers are generated, scored, shown and compared', async t => {

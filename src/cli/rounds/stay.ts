@@ -74,6 +74,8 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
       signal.throwIfAborted()
       const failure = await failureOf(paths, round, options.run && code !== 0 ? null : code)
       const pause = readiness.ended(round, failure)
+      if (failure === 'ANSWER_NEEDED')
+        output.warn(`This site stays out of round ${round.number} until this command is restarted with the flag above`)
       if (pause !== undefined && failure !== 'TERMS_REFUSED')
         output.warn(
           `Round ${round.number} ended with exit code ${code ?? 'none'}. If it is still open in ${formatDuration(pause)}, this site tries again`,

@@ -78,13 +78,12 @@ export async function dataOf(
   const data = run?.specification.data
   if (!run || data?.kind !== 'text') return { paths: paths && [...paths] }
   const own = await checkpointData({ ...run, path }, { data: paths })
-  const { fields, columns, format, reader, trainLabels, system } = withReading(data, own.reading)
+  const { fields, columns, format, trainLabels, system } = withReading(data, own.reading)
   return {
     paths: [...(own.data ?? data.paths)],
     fields,
     columns,
     format,
-    reader,
     trainLabels,
     system,
     tokenizer: run.tokenizer,

@@ -10,7 +10,7 @@ export interface CachedCopy {
   bytes: number
   /** When the copy was last used, in ISO 8601. */
   lastUsed: string
-  /** The files whose text the copy holds. Null if it is unfinished or damaged, or an earlier release wrote it. */
+  /** The files whose text the copy holds. Null if it does not say, as when it is unfinished or damaged. */
   sources: string[] | null
 }
 

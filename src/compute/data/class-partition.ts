@@ -151,9 +151,8 @@ function oneClass({ units, classes }: UnitNames, kind: string): MurmurError {
 }
 
 /**
- * The class of every document: the folder directly below the given path, which is the npm package in the default
- * corpus. Documents outside such folders form one class. If there is only one class, every document becomes a class of
- * its own.
+ * The class of every document: the folder directly below the given path. Documents outside such folders form one
+ * class. If there is only one class, every document becomes a class of its own.
  *
  * Classes depend on names alone, so peers whose data has the same fingerprint compute the same classes.
  */

@@ -1,5 +1,5 @@
 import { Corpus } from './corpus.ts'
-import { type DataFile, type ReadSettings, readRecords, readText } from './files/data-file.ts'
+import { type DataFile, isVerbatim, type ReadSettings, readRecords, readText } from './files/data-file.ts'
 import { conversationOf, textOf } from './files/record-content.ts'
 import type { Split } from './files/split-names.ts'
 import { openRedactor } from './personal/open-redactor.ts'
@@ -20,7 +20,7 @@ export async function decodedCorpus(
 ): Promise<Pick<Corpus, 'bytes' | 'read' | 'close'>> {
   const { files } = await findTextFiles({ paths, directory: process.cwd(), purpose }, settings)
   const redactor = settings.redaction?.replace ? await openRedactor(settings.redaction) : undefined
-  if (!redactor && files.every(({ isVerbatim }) => isVerbatim)) return new Corpus(files)
+  if (!redactor && (await areVerbatim(files))) return new Corpus(files)
   let text = ''
   for (const [i, file] of files.entries()) {
     const pieces = file.format === 'text' ? readText(file) : recordTexts(file, settings)
@@ -35,6 +35,11 @@ export async function decodedCorpus(
     read: (position, into) => into.set(bytes.subarray(position, position + into.length)),
     close: () => {},
   }
+}
+
+async function areVerbatim(files: readonly DataFile[]): Promise<boolean> {
+  for (const file of files) if (!(await isVerbatim(file))) return false
+  return true
 }
 
 /**

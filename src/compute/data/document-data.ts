@@ -79,9 +79,8 @@ export async function documentData(
       examples: router ? undefined : textExamples(part, shape),
       validation,
       share: lengthOf(own) / tokens.length,
-      // The documentation of packages is not the user's to mend.
-      warnings: paths.length === 0 ? [] : [...new Set([...found.warnings, ...warnings])],
-      skipped: paths.length === 0 ? 0 : skipped,
+      warnings: [...new Set([...found.warnings, ...warnings])],
+      skipped,
       details: sumDetails(details),
       describe: () => ({
         kind: 'text',
@@ -178,7 +177,6 @@ function requireWindow(length: number, tokens: number, init: OpenDataInit): void
 }
 
 function nameOf(paths: readonly string[]): string {
-  if (paths.length === 0) return 'package documentation'
   return paths.every(path => path === shippedText) ? 'Moby-Dick' : 'text'
 }
 

@@ -1,6 +1,5 @@
-import type { DataFile, ReadSettings } from './files/data-file.ts'
+import { type DataFile, isVerbatim, type ReadSettings } from './files/data-file.ts'
 import type { Place } from './files/invalid-data.ts'
-import { readsBefore, rulesOf } from './files/reader-version.ts'
 import { readDocuments } from './read-documents.ts'
 import { type TemplateMarks, templateMarks } from './template-marks.ts'
 import { textChunks } from './text-chunks.ts'
@@ -15,11 +14,10 @@ export function documentSource(
   format: TextFormat,
   settings: ReadSettings,
 ): TokenSource {
-  const { begins, ends } = settings.reader === 1 ? { begins: [], ends: [] } : format
+  const { begins, ends } = format
   const [before, after] = [Int32Array.from(begins), Int32Array.from(ends.slice(0, 1))]
-  const end = after.length > 0 && !readsBefore(4, settings) ? tokenizer.decode(after) : ''
-  const hasBegin = (tokens: Int32Array): boolean =>
-    !readsBefore(4, settings) && before.every((token, i) => tokens[i] === token)
+  const end = after.length > 0 ? tokenizer.decode(after) : ''
+  const hasBegin = (tokens: Int32Array): boolean => before.every((token, i) => tokens[i] === token)
   let marks: TemplateMarks | undefined
   const writeDocument = async (
     pieces: AsyncIterable<string> | Iterable<string>,
@@ -51,10 +49,9 @@ export function documentSource(
       ends[0],
       settings.fields,
       settings.format,
-      rulesOf(settings),
-      ...(settings.columns?.length ? [settings.columns] : []),
+      settings.columns,
       // Tokens that were made without a base must not answer the question that is asked with one.
-      ...(settings.trainLabels && !readsBefore(6, settings) ? ['labels'] : []),
+      Boolean(settings.trainLabels),
     ]),
     vocabulary: tokenizer.vocabulary,
     async write(file, sink) {
@@ -67,6 +64,22 @@ export function documentSource(
   }
 }
 
+/** Returns a source that writes no tokens, and counts one document for each file whose bytes can be read in place. */
+export function verbatimSource(files: readonly DataFile[]): TokenSource {
+  return {
+    files,
+    id: 'verbatim',
+    vocabulary: 1,
+    async write(file, sink) {
+      const report = (bytes: number): Promise<void> => {
+        sink.onRead(bytes)
+        return sink.add(new Int32Array())
+      }
+      if (await isVerbatim(file, report)) sink.endDocument()
+    },
+  }
+}
+
 /** Returns a source that writes no tokens and only counts personal details, for files whose bytes are read in place. */
 export function scanSource(files: readonly DataFile[], settings: ReadSettings): TokenSource {
   return {
@@ -75,7 +88,7 @@ export function scanSource(files: readonly DataFile[], settings: ReadSettings): 
     id: 'scan',
     vocabulary: 1,
     async write(file, sink) {
-      for await (const { pieces = [] } of readDocuments({ ...file, isRaw: true }, settings, sink))
+      for await (const { pieces = [] } of readDocuments(file, settings, sink))
         for await (const _ of pieces) await sink.add(new Int32Array())
     },
   }

@@ -4,7 +4,6 @@ import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import { requireRealPaths } from './own-placeholder.ts'
-import { packageDocuments } from './package-documents.ts'
 import { shippedTextFolder } from './shipped-files.ts'
 import { shippedText } from './shipped-text.ts'
 
@@ -17,7 +16,6 @@ type OnSkip = (file: SkippedFile) => void
  * Finds the documents for files, folders and globs, in the order of `paths` and sorted by name within each. Machines
  * with the same files in different folders therefore see the same corpus. A folder includes all files below it except
  * hidden ones and those in `node_modules`. Links are followed, and a file that several paths lead to counts once.
- * @param paths empty: the documentation of packages, see `packageDocuments`
  * @param directory base of relative paths
  * @param onSkip called for each file or folder that is empty, unreadable or reached twice
  * @throws MurmurError `CORPUS_MISSING` for a path that names no file with text in it
@@ -27,7 +25,6 @@ export function findDocuments(
   directory: string,
   onSkip: OnSkip = () => {},
 ): CorpusDocument[] {
-  if (paths.length === 0) return packageDocuments()
   requireRealPaths(paths)
   const seen = new Map<string, string>()
   const isNew = ({ path }: CorpusDocument): boolean => {

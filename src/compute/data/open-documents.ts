@@ -1,6 +1,6 @@
 import { byteTokenizer } from './byte-tokenizer.ts'
 import { Corpus } from './corpus.ts'
-import { documentSource, scanSource } from './document-source.ts'
+import { documentSource, scanSource, verbatimSource } from './document-source.ts'
 import { listSome, plural } from './files/invalid-data.ts'
 import type { SurveyedFile } from './files/survey-files.ts'
 import type { Segment } from './partition.ts'
@@ -8,8 +8,14 @@ import type { DetailCount } from './personal/detail-counts.ts'
 import type { TextInput } from './text-input.ts'
 import { tokenisedCorpus } from './token-cache.ts'
 import { hashDocuments, markRepeats } from './token-hashes.ts'
-import { byteSequence, joinedTokens, type TokenisedCorpus, type TokenSequence } from './token-sequence.ts'
-import { noteWarnings, tokenise } from './tokenise.ts'
+import {
+  byteSequence,
+  joinedTokens,
+  type TokenisedCorpus,
+  type TokenNotes,
+  type TokenSequence,
+} from './token-sequence.ts'
+import { noteWarnings, type TokenSource, tokenise } from './tokenise.ts'
 
 /** Bytes of text from which the result of a scan is worth a file in the cache. */
 const LONG_SCAN = 8e6
@@ -90,10 +96,13 @@ async function tokensOf(
   files: readonly SurveyedFile[],
   { tokenizer, format, settings, cache }: TextInput,
 ): Promise<TokenisedCorpus> {
-  if (tokenizer !== byteTokenizer || settings.redaction?.replace || !files.every(({ isVerbatim }) => isVerbatim)) {
-    return await tokenisedCorpus(documentSource(files, tokenizer, format, settings), cache)
-  }
-  const details = settings.redaction && (await scan(files, { settings, cache }))
+  const isInPlace =
+    tokenizer === byteTokenizer &&
+    !settings.redaction?.replace &&
+    files.every(({ startsVerbatim }) => startsVerbatim) &&
+    !(await scan(verbatimSource(files), cache)).counts.includes(0)
+  if (!isInPlace) return await tokenisedCorpus(documentSource(files, tokenizer, format, settings), cache)
+  const details = settings.redaction && (await scan(scanSource(files, settings), cache)).details
   const corpus = new Corpus(files)
   return {
     ...byteSequence(corpus),
@@ -102,14 +111,11 @@ async function tokensOf(
   }
 }
 
-async function scan(
-  files: readonly SurveyedFile[],
-  { settings, cache }: Pick<TextInput, 'settings' | 'cache'>,
-): Promise<Documents['details']> {
-  const source = scanSource(files, settings)
-  if (files.reduce((sum, { bytes }) => sum + bytes, 0) < LONG_SCAN)
-    return (await tokenise(source, { add: async () => {}, endDocument() {} }, { signal: cache.signal })).details
+/** Reads all files of a source that writes no tokens. For a large corpus, the cache remembers what was found. */
+async function scan(source: TokenSource, cache: TextInput['cache']): Promise<TokenNotes> {
+  if (source.files.reduce((sum, { bytes }) => sum + bytes, 0) < LONG_SCAN)
+    return await tokenise(source, { add: async () => {}, endDocument() {} }, { signal: cache.signal })
   const cached = await tokenisedCorpus(source, cache)
   cached.close()
-  return cached.notes.details
+  return cached.notes
 }

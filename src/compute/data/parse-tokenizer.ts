@@ -1,5 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
+import { decodeWhole } from './files/decode-text.ts'
 import type { Tokenizer } from './tokenizer.ts'
 
 /**
@@ -10,7 +11,7 @@ import type { Tokenizer } from './tokenizer.ts'
 export async function parseTokenizer(content: Uint8Array, path: string): Promise<Tokenizer> {
   const { huggingFaceTokenizer } = await import('./huggingface-tokenizer.ts')
   try {
-    return await huggingFaceTokenizer(JSON.parse(new TextDecoder().decode(content)), `sha256:${sha256Of(content)}`)
+    return await huggingFaceTokenizer(JSON.parse(decodeWhole(content)), `sha256:${sha256Of(content)}`)
   } catch (cause) {
     throw invalidTokenizer(path, `expected a Hugging Face tokenizer.json: ${(cause as Error).message}`, cause)
   }

@@ -14,10 +14,18 @@ import { findTextFiles, type TextFiles, type TextInput } from './text-input.ts'
 const options = settings(
   { description: 'Documents, examples or conversations, cut into tokens by `tokenizer`.' },
   {
-    paths: z.array(path()).max(1000).default([shippedText]).register(keyDocumentation, {
-      description:
-        'Files, folders and globs, relative to the folder murmur is started in. `builtin:moby-dick` ships with murmur; every peer has it. Empty: the documentation and declarations of the installed npm dependencies. Peers send each other neither text nor paths: the stored run says `own:examples` or `own:documents`, and each site names its files with `--data`.',
-    }),
+    paths: z
+      .array(path())
+      .max(1000)
+      .refine(
+        ({ length }) => length > 0,
+        'at least one path (remove it to pass your files with --data, or to train on the built-in text)',
+      )
+      .default([shippedText])
+      .register(keyDocumentation, {
+        description:
+          'Files, folders and globs, relative to the folder murmur is started in. `builtin:moby-dick` ships with murmur; every peer has it. Peers send each other neither text nor paths: the stored run says `own:examples` or `own:documents`, and each site names its files with `--data`.',
+      }),
     ...readSettings,
     system: z.string().min(1).max(16_000).optional().register(keyDocumentation, {
       description: 'System message of every example that has none of its own.',

@@ -1,7 +1,6 @@
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import type { ReadSettings } from './files/data-file.ts'
 import { invalidData } from './files/invalid-data.ts'
-import { readsBefore } from './files/reader-version.ts'
 import { refuseHeldOut, splitFiles } from './files/split-files.ts'
 import type { Split } from './files/split-names.ts'
 import { splitRows } from './files/split-rows.ts'
@@ -62,19 +61,17 @@ export async function findTextFiles(
     )
   }
   const needsValidation = purpose === 'train' && !held
-  const split = readsBefore(3, settings)
-    ? undefined
-    : splitRows(splitFiles(found.files, purpose, needsValidation, settings), purpose, needsValidation)
+  const split = splitRows(splitFiles(found.files, purpose, needsValidation, settings), purpose, needsValidation)
   const survey = {
     ...found,
-    files: split?.files ?? found.files,
-    skipped: [...passed, ...found.skipped, ...(split?.skipped ?? [])],
+    files: split.files,
+    skipped: [...passed, ...found.skipped, ...split.skipped],
   }
-  const warnings = [contentWarnings(survey, settings.paths), surveyWarnings(survey), split?.warnings, held?.warnings]
+  const warnings = [contentWarnings(survey, settings.paths), surveyWarnings(survey), split.warnings, held?.warnings]
   return {
     ...survey,
     all: found.files,
-    validation: split?.validation.length ? split.validation : held?.files,
+    validation: split.validation.length > 0 ? split.validation : held?.files,
     warnings: warnings.flatMap(lines => lines ?? []),
   }
 }

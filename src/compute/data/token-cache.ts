@@ -23,8 +23,8 @@ export interface TokenCacheInit extends TokeniseInit {
 const ABANDONED_MS = 600_000
 /** Milliseconds after which tokens that no process opens are removed: text that gained a file, or that is gone, leaves them behind. */
 const UNUSED_MS = 7 * 86_400_000
-/** Version of the rules for cutting and encoding text. Other rules may give other tokens. */
-const VERSION = 'murmuration-tokens-1'
+/** Version of the rules for reading, cutting and encoding text. Raise it when the same file would give other tokens. */
+const VERSION = 'murmuration-tokens-2'
 const SUFFIX = '.tokens'
 const PARTIAL = '.partial'
 
@@ -73,7 +73,7 @@ class TokenCache {
         onProgress?.({ done: 0, total: this.#source.files.reduce((sum, { bytes }) => sum + bytes, 0), process }),
     }
     const tokens = await madeOnce(this.#clock, file, signal)
-    // Closing the folder also covers what earlier releases wrote. Some file systems have no modes.
+    // The tokens can be read back as text, so the folder is its owner's alone. Some file systems have no modes.
     await chmod(this.#init.directory, 0o700).catch(() => {})
     const now = new Date(this.#clock.date())
     // If the time cannot be set, the file is only removed earlier, and made again.

@@ -21,9 +21,9 @@ interface TokenFileDescription {
   /** Number of tokens of each document, in their order. */
   tokens: number[]
   notes?: TokenNotes | undefined
-  /** Paths of the documents; absent in the files of earlier releases. */
+  /** Paths of the documents, by which `murmur cache` finds their copies. */
   sources?: string[] | undefined
-  /** CRC-32 of the tokens; absent in the files of earlier releases. */
+  /** CRC-32 of the tokens. The format does not require one, and a file without tokens has none. */
   crc?: number
 }
 

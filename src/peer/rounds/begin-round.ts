@@ -19,8 +19,9 @@ import {
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { currentRound, readRound, type StoredRound } from '../../run/checkpoint/stored-rounds.ts'
+import { confirmText, type TextStart } from '../../run/own-data/confirm-text.ts'
 import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
-import { type DataRecord, readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
+import { type DataRecord, readDataRecord, readRedaction, writeDataRecord } from '../../run/own-data/data-record.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { inheritLocalState } from './inherit-local-state.ts'
@@ -229,20 +230,26 @@ function requireRound(path: string, present: number, asked: number | undefined):
 /**
  * Notes a site's files for the run in its directory.
  * @returns a warning, if they are not those that the run has trained on
+ * @throws MurmurError `ANSWER_NEEDED` if the same files may now give other text
  */
 export async function recordData(
   paths: RunPaths,
   specification: RunSpecification,
   files: Omit<DataRecord, 'run'>,
+  start: Omit<TextStart, 'isFinished'>,
 ): Promise<string | undefined> {
   const run = runId(specification)
   const before = await readDataRecord(paths.root, run)
+  const unconfirmed = await confirmText(paths, specification, [before, files], { ...start, isFinished })
   const found = before && dataChange(before, files) && (await latestPaged(paths.checkpoints, { runId: run }))
   const isOver = found && isFinished(found.state, specification)
   // Data that nothing has trained on is still new at the next start.
-  if (!isOver)
-    await writeDataRecord(paths.root, { ...files, run, fingerprint: files.fingerprint ?? before?.fingerprint })
-  else if (files.reading?.redaction)
+  if (!isOver) {
+    // A keeper names no files, but the site may train again, and must then still redact.
+    const reading = files.reading ?? { redaction: await readRedaction(paths.root) }
+    const fingerprint = files.fingerprint ?? before?.fingerprint
+    await writeDataRecord(paths.root, { ...files, run, reading, fingerprint, unconfirmed })
+  } else if (files.reading?.redaction)
     await writeDataRecord(paths.root, { ...before, reading: { ...before.reading, redaction: files.reading.redaction } })
   if (!found || found.state.step === 0) return undefined
   const effect = isOver

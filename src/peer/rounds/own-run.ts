@@ -41,7 +41,7 @@ export interface OwnRunInit
   extends FounderInit,
     RoundRequest,
     Omit<ModelUse, 'expert'>,
-    Pick<RunPeerInit, 'privacy' | 'hosts' | 'external'> {
+    Pick<RunPeerInit, 'privacy' | 'hosts' | 'external' | 'migrate'> {
   /**
    * The weights to begin with instead of random ones, either already opened or as a path. The path of a stored round
    * makes the next round begin from its model.
@@ -146,8 +146,13 @@ export async function openOwnRun(
   const specification = init.audience === 'home' ? await withExpertMark(placed, weights) : placed.specification
   const directory = await openDirectory(placed.directory, resources)
   await directory.claim(specification)
+  // `murmur invite` has nothing to compute on, and trains nothing.
+  const reads = {
+    trains: init.compute !== undefined && !init.external,
+    isAgreed: init.migrate || continues !== undefined,
+  }
+  const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint }, reads)
   await recordRequest({ directory: placed.directory, specification }, contents)
-  const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint })
   await storeTokenizer(directory.paths, contents, { directory: here })
   await joinMachine(resources)
   if (router) await storeRouter(directory.paths, specification, async () => router)

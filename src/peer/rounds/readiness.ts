@@ -19,11 +19,12 @@ import { type Objection, objectionsTo, readTerms, UNMASKED } from './terms.ts'
 const MS = { firstRetry: 5000, lastRetry: 600_000, check: 60_000 }
 
 /** The failures after which trying again would end the same way. */
-const FINAL: readonly ErrorCode[] = ['PRIVACY_SPENT', 'NOT_ADMITTED', 'CANCELLED']
+const FINAL: readonly ErrorCode[] = ['PRIVACY_SPENT', 'NOT_ADMITTED', 'CANCELLED', 'ANSWER_NEEDED']
 /** These failures end with their round, or are found again between rounds if they last. */
 const FORGOTTEN: readonly ErrorCode[] = [
   'CORPUS_MISSING',
   'TERMS_REFUSED',
+  'ANSWER_NEEDED',
   'TIMED_OUT',
   'CANCELLED',
   'PEER_UNREACHABLE',

@@ -43,7 +43,7 @@ const within = (key: string, sections: string): boolean =>
   sections.split(' ').some(section => key === section || key.startsWith(`${section}.`))
 
 /** The keys of `data` that may change freely, since they only say how a site's own files are named and split. */
-const NEUTRAL_DATA = 'data.paths data.images data.labels data.partitions data.validation data.reader'
+const NEUTRAL_DATA = 'data.paths data.images data.labels data.partitions data.validation'
 const DATA_USE = 'data teacher stages slices'
 /**
  * The keys that an enrolled site lets the organizer change. Any other needs its operator, also one that a later release

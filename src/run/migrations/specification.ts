@@ -1,4 +1,5 @@
 // The settings of a stored run, in today's terms. Its text and id never change: see ../specification/run-id.ts.
+import { ownPlaceholder } from '../../compute/data/own-placeholder.ts'
 import { isMapping } from '../../core/settings/merge.ts'
 import { withMaskedAllReduce } from './masked-settings.ts'
 
@@ -57,6 +58,17 @@ function withPlainMixture(settings: Settings): Settings {
   return route === 'token' ? filled(settings, 'model', { shared: 0, feedback: false, ...ofCopies }) : settings
 }
 
+/**
+ * Up to release 0.9.0, `data.reader` chose older rules for reading files, and empty `data.paths` meant the documents of
+ * murmur's dependencies. Both are gone, so each site names its files, and is asked if they may give other text.
+ */
+function withTodaysData(settings: Settings): Settings {
+  if (!isMapping(settings.data)) return settings
+  const { reader: _, ...data } = settings.data
+  const isEmpty = Array.isArray(data.paths) && data.paths.length === 0
+  return { ...settings, data: isEmpty ? { ...data, paths: [ownPlaceholder('documents')] } : data }
+}
+
 /** Up to release 0.9.0, a run had the lowest version that its keys needed, so its version does not tell its age. */
 const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withPlainMean },
@@ -65,6 +77,7 @@ const MIGRATIONS: readonly Migration[] = [
   { upTo: 8, migrate: withSlices },
   { upTo: 8, migrate: withMaskedAllReduce },
   { upTo: 8, migrate: withPlainMixture },
+  { upTo: 8, migrate: withTodaysData },
 ]
 
 /** Returns the settings of a stored specification, without its `version`, as today's schema expects them. */

@@ -10,18 +10,10 @@ import { expandHome } from '../../core/expand-home.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { readIfPresent, storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { migrateDataRecord, TEXT_CHANGES, type TextChange } from '../migrations/own-data.ts'
 import type { SiteData } from './site-data.ts'
 
 const FILE = 'own-data.json'
-
-/** The version of the rules for reading data files that each version of the record implies. */
-const READER_OF_VERSION: Readonly<Record<number, number>> = { 1: 3, 2: 4, 3: 5 }
-
-/**
- * The version written for a record that release 0.5.0 can go on reading. That release must refuse a record with a
- * redaction or newer reading rules, which it would ignore.
- */
-const EARLIER_VERSION = 3
 
 export const redactionSchema = z.object({
   replace: z.boolean(),
@@ -41,6 +33,7 @@ const recordSchema = z.object({
     .omit({ trainLabels: true })
     .optional(),
   fingerprint: z.object({ content: z.string(), stamp: z.string() }).optional(),
+  unconfirmed: z.enum(TEXT_CHANGES).optional(),
 })
 
 /** What a run directory remembers of its user's files. */
@@ -50,6 +43,8 @@ export interface DataRecord extends SiteData {
   named?: readonly string[] | undefined
   /** Hashes of the training files' contents, and of their names, sizes and dates. */
   fingerprint?: { content: string; stamp: string } | undefined
+  /** How the files may give other text than the run has trained on, until the user agrees to that. */
+  unconfirmed?: TextChange | undefined
 }
 
 /**
@@ -58,11 +53,7 @@ export interface DataRecord extends SiteData {
  */
 export async function writeDataRecord(directory: string, record: DataRecord): Promise<void> {
   const path = join(directory, FILE)
-  const { reader, redaction } = record.reading ?? {}
-  const version = reader && !redaction ? EARLIER_VERSION : FORMAT_VERSIONS['own-data']
-  const stored = { version, directory, ...mapPaths(record, absolutePath) }
-  // A release does not know the number of its own rules.
-  if (reader && reader === READER_OF_VERSION[version]) stored.reading = { ...stored.reading, reader: undefined }
+  const stored = { version: FORMAT_VERSIONS['own-data'], directory, ...mapPaths(record, absolutePath) }
   const text = `${JSON.stringify(stored, null, 2)}\n`
   await replaceFile(path, temporary => writeFile(temporary, text, { flush: true })).catch(error => {
     throw storageError('write', path, error)
@@ -97,23 +88,21 @@ export async function readRedaction(directory: string): Promise<Redaction | unde
 async function readRecord(directory: string): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
   const path = join(directory, FILE)
   const text = (await readIfPresent(path)) ?? ''
-  const { data: record } = recordSchema.safeParse(parseStored('own-data', path, text))
+  const stored = parseStored('own-data', path, text)
+  const { data: record } = recordSchema.safeParse(stored && migrateDataRecord(stored, JSON.parse(text).version))
   if (!record) return undefined
   // A project folder may have moved, with its runs and data in it.
   const found = mapPaths(record, file => {
     const moved = resolve(directory, relative(record.directory, file))
     return !existsSync(file) && existsSync(moved) ? moved : file
   })
-  // A release names no reader for its own rules, so the version tells them.
-  const reader = READER_OF_VERSION[JSON.parse(text).version ?? 1]
-  if (reader) found.reading = { reader, ...found.reading }
   return { ...found, hasMoved: record.directory !== resolve(directory) }
 }
 
 export const absolutePath = (path: string): string => (path === shippedText ? path : resolve(expandHome(path)))
 
 function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord {
-  const { run, named, data, validation, model, reading, fingerprint } = record
+  const { run, named, data, validation, model, reading, fingerprint, unconfirmed } = record
   const chosen = reading?.redaction
   const redaction = chosen && {
     ...chosen,
@@ -128,5 +117,6 @@ function mapPaths(record: DataRecord, map: (path: string) => string): DataRecord
     model: model && map(model),
     reading: redaction ? { ...reading, redaction } : reading,
     fingerprint,
+    unconfirmed,
   }
 }

@@ -4,6 +4,7 @@ import { requireRealPaths } from '../../compute/data/own-placeholder.ts'
 import { listCheckpoints } from '../checkpoint/checkpoint.ts'
 import { runsFrom } from '../checkpoint/place-run.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
+import { mayBePromised, mayHaveOwnFiles } from '../migrations/own-data.ts'
 import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -56,8 +57,7 @@ async function earlierRuns(path: string): Promise<EarlierRun[]> {
   for (const { directory, specification } of (await runsFrom(runPaths(path).root)).runs) {
     const { checkpoints, runKey } = runPaths(directory)
     const record = await readDataRecord(directory, runId(specification))
-    // An earlier release may have signed invitations for a run that has not started.
-    const isPromised = existsSync(runKey) && (!record || record.reading?.reader !== undefined)
+    const isPromised = existsSync(runKey) && mayBePromised(record)
     if (isPromised || (await listCheckpoints(checkpoints)).length > 0)
       earlier.push({ directory, specification, record })
   }
@@ -69,8 +69,7 @@ function hasSameData({ specification, record }: EarlierRun, given: RunSpecificat
   if (specification.data.kind !== given.data.kind) return false
   if (bringsOwnData(given)) return isDeepStrictEqual(dataFiles(specification), written)
   if (!bringsOwnData(specification)) {
-    // Earlier releases let --data stand in for Moby-Dick without saying so in the specification.
-    const leavesShippedText = written.length === 0 && data && record && !record.data
+    const leavesShippedText = written.length === 0 && data && !mayHaveOwnFiles(record)
     return !leavesShippedText && isDeepStrictEqual(dataFiles(specification), written)
   }
   if (!data || !record?.named) return true

@@ -32,7 +32,7 @@ export async function noteDetails(
   if (!redactor) return
   const replaced = own.redaction!.replace
   const found = Object.fromEntries(details.map(({ kind, count }) => [kind, count]))
-  // Earlier releases wrote no record, and replaced nothing.
+  // Without a record, no step is known to have trained on placeholders.
   const before = (await readPersonalDetails(directory)) ?? { found, replaced: false, trainedUnredacted: false }
   const wasExposed = !before.replaced && Object.keys({ ...before.found, ...found }).length > 0
   const trainedUnredacted = before.trainedUnredacted || (hasTrained && wasExposed)

@@ -18,9 +18,8 @@ export interface SiteData {
 export function withReading<Data extends RunSpecification['data']>(data: Data, reading: ReadSettings = {}): Data {
   const given = Object.entries(reading).filter(([, value]) => value !== undefined)
   if (data.kind !== 'text') return data
-  const older = data.reader && { reader: Math.min(data.reader, reading.reader ?? Infinity) }
   const fields = mergeFields(data.fields, reading.fields)
-  return { ...data, ...Object.fromEntries(given), ...(fields && { fields }), ...older }
+  return { ...data, ...Object.fromEntries(given), ...(fields && { fields }) }
 }
 
 /**

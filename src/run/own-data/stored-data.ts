@@ -1,14 +1,12 @@
-import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { locateModule } from '../../compute/models/load-module.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { changesOf } from '../checkpoint/place-run.ts'
-import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
-import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
+import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { foundersFiles } from '../migrations/founder-files.ts'
+import { dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { readDataRecord, readRedaction } from './data-record.ts'
-import { earlierReader } from './earlier-reader.ts'
 import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 
 // A stored or received specification may name any file of this machine, whose text could then be read out of the weights. Every command
@@ -17,12 +15,8 @@ import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 /** Returns the files that the user has given, or else named when this run last started in the directory. */
 export async function siteData(directory: string, specification: RunSpecification, given: SiteData): Promise<SiteData> {
   const record = await readDataRecord(directory, runId(specification))
-  const reader = record ? undefined : await earlierReader(directory, specification, given.data)
   const redaction = await readRedaction(directory)
-  return withLabelDefault(
-    specification,
-    withRemembered(given, record ?? { reading: { reader, ...(redaction && { redaction }) } }),
-  )
+  return withLabelDefault(specification, withRemembered(given, record ?? { reading: redaction && { redaction } }))
 }
 
 /** A model whose stages or slices have been merged has another run id than the run for which its files are recorded. */
@@ -45,11 +39,8 @@ export async function checkpointData(
   const specification = await trainedRun(directory, opened)
   const { model } = specification
   const files = dataFiles(specification)
-  const isOwn = !(await readDataRecord(directory, runId(specification))) && wasFoundedIn(directory)
-  const written = {
-    data: isOwn && files.length > 0 && !bringsOwnData(specification) ? files : undefined,
-    model: isOwn && model.kind === 'module' && !given.model ? locateModule(model.module, '.') : undefined,
-  }
+  const record = await readDataRecord(directory, runId(specification))
+  const written = record ? {} : foundersFiles(directory, specification, given.model)
   const here = await siteData(directory, specification, withRemembered(given, written))
   const own = here.data ? here : withRemembered(here, await neighbourData(given.from ?? [], specification))
   if (files.length > 0 && !own.data) {
@@ -70,13 +61,4 @@ export async function checkpointData(
 async function neighbourData(places: readonly string[], specification: RunSpecification): Promise<SiteData> {
   const records = await Promise.all(places.map(place => readDataRecord(place, runId(specification))))
   return records.find(record => record?.data && !record.hasMoved) ?? {}
-}
-
-/**
- * Whether this machine's user started the directory's run. Earlier releases wrote no data record, but the paths in a
- * founder's specification are its user's own.
- */
-function wasFoundedIn(directory: string): boolean {
-  const { specification, runKey } = runPaths(directory)
-  return isInRunDirectory(specification) && (!mayBeReceived(specification) || existsSync(runKey))
 }

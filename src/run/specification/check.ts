@@ -1,5 +1,6 @@
 import { isMapping } from '../../core/settings/merge.ts'
 import { type Problem, problemsIn } from '../../core/settings/problems.ts'
+import { withRemovalAdvice } from '../migrations/removed-settings.ts'
 import type { Facts } from './default-rule.ts'
 import { DEFAULTS } from './default-table.ts'
 import { resolveDefaults } from './resolve-defaults.ts'
@@ -24,7 +25,7 @@ export function checkSpecification(given: unknown, file: Facts['file'] = {}): Ch
 function validated(value: unknown, given: unknown): Checked {
   const result = specificationSchema.safeParse(value)
   if (result.success) return { specification: result.data }
-  const problems = problemsIn(specificationSchema, value, result.error).map(withKnownName)
+  const problems = problemsIn(specificationSchema, value, result.error).map(withKnownName).map(withRemovalAdvice)
   return { problems: problems.map(problem => asWritten(problem, given)) }
 }
 

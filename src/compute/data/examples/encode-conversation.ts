@@ -34,24 +34,22 @@ export class ConversationEncoder {
   readonly #tokenizer: Tokenizer
   readonly #chat: ChatTemplate
   readonly #format: TextFormat
-  readonly #isEarlier: boolean
   /** One time serves all renderings of a conversation, because they must agree, also at midnight. */
   readonly #now = new Date()
 
-  private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat, isEarlier: boolean) {
-    this.#isEarlier = isEarlier
+  private constructor(tokenizer: Tokenizer, chat: ChatTemplate, format: TextFormat) {
     this.#tokenizer = tokenizer
     this.#chat = chat
     this.#format = format
   }
 
-  /** Creates an encoder for a model's chat format. @param isEarlier whether to follow the rules of `data.reader: 2` */
-  static async open(tokenizer: Tokenizer, format: TextFormat, isEarlier = false): Promise<ConversationEncoder> {
-    const isPlain = isEarlier || format.begins.length + format.ends.length === 0
-    if (!format.template && isPlain) return new ConversationEncoder(tokenizer, plainChat, format, isEarlier)
+  /** Creates an encoder for a model's chat format. */
+  static async open(tokenizer: Tokenizer, format: TextFormat): Promise<ConversationEncoder> {
+    const isPlain = format.begins.length + format.ends.length === 0
+    if (!format.template && isPlain) return new ConversationEncoder(tokenizer, plainChat, format)
     const { jinjaChat } = await import('../jinja-chat.ts')
     const { jinja, ...tokens } = format.template ?? { jinja: plainTemplate(tokenizer, format) }
-    return new ConversationEncoder(tokenizer, jinjaChat(jinja, tokens), { ...format, begins: [] }, isEarlier)
+    return new ConversationEncoder(tokenizer, jinjaChat(jinja, tokens), { ...format, begins: [] })
   }
 
   /**
@@ -84,9 +82,7 @@ export class ConversationEncoder {
       const [before, rendered, content] = [render(i, true), render(i + 1), messageText(this.#chat, turn)]
       if (isHopeless(rendered)) return { tokens: history.tokens, trained, needed: wholeLength() }
       const { reasoning_content: reasoning } = turn
-      const text = this.#isEarlier
-        ? rendered
-        : withReasoning({ before, text: rendered, content }, reasoning, this.#chat.source?.jinja)
+      const text = withReasoning({ before, text: rendered, content }, reasoning, this.#chat.source?.jinja)
       const isDropped = !text.includes(reasoning?.trim() ?? '')
       lacksReasoning ||= isDropped
       const alone = this.#tokens(before)

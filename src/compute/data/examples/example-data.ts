@@ -2,7 +2,6 @@ import { MurmurError } from '../../../core/errors.ts'
 import type { Random } from '../../../core/random.ts'
 import type { BatchSource } from '../batches.ts'
 import { listSome, plural } from '../files/invalid-data.ts'
-import { readsBefore } from '../files/reader-version.ts'
 import { columnsRead } from '../files/record-schema.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, hasLabelSkew, splitInit } from '../peer-partition.ts'
@@ -46,8 +45,7 @@ export async function exampleData(
   try {
     own = found.validation && (await ExampleSet.open(found.validation, input, init.context))
     const seed = splitInit(config, init).random.integer(2 ** 31)
-    const hashesOf = (each: ExampleSet): Float64Array => each.hashes(seed, readsBefore(3, input.settings))
-    const split = own ? splitOff(hashesOf(set), hashesOf(own)) : holdOut(hashesOf(set), config.validation)
+    const split = own ? splitOff(set.hashes(seed), own.hashes(seed)) : holdOut(set.hashes(seed), config.validation)
     const warnings = [...new Set([...found.warnings, ...set.warnings, ...(own?.warnings ?? []), ...split.warnings])]
     const ofValidation = own ? own.skipped + set.sizes.length - split.train.length : 0
     const skipped = set.skipped + ofValidation
@@ -103,8 +101,7 @@ function viewOf(
     throw tooFew(train.length, partition.count, [...warnings, ...hints])
   }
   // With ranges, an example that is too long at one peer only does not move all others to another partition.
-  const partitionAt = (i: number): number =>
-    readsBefore(3, settings) ? i % partition.count : Math.floor((i * partition.count) / train.length)
+  const partitionAt = (i: number): number => Math.floor((i * partition.count) / train.length)
   const own = train.filter((_, i) => partitionAt(i) === partition.index)
   const examples: Examples = { count: own.length, batch: indices => exampleBatch(indices.map(i => set.at(own[i]!))) }
   const validation = Array.from(

@@ -3,7 +3,7 @@ import { startsOf } from '../corpus.ts'
 import type { DataFile } from '../files/data-file.ts'
 import type { TextInput } from '../text-input.ts'
 import { tokenisedCorpus } from '../token-cache.ts'
-import { hashDocuments, rehash } from '../token-hashes.ts'
+import { rehash } from '../token-hashes.ts'
 import type { TokenisedCorpus, TokenNotes } from '../token-sequence.ts'
 import { noteWarnings } from '../tokenise.ts'
 import type { Example } from './encode-conversation.ts'
@@ -53,13 +53,9 @@ export class ExampleSet {
     return { tokens: Array.from(stored, value => value >> 1), trained: Array.from(stored, value => value % 2 === 1) }
   }
 
-  /**
-   * Returns a hash for each example, which is equal for equal examples.
-   * @param byTokens whether to hash the tokens, as stored runs did to split their data, though a template may print the
-   * date
-   */
-  hashes(seed: number, byTokens: boolean): Float64Array {
-    return byTokens ? hashDocuments(this.#file, this.sizes, seed) : rehash(this.notes.hashes!, seed)
+  /** Returns a hash for each example, which is equal for equal examples. */
+  hashes(seed: number): Float64Array {
+    return rehash(this.notes.hashes!, seed)
   }
 
   close(): void {

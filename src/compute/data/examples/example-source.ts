@@ -3,7 +3,6 @@ import { runWithin } from '../../../core/run-within.ts'
 import { HARMONY } from '../end-tokens.ts'
 import type { DataFile } from '../files/data-file.ts'
 import { invalidData } from '../files/invalid-data.ts'
-import { readsBefore, rulesOf } from '../files/reader-version.ts'
 import { type Turn, withSystem } from '../files/record-content.ts'
 import { templateMarks } from '../template-marks.ts'
 import type { TextFormat } from '../text-format.ts'
@@ -40,7 +39,7 @@ export async function exampleSource(
   context: number,
 ): Promise<TokenSource> {
   const { tokenizer, format, settings } = input
-  if (!readsBefore(4, settings) && format.template?.jinja.includes(HARMONY)) {
+  if (format.template?.jinja.includes(HARMONY)) {
     const message =
       "The base's chat format (Harmony, as in gpt-oss) is not supported: served answers would hold its channel markers. Choose another base, or train this one on documents"
     throw new MurmurError({ code: 'USAGE', message })
@@ -57,9 +56,8 @@ export async function exampleSource(
       settings.fields,
       settings.system,
       context,
-      rulesOf(settings),
       RENDERING,
-      ...(settings.columns?.length ? [settings.columns] : []),
+      settings.columns,
     ]),
     vocabulary: 2 * tokenizer.vocabulary,
     async write(file, sink) {
@@ -106,17 +104,16 @@ export async function encoderOf(
   { tokenizer, format, settings }: Omit<TextInput, 'cache'>,
   context: number,
 ): Promise<Encode> {
-  const encoder = await ConversationEncoder.open(tokenizer, format, readsBefore(3, settings))
-  const isCurrent = !readsBefore(4, settings)
+  const encoder = await ConversationEncoder.open(tokenizer, format)
   const marks = await templateMarks(format)
-  const ends = isCurrent ? format.ends.map(token => tokenizer.decode([token])).filter(Boolean) : []
+  const ends = format.ends.map(token => tokenizer.decode([token])).filter(Boolean)
   return ({ turns: given, tools, variables, isRejected, hasStructure }) => {
     if (isRejected || !given.some(({ isTrained }) => isTrained))
       return { tokens: [], trained: [], notes: [isRejected ? 'rejected' : 'empty'] }
     const turns = given.map(turn => withoutEnd(turn, ends))
-    const prompt = isCurrent && turns.length === 2 ? marks.asPrompt(turns[0]!.content) : undefined
+    const prompt = turns.length === 2 ? marks.asPrompt(turns[0]!.content) : undefined
     const encoded = encoder.encode(withSystem(turns, settings.system), context, { tools, variables, prompt })
-    const learnable = isCurrent ? withLearnableEnd(encoded, format) : undefined
+    const learnable = withLearnableEnd(encoded, format)
     const notes = [
       encoded.lacksReasoning && 'reasoning',
       encoded.needed && (encoded.tokens.length > 0 ? 'shortened' : 'tooLong'),

@@ -1,14 +1,13 @@
 import { isMapping } from '../../../core/settings/merge.ts'
 import { sha256Of } from '../../../core/sha256.ts'
 import type { ChatOptions, Tool } from '../chat-template.ts'
-import { type DataFile, type DataRecord, guessesRatings, type ReadSettings, readRecords } from '../files/data-file.ts'
+import { type DataFile, type DataRecord, type ReadSettings, readRecords } from '../files/data-file.ts'
 import { ambiguousData, fieldFlag, invalidData, listSome, type Place } from '../files/invalid-data.ts'
-import { readsBefore } from '../files/reader-version.ts'
 import { booleanOf, conversationOf, isMessage, offeredTools, parsedCell, type Turn } from '../files/record-content.ts'
 import { requireWithinLimits } from '../files/record-limits.ts'
 import { findColumn, normalised } from '../files/record-schema.ts'
 import { toolsOf, withoutForeignArguments } from '../files/record-tools.ts'
-import { isBadRating, verdictOf, wordOf } from '../files/row-marks.ts'
+import { verdictOf, wordOf } from '../files/row-marks.ts'
 import { isBookkeeping } from '../files/unread-columns.ts'
 import { openRedactor } from '../personal/open-redactor.ts'
 import type { Detail } from '../personal/redactor.ts'
@@ -38,10 +37,9 @@ export async function* readExamples(
   settings: ReadSettings,
   onRead?: (bytes: number) => void,
 ): AsyncGenerator<Conversation> {
-  const isEarlier = readsBefore(3, settings)
   const redactor = await openRedactor(settings.redaction)
   for await (const record of readRecords(file, settings, onRead)) {
-    const values = isEarlier || file.format === 'json' ? record.values : withParsedLists(record, settings)
+    const values = file.format === 'json' ? record.values : withParsedLists(record)
     const example = exampleOf({ ...record, values }, settings)
     // A total below the ratings has no answer.
     const isGood = ratingOf(
@@ -62,17 +60,16 @@ function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversatio
     place,
     doubt,
   } = record
-  const [isEarlier, isCurrent] = [readsBefore(3, settings), !readsBefore(5, settings)]
   const found = { unread: [...record.unread], hasStructure: false }
   const onUnread = (name: string): void => void found.unread.push(name)
-  const tools = offeredTools(record.values, columns, place, { isEarlier, onUnread })
+  const tools = offeredTools(record.values, columns, place, onUnread)
   let { values } = record
   // OpenAI's preferences have a whole request as their prompt.
-  const request = isCurrent && columns.prompt && values[columns.prompt]
+  const request = columns.prompt && values[columns.prompt]
   if (isMapping(request) && Array.isArray(request.messages) && request.messages.some(isMessage)) {
     const { messages, tools: offered, ...rest } = request
     values = { ...values, [columns.prompt!]: messages }
-    tools.push(...toolsOf(offered, place, { isEarlier, onUnread }))
+    tools.push(...toolsOf(offered, place, onUnread))
     found.unread.push(
       ...Object.keys(rest)
         .filter(key => !isBookkeeping(key))
@@ -80,17 +77,14 @@ function exampleOf(record: DataRecord, settings: ReadSettings): Omit<Conversatio
     )
   }
   const turns = conversationOf(values, columns, place, {
-    isEarlier,
-    isCurrent,
-    hasOnlyMessages: readsBefore(4, settings),
     onUnread,
     onStructure() {
-      found.hasStructure = isCurrent
+      found.hasStructure = true
     },
   })
   if (settings.fields?.reasoning === 'none') for (const turn of turns) delete turn.reasoning_content
   return {
-    turns: answersOnly(isEarlier ? turns : turns.map(turn => withoutForeignArguments(turn, tools))),
+    turns: answersOnly(turns.map(turn => withoutForeignArguments(turn, tools))),
     tools,
     variables: variablesOf(record),
     place,
@@ -110,7 +104,6 @@ function ratingOf(
   if (column === undefined) return undefined
   const value = values[column]
   const flag = booleanOf(value === '' || (value ?? true))
-  if (guessesRatings(settings)) return isRated ? !isBadRating(value) : flag
   if (!hasAnswer) return true
   const found = (): string => `the column ${listSome([column])} holds "${listSome([wordOf(value)])}"`
   if (normalised(column) === 'kto_tag' || findColumn([column], settings.fields?.rating)) {
@@ -136,14 +129,10 @@ export function contentHash({ turns, tools }: Conversation): number {
 }
 
 /** Parses the cells that hold lists of messages, which a table can store only as text. */
-function withParsedLists(
-  { values, schema: { columns }, place }: DataRecord,
-  { reader }: ReadSettings,
-): DataRecord['values'] {
+function withParsedLists({ values, schema: { columns }, place }: DataRecord): DataRecord['values'] {
   const lists = [columns.prompt, columns.completion, columns.messages].flatMap(name => {
     const cell = name && values[name]
-    if (typeof cell !== 'string' || !(readsBefore(4, { reader }) ? /^\s*\[\s*\{/ : /^\s*(\[\s*)?\{/).test(cell))
-      return []
+    if (typeof cell !== 'string' || !/^\s*(\[\s*)?\{/.test(cell)) return []
     if (!/["'](role|from)["']\s*:\s*["'](system|user|human|assistant|gpt)["']/.test(cell)) return []
     const list = parsedCell(cell)
     requireWithinLimits(list, place)

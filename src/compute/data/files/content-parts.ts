@@ -1,6 +1,6 @@
 import { isMapping } from '../../../core/settings/merge.ts'
 import { invalidData, type Place } from './invalid-data.ts'
-import { isBadRating } from './row-marks.ts'
+import { verdictOf } from './row-marks.ts'
 
 type Values = Readonly<Record<string, unknown>>
 
@@ -30,7 +30,7 @@ export function withPlainParts(
   const given = message.content ?? message.value
   const parts = Array.isArray(given) && given.every(isMapping) ? given.map(withText) : []
   const marked = [...parts, ...[message.train_detail].flat().filter(isMapping)]
-  if (isAnswer && marked.some(part => [...TRAINING_KEYS, 'weight'].some(key => isBadRating(part[key]))))
+  if (isAnswer && marked.some(part => [...TRAINING_KEYS, 'weight'].some(key => verdictOf(part[key]) === false)))
     throw invalidData(
       place,
       'only whole answers can be excluded from training, not parts: remove the part, or give its message "train": false',

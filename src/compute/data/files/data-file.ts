@@ -3,19 +3,17 @@ import { isMapping } from '../../../core/settings/merge.ts'
 import { Corpus } from '../corpus.ts'
 import type { CorpusDocument } from '../corpus-document.ts'
 import type { Redaction } from '../personal/redaction.ts'
-import { parseAsWritten } from '../written-numbers.ts'
 import { ColumnQuestions } from './column-questions.ts'
-import { decodeText, type Encoding, encodingOf, startsWith } from './decode-text.ts'
+import { type Encoding, encodingOf, StrictDecoder, startsWith } from './decode-text.ts'
 import { filePieces, PIECE_BYTES } from './file-pieces.ts'
 import { AS_RECORDS, invalidData, listSome, type Place } from './invalid-data.ts'
 import { jsonRecords } from './json-records.ts'
 import { headsOf, NestedFields, nestedNames, withNestedNames } from './nested-fields.ts'
 import { extractionAdvice, nestedLists } from './nested-lists.ts'
 import type { NamedColumns, RawRecord } from './raw-record.ts'
-import { readsBefore } from './reader-version.ts'
 import { requireWithinLimits } from './record-limits.ts'
 import { columnsRead, expectedFields, type Fields, normalised, type RecordSchema, schemaOf } from './record-schema.ts'
-import { type RowMarks, requireKnownMarks, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
+import { type RowMarks, requireKnownSplit, splitColumn, splitColumns, splitOfRecord } from './row-marks.ts'
 import { areSplits, type SplitName } from './split-names.ts'
 import { isCompared, isHarmless } from './unread-columns.ts'
 import { isVertexRecord } from './vertex-records.ts'
@@ -30,10 +28,6 @@ export interface ReadSettings {
   format?: 'text' | undefined
   /** Whether a record with `text` is an example if it also has an answer, such as `label`. */
   trainLabels?: boolean | undefined
-  /**
-   * The version of an earlier release's rules, by which a stored run reads files (docs/reference/data.md#stored-runs).
-   */
-  reader?: number | undefined
   /** How `readExamples` and `readDocuments` treat personal details. @default nothing is scanned */
   redaction?: Redaction | undefined
 }
@@ -42,10 +36,8 @@ export interface DataFile extends CorpusDocument, RowMarks {
   format: 'text' | 'json' | 'csv' | 'parquet' | 'xlsx' | 'binary'
   compression?: 'gzip' | 'zstd' | undefined
   encoding?: Encoding | undefined
-  /** Whether the file is plain text whose start needs no decoding, so that its bytes can be read in place. */
-  isVerbatim?: boolean
-  /** Whether the file is taken for UTF-8 whatever it holds, with its line ends as they are. */
-  isRaw?: boolean
+  /** Whether the file is plain text whose start needs no decoding, so that `isVerbatim` is worth asking. */
+  startsVerbatim?: boolean
   /** The split whose rows are read. @default all rows */
   split?: SplitName
 }
@@ -58,18 +50,13 @@ export interface DataRecord extends Pick<RawRecord, 'doubt'> {
   unread: readonly string[]
 }
 
-/** Whether any column of good and bad is taken for ratings, as stored runs go on doing. */
-export const guessesRatings = (settings: ReadSettings): boolean => readsBefore(5, settings) && !settings.fields?.rating
-
 type OnRead = (bytes: number) => void
 
 /** Finds out from its first bytes and its name what a file holds. @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID` */
 export async function sniffFile(document: CorpusDocument, settings: ReadSettings): Promise<DataFile> {
-  if (settings.reader === 1) return { ...document, format: 'text', isVerbatim: true, isRaw: true }
   const raw = await headOf(document)
   if (startsWith(raw, 'PAR1')) return { ...document, format: 'parquet' }
-  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name) && !readsBefore(3, settings))
-    return { ...document, format: 'xlsx' }
+  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name)) return { ...document, format: 'xlsx' }
   const isZstd = startsWith(raw, '\x28\xb5\x2f\xfd') || startsWith(raw, '\x50\x2a\x4d\x18')
   const compression = startsWith(raw, '\x1f\x8b') ? 'gzip' : isZstd ? 'zstd' : undefined
   const head = compression ? await headOf({ ...document, compression }) : raw
@@ -80,8 +67,8 @@ export async function sniffFile(document: CorpusDocument, settings: ReadSettings
     throw invalidData({ path: document.path }, 'is a Git LFS pointer, not the data: run `git lfs pull`')
   }
   const format = settings.format ?? formatOf(document, text, settings)
-  const isVerbatim = format === 'text' && !compression && encoding === 'utf-8' && !/^\ufeff|[\r\ufffd]/.test(text)
-  return { ...document, format, compression, encoding, isVerbatim }
+  const startsVerbatim = format === 'text' && !compression && encoding === 'utf-8' && !/^\ufeff|[\r\ufffd]/.test(text)
+  return { ...document, format, compression, encoding, startsVerbatim }
 }
 
 /** Finds the schema for a header's names, after adding the nested names that its columns may hold. */
@@ -109,10 +96,7 @@ function formatOf({ name, isNamed }: CorpusDocument, head: string, settings: Rea
   // Notepad appends .txt to any name, and Excel's "Unicode Text" is a table in a .txt file.
   if (/^\s*\[?\s*\{\s*"/.test(head)) {
     const keys = Array.from(head.matchAll(/"([^"\n]{1,200})"\s*:/g), match => match[1]!)
-    const isChat =
-      !readsBefore(6, settings) &&
-      /^\s*\[\s*\{\s*"(role|from|content)"/.test(head) &&
-      /"(role|from)"\s*:\s*"(user|human)"/.test(head)
+    const isChat = /^\s*\[\s*\{\s*"(role|from|content)"/.test(head) && /"(role|from)"\s*:\s*"(user|human)"/.test(head)
     return isChat || schemaFor(keys, settings, keys.includes('parts')) ? 'json' : 'text'
   }
   if (isNamed && (settings.columns?.length ?? 0) > 1) return 'csv'
@@ -151,10 +135,34 @@ async function* readBytes(file: Omit<DataFile, 'format'>, onRead?: OnRead): Asyn
  * @param onRead is called with the bytes of the file that have been read
  * @throws MurmurError `DATA_INVALID`
  */
-export async function* readText(file: DataFile, onRead?: OnRead): AsyncGenerator<string> {
-  if (!file.isRaw) return yield* decodeText(readBytes(file, onRead), file.encoding ?? 'utf-8', file.path)
-  const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
-  for await (const piece of readBytes(file, onRead)) yield decoder.decode(piece, { stream: true })
+export async function* readText(file: DataFile, onRead?: OnRead, decoder = decoderOf(file)): AsyncGenerator<string> {
+  for await (const piece of readBytes(file, onRead)) {
+    const text = decoder.decode(piece)
+    if (text !== '') yield text
+  }
+  decoder.decode()
+}
+
+const decoderOf = ({ path, encoding = 'utf-8' }: DataFile): StrictDecoder =>
+  new StrictDecoder(encoding, problem => invalidData({ path }, problem))
+
+/**
+ * Whether decoding changes nothing in the whole file, so that its bytes can be read in place.
+ * @param onPiece is awaited after each piece, with the bytes that have been read
+ * @throws MurmurError `DATA_INVALID`
+ */
+export async function isVerbatim(file: DataFile, onPiece?: (bytes: number) => Promise<void>): Promise<boolean> {
+  if (!file.startsVerbatim) return false
+  const decoder = decoderOf(file)
+  let read = 0
+  const onRead: OnRead = bytes => {
+    read = bytes
+  }
+  for await (const _ of readText(file, onRead, decoder)) {
+    if (decoder.hasReturns) return false
+    await onPiece?.(read)
+  }
+  return true
 }
 
 /**
@@ -173,17 +181,8 @@ export async function* readRawRecords(
 async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: OnRead): AsyncGenerator<RawRecord> {
   const { path, format, encoding } = file
   const recognises = (names: readonly string[]): boolean => schemaFor(names, settings) !== undefined
-  const isEarlier = readsBefore(3, settings)
   const divides = (names: readonly string[]): boolean => areSplits(names, path, settings)
-  if (format === 'json')
-    return yield* jsonRecords(readText(file, onRead), {
-      path,
-      recognises,
-      parse: isEarlier ? JSON.parse : parseAsWritten,
-      divides: readsBefore(4, settings) ? undefined : divides,
-      hasColumns: !readsBefore(5, settings),
-      isCurrent: !readsBefore(6, settings),
-    })
+  if (format === 'json') return yield* jsonRecords(readText(file, onRead), { path, recognises, divides })
   const { csvRecords, parquetRecords, xlsxRecords } = await import('./node-readers.ts')
   const named = namedColumns(settings)
   if (format === 'csv') {
@@ -194,17 +193,17 @@ async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: O
   const select = (names: readonly string[]): string[] => {
     const schema = schemaFor(names, settings, true)
     if (!schema) return []
-    const compared = readsBefore(6, settings) || schema.name === 'data.fields' ? [] : names.filter(isCompared)
+    const compared = schema.name === 'data.fields' ? [] : names.filter(isCompared)
     const wanted = columnsRead(schema).concat(schema.rating ?? [], splitColumns(names, schema), compared)
     return [...wanted, ...headsOf(names, settings)].filter(name => names.includes(name))
   }
   try {
     const records =
       format === 'xlsx'
-        ? xlsxRecords(source, { path, recognises, named, divides, isEarlier: readsBefore(4, settings) })
-        : parquetRecords(source, { path, onRead, select, isEarlier })
+        ? xlsxRecords(source, { path, recognises, named, divides })
+        : parquetRecords(source, { path, onRead, select })
     for await (const record of records) {
-      if (!readsBefore(4, settings)) requireWithinLimits(record.value, record.place)
+      requireWithinLimits(record.value, record.place)
       yield record
     }
   } finally {
@@ -221,7 +220,7 @@ export async function* readRecords(
   file: DataFile,
   settings: ReadSettings,
   onRead?: OnRead,
-  { asks = !readsBefore(6, settings) }: { asks?: boolean } = {},
+  { asks = true }: { asks?: boolean } = {},
 ): AsyncGenerator<DataRecord> {
   const questions = asks ? new ColumnQuestions(settings, file.format) : undefined
   let last: { key: string; schema: RecordSchema } | undefined
@@ -234,8 +233,7 @@ export async function* readRecords(
     }
     last = { key, schema }
     if (file.split && splitOfRecord(record, schema, file) !== file.split) continue
-    if (!readsBefore(4, settings))
-      requireKnownMarks(record, guessesRatings(settings) ? schema : { ...schema, rating: undefined }, file)
+    requireKnownSplit(record, schema, file)
     const [values, names] = [record.value as DataRecord['values'], fieldNames(record)]
     const read = [...columnsRead(schema), ...headsOf(names, settings), file.splits && splitColumn(record, schema, file)]
     const unread = names.filter(name => !read.includes(name) && !isHarmless(name, values, schema))
@@ -256,7 +254,7 @@ export const headerAdvice = ({ format }: DataFile, settings: ReadSettings): stri
 
 export function unknownFields(record: RawRecord, file: DataFile, settings: ReadSettings): MurmurError {
   const { fields } = settings
-  const nested = readsBefore(6, settings) ? [] : nestedNames(record.value)
+  const nested = nestedNames(record.value)
   const names = fieldNames(record)
   if (names.includes('columns') && names.includes('data'))
     return invalidData(record.place, `found column names and rows in separate lists. ${AS_RECORDS}`)

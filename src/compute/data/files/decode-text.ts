@@ -1,20 +1,26 @@
-import { invalidData } from './invalid-data.ts'
-
 export type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
 /** Binary formats whose first bytes may pass for text. */
 const SIGNATURES = ['%PDF-', '\x89PNG', '\xff\xd8\xff', 'GIF87a', 'GIF89a', 'PK\x03\x04', '\xd0\xcf\x11\xe0']
 /** Control characters are a tenth of compressed or random bytes, and next to none of a text. */
 const MAX_CONTROL_SHARE = 0.02
+/** The bytes that suffice to tell text from a binary file. */
+const HEAD_BYTES = 4096
+
+/** The remedy for every file that is refused for its encoding. */
+export const SAVE_AS_UTF8 = 'save the file as UTF-8 (in Excel, "CSV UTF-8")'
+
+/** UTF-16 without a byte order mark looks binary, because every other byte is zero. */
+export const NOT_TEXT = `is a binary file, or its encoding is neither UTF-8 nor UTF-16 with a byte order mark: ${SAVE_AS_UTF8}`
 
 export const startsWith = (bytes: Uint8Array, signature: string): boolean =>
   String.fromCharCode(...bytes.subarray(0, signature.length)) === signature
 
-/** The encoding of a file that starts with these bytes; undefined for a binary file. */
+/** Returns the encoding that a file's byte order mark names, or else UTF-8; undefined for a binary file. */
 export function encodingOf(head: Uint8Array): Encoding | undefined {
   const isTar = startsWith(head.subarray(257), 'ustar') && head[256] === 0
   if (isTar || SIGNATURES.some(signature => startsWith(head, signature))) return undefined
-  const encoding = utf16Of(head) ?? 'utf-8'
+  const encoding = startsWith(head, '\xff\xfe') ? 'utf-16le' : startsWith(head, '\xfe\xff') ? 'utf-16be' : 'utf-8'
   const text = new TextDecoder(encoding).decode(head)
   let controls = 0
   for (let i = 0; i < text.length; i++) {
@@ -24,82 +30,62 @@ export function encodingOf(head: Uint8Array): Encoding | undefined {
   return controls > MAX_CONTROL_SHARE * text.length ? undefined : encoding
 }
 
-/** Recognises UTF-16 by its byte order mark, or else by the zero high bytes of Latin text. */
-function utf16Of(head: Uint8Array): Encoding | undefined {
-  if (startsWith(head, '\xff\xfe')) return 'utf-16le'
-  if (startsWith(head, '\xfe\xff')) return 'utf-16be'
-  const zeros = [0, 0]
-  for (let i = 0; i < head.length; i++) if (head[i] === 0) zeros[i % 2]!++
-  const most = 0.4 * head.length
-  if (zeros[1]! > most) return 'utf-16le'
-  return zeros[0]! > most ? 'utf-16be' : undefined
-}
+/** Decodes the pieces of one file in their order, without its byte order mark and with LF for CRLF and CR. */
+export class StrictDecoder {
+  /** Whether a line end has been rewritten so far. */
+  hasReturns = false
+  readonly #decoder: InstanceType<typeof TextDecoder>
+  readonly #refuse: (problem: string) => Error
+  #line = 1
+  #hasBegun = false
+  #endsInReturn = false
 
-/**
- * Decodes a file, without its byte order mark and with LF for CRLF and CR.
- * @throws MurmurError `DATA_INVALID` with the offset of the first invalid byte
- */
-export async function* decodeText(
-  bytes: AsyncIterable<Uint8Array>,
-  encoding: Encoding,
-  path: string,
-): AsyncGenerator<string> {
-  const decoder = new TextDecoder(encoding, { fatal: true })
-  let offset = 0
-  let previous: Uint8Array = new Uint8Array(0)
-  let endsInReturn = false
-  const decode = (piece: Uint8Array, stream: boolean): string => {
+  /** @param refuse creates the error for bytes that are no text in this encoding */
+  constructor(encoding: Encoding, refuse: (problem: string) => Error) {
+    this.#decoder = new TextDecoder(encoding, { fatal: true })
+    this.#refuse = refuse
+  }
+
+  /** Decodes the next piece. Call it without one at the end of the file, where a character may be incomplete. */
+  decode(piece?: Uint8Array): string {
+    const written = this.#asWritten(piece)
+    if (written === '') return ''
+    // Windows PowerShell appends UTF-16 to any file, and the zeros of that are valid UTF-8.
+    const zeros = written.includes('\0') ? written.search(/(\0[^\0]){16}/) : -1
+    if (zeros >= 0) throw this.#invalid(written.slice(0, zeros))
+    const text = written.slice(this.#endsInReturn && written[0] === '\n' ? 1 : 0).replaceAll(/\r\n?/g, '\n')
+    this.#endsInReturn = written.endsWith('\r')
+    this.#hasBegun = true
+    this.hasReturns ||= written.includes('\r')
+    for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) this.#line++
+    return text
+  }
+
+  #asWritten(piece: Uint8Array | undefined): string {
     try {
-      return decoder.decode(piece, { stream })
-    } catch (cause) {
-      const where =
-        encoding === 'utf-8'
-          ? `at byte offset ${offset + firstInvalid(previous, piece)}`
-          : `after byte offset ${offset}`
-      throw invalidData(
-        { path },
-        `invalid ${encoding.toUpperCase()} ${where}: save the file as UTF-8 (in Excel, "CSV UTF-8")`,
-        cause,
-      )
+      return this.#decoder.decode(piece, { stream: piece !== undefined })
+    } catch {
+      // The error has no position, but a lenient decoder marks it. Marks at the start may be of a cut character.
+      const marked = new TextDecoder(this.#decoder.encoding).decode(piece, { stream: true })
+      throw this.#invalid(marked.slice(0, Math.max(0, marked.indexOf('\ufffd', this.#hasBegun ? 3 : 0))))
     }
   }
-  for await (const piece of bytes) {
-    const text = decode(piece, true)
-    offset += piece.length
-    previous = piece
-    if (text === '') continue
-    yield text.slice(endsInReturn && text[0] === '\n' ? 1 : 0).replaceAll(/\r\n?/g, '\n')
-    endsInReturn = text.endsWith('\r')
-  }
-  decode(new Uint8Array(0), false)
-}
 
-/** Returns the first invalid byte's offset in `piece`, which is negative if the broken character starts before it. */
-function firstInvalid(previous: Uint8Array, piece: Uint8Array): number {
-  const carried = previous.subarray(
-    Math.max(
-      0,
-      previous.findLastIndex(byte => (byte & 0xc0) !== 0x80),
-    ),
-  )
-  const bytes = Uint8Array.from([...carried, ...piece])
-  const repaired = new TextEncoder().encode(new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes))
-  let at = repaired.findIndex((byte, i) => byte !== bytes[i])
-  while ((repaired[at]! & 0xc0) === 0x80) at--
-  return at - carried.length
+  /** @param before the text of the current piece up to the fault */
+  #invalid(before: string): Error {
+    const line = this.#line + before.split(/\r\n?|\n/).length - 1
+    const encoding = this.#decoder.encoding.toUpperCase()
+    return this.#refuse(`invalid ${encoding} in line ${line}, so it has another encoding: ${SAVE_AS_UTF8}`)
+  }
 }
 
 /**
- * Decodes a small file, such as one of settings, as `decodeText` does.
+ * Decodes a small file, such as one of settings.
  * @throws Error for a binary file or another encoding; the caller's error names the file
  */
 export function decodeWhole(bytes: Uint8Array): string {
-  const encoding = encodingOf(bytes.subarray(0, 4096))
-  if (!encoding) throw new Error('it is not text in UTF-8 or UTF-16')
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replaceAll(/\r\n?/g, '\n')
-  } catch (cause) {
-    const line = new TextDecoder(encoding).decode(bytes).split('\ufffd', 1)[0]!.split('\n').length
-    throw new Error(`invalid ${encoding.toUpperCase()} in line ${line}: save the file as UTF-8`, { cause })
-  }
+  const encoding = encodingOf(bytes.subarray(0, HEAD_BYTES))
+  if (!encoding) throw new Error(`it ${NOT_TEXT}`)
+  const decoder = new StrictDecoder(encoding, problem => new Error(problem))
+  return decoder.decode(bytes) + decoder.decode()
 }

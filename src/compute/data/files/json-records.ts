@@ -1,5 +1,6 @@
 import type { MurmurError } from '../../../core/errors.ts'
 import { isMapping } from '../../../core/settings/merge.ts'
+import { parseAsWritten } from '../written-numbers.ts'
 import { AS_RECORDS, invalidData, type Place } from './invalid-data.ts'
 import { withoutNaN } from './python-json.ts'
 import {
@@ -18,15 +19,8 @@ import { isVertexRecord } from './vertex-records.ts'
 interface JsonInit {
   path: string
   recognises: Recognises
-  parse(json: string): unknown
-  /** Whether a wrapper's lists are splits, as in `{"train": [...], "test": [...]}`. @default it may have only one */
-  divides?: ((names: readonly string[]) => boolean) | undefined
-  /** Whether a file's only object may be a table by columns, as pandas writes it. */
-  hasColumns: boolean
-  /**
-   * Whether to also read NaN, records by id and bare lists of messages, as `data.reader: 5` does not. @default false
-   */
-  isCurrent?: boolean
+  /** Whether a wrapper's lists are splits, as in `{"train": [...], "test": [...]}`. */
+  divides(names: readonly string[]): boolean
 }
 
 /**
@@ -42,9 +36,8 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
   for await (const piece of text) {
     for (const record of splitter.push(piece)) {
       if (tables.length > 0) yield tables.pop()! // it was a record after all
-      const wraps = isFirst && mayWrap && init.hasColumns && unwrapped(record, init)[0] !== record
+      const wraps = isFirst && mayWrap && unwrapped(record, init)[0] !== record
       if (wraps || (isFirst && (isByColumn(record, init) || isById(record, init)))) tables.push(record)
-      else if (isFirst && mayWrap) yield* unwrapped(record, init)
       else yield record
       isFirst = false
     }
@@ -59,9 +52,9 @@ export async function* jsonRecords(text: AsyncIterable<string>, init: JsonInit):
 /**
  * Whether an object holds records by id. Their fields may be unknown, so that the error names those and not the ids.
  */
-function isById(record: RawRecord, { recognises, isCurrent }: JsonInit): boolean {
+function isById(record: RawRecord, { recognises }: JsonInit): boolean {
   const [ids, records] = [Object.keys(record.value as object), Object.values(record.value as object)]
-  if (!isCurrent || records.length === 0 || !records.every(isMapping) || recognises(ids)) return false
+  if (records.length === 0 || !records.every(isMapping) || recognises(ids)) return false
   // These hold a table for each split, or a column each.
   const isSplit = (id: string): boolean => !/\d/.test(id) && splitOfName(id, { isWhole: true }) !== undefined
   if (ids.some(isSplit) || columnsOf(record).length > 0) return false
@@ -77,7 +70,7 @@ function* recordsById({ value, place: { path } }: RawRecord, { divides }: JsonIn
   const ids = Object.keys(value as object)
   // Ids such as `train_17` and `test_3`.
   const hasBoth = ids.some(id => splitOfName(id) === 'train') && ids.some(id => isHeldOut(splitOfName(id)))
-  const isDivided = hasBoth && divides?.(ids)
+  const isDivided = hasBoth && divides(ids)
   for (const [i, inner] of Object.values(value as object).entries())
     yield { value: inner, place: { path, row: i + 1 }, ...(isDivided && { split: splitOfName(ids[i]!) ?? 'other' }) }
 }
@@ -91,8 +84,8 @@ function columnsOf({ value }: RawRecord): [string, Record<string, unknown>][] {
   )
 }
 
-const isByColumn = (record: RawRecord, { recognises, hasColumns }: JsonInit): boolean =>
-  hasColumns && recognises(columnsOf(record).map(([name]) => name))
+const isByColumn = (record: RawRecord, { recognises }: JsonInit): boolean =>
+  recognises(columnsOf(record).map(([name]) => name))
 
 function* rowsOf(table: RawRecord): Generator<RawRecord> {
   const [columns, { path }] = [columnsOf(table), table.place]
@@ -108,15 +101,15 @@ function* rowsOf(table: RawRecord): Generator<RawRecord> {
     }
 }
 
-function unwrapped(record: RawRecord, { recognises, divides, isCurrent }: JsonInit): RawRecord[] {
+function unwrapped(record: RawRecord, { recognises, divides }: JsonInit): RawRecord[] {
   const { value, place } = record
-  if (!isMapping(value) || recognises(Object.keys(value)) || (isCurrent && isVertexRecord(value))) return [record]
+  if (!isMapping(value) || recognises(Object.keys(value)) || isVertexRecord(value)) return [record]
   const isList = (key: string): boolean => Array.isArray(value[key]) && isMapping(value[key][0])
   const lists = Object.keys(value).filter(isList)
-  const isSplit = divides && lists.length > 0 && lists.every(key => splitOfName(key))
+  const isSplit = lists.length > 0 && lists.every(key => splitOfName(key))
   if (!isSplit && lists.length !== 1) return [record]
   const unread = Object.keys(value).filter(key => !isList(key))
-  const isDivided = lists.length > 1 && divides?.(lists)
+  const isDivided = lists.length > 1 && divides(lists)
   return lists
     .flatMap(key => {
       const split = isDivided && { split: splitOfName(key) }
@@ -181,7 +174,7 @@ class ObjectSplitter {
 
   /** Whether a character opens an object, or a list in an array, which may hold conversations as lists. */
   #opensItem(character: string): boolean {
-    return character === '{' || (character === '[' && this.#isInArray && Boolean(this.#init.isCurrent))
+    return character === '{' || (character === '[' && this.#isInArray)
   }
 
   /** Reads a character between objects. @returns the conversation that this character ends, if any */
@@ -205,7 +198,7 @@ class ObjectSplitter {
 
   /** Parses the object that was scanned. @returns its record; undefined for a message, whose conversation goes on */
   #take(): RawRecord | undefined {
-    const { isCurrent, recognises } = this.#init
+    const { recognises } = this.#init
     const characters = this.#held.length
     const { value, place } = this.#parse()
     const isFirstItem = this.#isInArray && !this.#hasItem
@@ -215,7 +208,7 @@ class ObjectSplitter {
       if (value.length === 0 || value.some(isMessage)) return { value: { messages: value }, place }
       throw invalidData(place, `expected a JSON object or a list of messages, found another list. ${AS_RECORDS}`)
     }
-    if (isCurrent && isFirstItem && isMessage(value) && !recognises(Object.keys(value as object)))
+    if (isFirstItem && isMessage(value) && !recognises(Object.keys(value as object)))
       this.#chat = { messages: [], characters: 0, place }
     if (!this.#chat) return { value, place }
     this.#chat.messages.push(value)
@@ -253,7 +246,7 @@ class ObjectSplitter {
     const text = this.#held
     this.#held = ''
     try {
-      return { value: this.#init.parse(this.#init.isCurrent ? withoutNaN(text) : text), place: this.#place }
+      return { value: parseAsWritten(withoutNaN(text)), place: this.#place }
     } catch (cause) {
       // V8 counts lines within the record, which would contradict the file's.
       throw invalidData(this.#place, `invalid JSON: ${(cause as Error).message.replace(/ \(line \d+.*$/, '')}`, cause)

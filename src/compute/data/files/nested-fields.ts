@@ -2,23 +2,19 @@ import { isMapping } from '../../../core/settings/merge.ts'
 import { invalidData, listSome, type Place } from './invalid-data.ts'
 import { withoutNaN } from './python-json.ts'
 import type { RawRecord } from './raw-record.ts'
-import { readsBefore } from './reader-version.ts'
 import { parsedCell } from './record-content.ts'
 import { requireWithinLimits } from './record-limits.ts'
 import { type Fields, findColumn } from './record-schema.ts'
 
 interface NestedSettings {
   fields?: Fields | undefined
-  reader?: number | undefined
 }
 
 /** The names in `data.fields` such as `info.answer` or `answers.text.0`. */
 const dottedNames = (settings: NestedSettings): string[] =>
-  readsBefore(6, settings) || !settings.fields
-    ? []
-    : Object.values(settings.fields)
-        .flatMap(names => names ?? [])
-        .filter(name => name.includes('.'))
+  Object.values(settings.fields ?? {})
+    .flatMap(names => names ?? [])
+    .filter(name => name.includes('.'))
 
 const headOf = (names: readonly string[], dotted: string): string | undefined => findColumn(names, dotted.split('.')[0])
 

@@ -23,8 +23,6 @@ export interface ParquetInit {
   path: string
   /** Chooses the columns to decode. The others, which may hold images or embeddings, are left undefined. */
   select(names: readonly string[]): readonly string[]
-  /** Whether to give values as hyparquet decodes them, which stored runs need. */
-  isEarlier: boolean
   /** Is called with the share of the file that has been read, in bytes. */
   onRead?: ((bytes: number) => void) | undefined
 }
@@ -32,7 +30,7 @@ export interface ParquetInit {
 /** The rows of a Parquet file, one row group at a time. @throws MurmurError `DATA_INVALID` */
 export async function* parquetRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, select, isEarlier, onRead }: ParquetInit,
+  { path, select, onRead }: ParquetInit,
 ): AsyncGenerator<RawRecord> {
   const file: AsyncBuffer = {
     byteLength: source.bytes,
@@ -51,13 +49,12 @@ export async function* parquetRecords(
     if (columns.length === 0) return yield { value: unread, place: { path } }
     const classes = classNames(metadata)
     const cellOf = (value: unknown, name: string): unknown => {
-      if (isEarlier) return value
       // A row without a label has -1.
       return classes.has(name)
         ? classes.get(name)![Number(value ?? -1)]
         : asWritten(value, children[names.indexOf(name)]!)
     }
-    const decoding = isEarlier ? { metadata } : { metadata: withUnscaledDecimals(metadata), parsers: exactParsers }
+    const decoding = { metadata: withUnscaledDecimals(metadata), parsers: exactParsers }
     let row = 0
     for (const group of metadata.row_groups) {
       const chunks = group.columns.flatMap(({ meta_data: chunk }) =>

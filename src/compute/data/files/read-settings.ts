@@ -18,8 +18,4 @@ export const readSettings = {
   trainLabels: z.boolean().optional().register(keyDocumentation, {
     description: 'Whether a `label` beside `text` is trained as its answer. Without this key: if the run has a base.',
   }),
-  reader: z.int().min(1).max(5).optional().register(keyDocumentation, {
-    description:
-      'Reads files as an earlier release did (docs/reference/data.md#stored-runs). Its runs do so without this key.',
-  }),
 }

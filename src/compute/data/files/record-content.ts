@@ -31,12 +31,6 @@ const MESSAGE_KEYS = ['role', 'from', 'content', 'value', 'tool_calls', 'functio
 const REASONING_KEYS = ['reasoning_content', 'reasoning', 'thinking']
 
 interface Reading {
-  /** Whether to follow the rules of `data.reader: 2`. */
-  isEarlier: boolean
-  /** Whether every list is one of messages or content parts, even an empty one, as `data.reader: 3` asks. */
-  hasOnlyMessages?: boolean
-  /** Whether content parts and preferences are read by their meaning, as they are from `data.reader: 5` on. */
-  isCurrent?: boolean
   onUnread?(name: string): void
   /** Is called when a list or object becomes JSON text. */
   onStructure?(): void
@@ -48,20 +42,14 @@ type Role = Exclude<keyof Columns, 'context'>
  * Turns a record into the messages of an example.
  * @throws MurmurError `DATA_INVALID`
  */
-export function conversationOf(
-  record: Values,
-  columns: Columns,
-  place: Place,
-  reading: Reading = { isEarlier: false },
-): Turn[] {
+export function conversationOf(record: Values, columns: Columns, place: Place, reading: Reading = {}): Turn[] {
   const at = (role: Role): unknown => (columns[role] === undefined ? undefined : record[columns[role]])
   const cellText = (value: unknown): string => {
     if (value && typeof value === 'object') reading.onStructure?.()
     return valueText(value)
   }
   const text = (role: Role): string => cellText(at(role))
-  const isList = (role: Role): boolean =>
-    reading.hasOnlyMessages ? Array.isArray(at(role)) : [at(role)].flat().some(isMessage)
+  const isList = (role: Role): boolean => [at(role)].flat().some(isMessage)
   const list = (role: Role): Turn[] => turnsOf(at(role), columns[role]!, place, reading)
   const more = [columns.input ?? [], columns.context ?? []].flat()
   const prompt = (): Turn[] => {
@@ -80,16 +68,15 @@ export function conversationOf(
   const pair = (): Turn[] => {
     const asked = [...historyOf(at('history'), place), ...prompt()]
     if (
-      reading.isCurrent &&
       /^(messages|chosen),chosen$/i.test(`${columns.prompt},${columns.completion}`) &&
       asked.at(-1)?.role === 'assistant'
     )
       return answered()
     const completion = isList('completion') ? list('completion') : [turn('assistant', text('completion'))]
-    return reading.isEarlier ? [...asked, ...completion] : joined(asked, completion)
+    return joined(asked, completion)
   }
-  const instruction = reading.isCurrent ? instructionParts(at('system'), place) : at('system')
-  const isParts = reading.isCurrent && Array.isArray(instruction) && instruction.every(isTextPart)
+  const instruction = instructionParts(at('system'), place)
+  const isParts = Array.isArray(instruction) && instruction.every(isTextPart)
   const system = isParts ? contentOf(instruction, place) : cellText(instruction)
   const turns = withSystem(columns.messages ? list('messages') : pair(), system)
   if (system && turns[0]?.content !== system) reading.onUnread?.(`${columns.system} beside a system message`)
@@ -125,8 +112,13 @@ function joined(prompt: readonly Turn[], completion: readonly Turn[]): Turn[] {
 }
 
 /** The tools that a record offers. @throws MurmurError `DATA_INVALID` */
-export function offeredTools(record: Values, { tools, functions }: Columns, place: Place, reading: Reading): Tool[] {
-  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place, reading)))
+export function offeredTools(
+  record: Values,
+  { tools, functions }: Columns,
+  place: Place,
+  onUnread: Reading['onUnread'],
+): Tool[] {
+  return [tools, functions].flatMap(column => (column === undefined ? [] : toolsOf(record[column], place, onUnread)))
 }
 
 /** Reads a boolean, which tables hold as text. Returns undefined for any other value. */
@@ -157,7 +149,7 @@ export function textOf(value: unknown, field: string, place: Place): string {
 const turn = (role: ChatMessage['role'], content: string): Turn => ({ role, content, isTrained: role === 'assistant' })
 
 function turnsOf(given: unknown, field: string, place: Place, reading: Reading): Turn[] {
-  const written = isMessage(given) ? [given] : parsedCell(given, reading.isEarlier)
+  const written = isMessage(given) ? [given] : parsedCell(given)
   if (!Array.isArray(written) || !written.every(isMapping)) throw noMessages(given, field, place)
   const list = written.flatMap((message): Values[] =>
     hasParts(message) && !isCalling(message) ? plainMessages(message, place) : [message],
@@ -174,11 +166,10 @@ function turnsOf(given: unknown, field: string, place: Place, reading: Reading):
     const isCall = name.trim().toLowerCase() === 'function_call'
     const isJson = isMapping(content) ? content.type !== 'text' : isAnswer && isExtracted(content)
     if (isJson && !isCall && role !== 'tool') reading.onStructure?.()
-    const plain =
-      reading.isCurrent && !isJson && !isCall ? withPlainParts(message, isAnswer, place, reading.onUnread) : message
+    const plain = !isJson && !isCall ? withPlainParts(message, isAnswer, place, reading.onUnread) : message
     return {
       role,
-      ...bodyOf(plain, name, i + 1, { ...reading, place }),
+      ...bodyOf(plain, name, i + 1, place),
       ...extrasOf(plain, isAnswer, { ...reading, place }),
     }
   })
@@ -230,11 +221,11 @@ function withJoinedCalls(turns: readonly Turn[], messages: readonly Values[]): T
 function extrasOf(
   message: Values,
   isAnswer: boolean,
-  { place, isEarlier, onUnread }: Reading & { place: Place },
+  { place, onUnread }: Reading & { place: Place },
 ): Pick<Turn, 'isTrained' | 'reasoning_content'> {
   const weight = Number(typeof message.weight === 'string' ? withNumbers(message.weight) : (message.weight ?? 1))
-  const flags = isEarlier ? [] : TRAINING_KEYS.filter(key => booleanOf(message[key]) !== undefined)
-  const thought = isAnswer && !isEarlier && REASONING_KEYS.find(key => message[key] && typeof message[key] === 'string')
+  const flags = TRAINING_KEYS.filter(key => booleanOf(message[key]) !== undefined)
+  const thought = isAnswer && REASONING_KEYS.find(key => message[key] && typeof message[key] === 'string')
   const read = [...MESSAGE_KEYS, ...flags, thought, (weight === 0 || weight === 1) && 'weight']
   // A result repeats the name of its call.
   if (ROLES.get(roleName(message)) === 'tool') read.push('name')
@@ -246,19 +237,14 @@ function extrasOf(
   }
 }
 
-function bodyOf(
-  message: Values,
-  role: string,
-  number: number,
-  { place, isEarlier, hasOnlyMessages }: Reading & { place: Place },
-): Omit<TemplateMessage, 'role'> {
+function bodyOf(message: Values, role: string, number: number, place: Place): Omit<TemplateMessage, 'role'> {
   const given = message.content ?? message.value
   // ShareGPT gives calls a role of their own.
   const isCall = role.trim().toLowerCase() === 'function_call'
-  const calls = callsOf(isCall ? given : (message.function_call ?? message.tool_calls), number, place, isEarlier)
+  const calls = callsOf(isCall ? given : (message.function_call ?? message.tool_calls), number, place)
   if (calls.length === 0 && !('content' in message || 'value' in message))
     throw invalidData(place, `message ${number} has no "content"`)
-  const isJson = !hasOnlyMessages && ROLES.get(role.trim().toLowerCase()) === 'assistant' && isExtracted(given)
+  const isJson = ROLES.get(role.trim().toLowerCase()) === 'assistant' && isExtracted(given)
   return {
     content: isCall ? '' : isJson ? valueText(given) : contentOf(given, place),
     ...(calls.length > 0 && { tool_calls: calls }),
@@ -299,9 +285,9 @@ function historyOf(given: unknown, place: Place): Turn[] {
 }
 
 /** Parses a cell that is text as JSON, which is how a table holds lists. Returns undefined if that fails. */
-export function parsedCell(value: unknown, isEarlier = false): unknown {
+export function parsedCell(value: unknown): unknown {
   try {
-    return typeof value === 'string' ? (isEarlier ? JSON.parse : parseAsWritten)(value) : value
+    return typeof value === 'string' ? parseAsWritten(value) : value
   } catch {
     return undefined
   }

@@ -1,7 +1,6 @@
 import * as z from 'zod'
 import { keyDocumentation } from '../../../core/settings/setting.ts'
 import { withoutEscapes } from './invalid-data.ts'
-import { readsBefore } from './reader-version.ts'
 import { mayBeSplitColumn } from './split-names.ts'
 
 const name = () => z.string().min(1).max(200)
@@ -92,7 +91,6 @@ interface KnownSchema {
 interface SchemaSettings {
   fields?: Fields | undefined
   trainLabels?: boolean | undefined
-  reader?: number | undefined
   /** Whether `contents` holds Vertex AI's messages, which its name alone does not tell. @default false */
   isVertex?: boolean
 }
@@ -149,8 +147,7 @@ function labelledSchemas(names: readonly string[]): KnownSchema[] {
   }))
 }
 
-function knownSchemas(names: readonly string[], { reader, trainLabels, isVertex }: SchemaSettings): KnownSchema[] {
-  if (readsBefore(4, { reader })) return [...KNOWN, TEXT]
+function knownSchemas(names: readonly string[], { trainLabels, isVertex }: SchemaSettings): KnownSchema[] {
   const known = [
     PREFERENCES,
     ...KNOWN,
@@ -158,8 +155,7 @@ function knownSchemas(names: readonly string[], { reader, trainLabels, isVertex 
   ]
   // Any further column may hold the prompt.
   const isImplicit = names.every(name => /^id$|chosen|rejected/.test(normalised(name)))
-  if (readsBefore(5, { reader })) return known
-  const vertex = isVertex && !readsBefore(6, { reader }) ? [vertexSchema(names)] : []
+  const vertex = isVertex ? [vertexSchema(names)] : []
   return [CHAT_PREFERENCES, ...known, ...OTHER_PREFERENCES, ...(isImplicit ? [IMPLICIT_PROMPT] : []), ...vertex]
 }
 
@@ -191,7 +187,6 @@ export const findColumn = (names: readonly string[], wanted: string | undefined)
 
 function contentSchema(names: readonly string[], settings: SchemaSettings): RecordSchema | undefined {
   const fields = contentFields(settings.fields)
-  const isEarlier = readsBefore(3, settings)
   const find = (wanted: string): string[] => [findColumn(names, wanted) ?? []].flat()
   const present = (roles: Roles): Roles =>
     Object.fromEntries(
@@ -207,17 +202,17 @@ function contentSchema(names: readonly string[], settings: SchemaSettings): Reco
     ? { name: 'data.fields', columns: { ...fields, prompt } }
     : knownSchemas(names, settings).find(({ columns }) => (!fields || !columns.text === !fields.text) && fits(columns))
   if (!found || found.columns.text) return found && { name: found.name, columns: present(found.columns) }
-  const isChat = !readsBefore(5, settings) && /^(messages|conversations?|prompt)$/i.test(prompt ?? '')
+  const isChat = /^(messages|conversations?|prompt)$/i.test(prompt ?? '')
   const columns = present({
     ...found.columns,
     ...(!isNamed && { system: 'system', ...found.optional }),
     ...((!isNamed || fields.messages || isChat) && { tools: 'tools', functions: 'functions' }),
-    ...(!isEarlier && { variables: 'chat_template_kwargs' }),
+    variables: 'chat_template_kwargs',
   })
   const unused = (wanted: readonly string[]): string[] =>
     wanted.flatMap(find).filter(name => !Object.values(columns).includes(name))
-  const context = unused(isNamed ? more : found.name === 'Alpaca' && !isEarlier ? ['context'] : [])
-  const [rating] = isEarlier ? [] : unused(ratingColumns(columns, settings)).filter(name => !context.includes(name))
+  const context = unused(isNamed ? more : found.name === 'Alpaca' ? ['context'] : [])
+  const [rating] = unused(ratingColumns(columns)).filter(name => !context.includes(name))
   return { name: found.name, columns: { ...columns, ...(context.length > 0 && { context }) }, rating }
 }
 
@@ -225,13 +220,8 @@ function contentSchema(names: readonly string[], settings: SchemaSettings): Reco
  * Returns the columns that may rate an answer. Beside an explanation or a category there are none, because `label` may
  * then state a fact about the prompt.
  */
-const ratingColumns = ({ completion = 'completion' }: Roles, { reader }: SchemaSettings): string[] =>
-  /^(completion|response|output|answer)$/.test(normalised(completion))
-    ? [
-        ...(readsBefore(5, { reader }) ? ['label', 'kto_tag'] : ['kto_tag', 'label']),
-        ...(readsBefore(4, { reader }) ? [] : ['rating']),
-      ]
-    : []
+const ratingColumns = ({ completion = 'completion' }: Roles): string[] =>
+  /^(completion|response|output|answer)$/.test(normalised(completion)) ? ['kto_tag', 'label', 'rating'] : []
 
 export const normalised = (name: string): string => name.trim().toLowerCase().normalize()
 

@@ -5,19 +5,12 @@ import { invalidData, type Place } from './invalid-data.ts'
 import { vertexTool } from './vertex-records.ts'
 
 /** Reads tool definitions, with or without OpenAI's wrapper around each function. @throws MurmurError `DATA_INVALID` */
-export function toolsOf(
-  given: unknown,
-  place: Place,
-  { isEarlier, onUnread }: { isEarlier: boolean; onUnread?(name: string): void },
-): Tool[] {
+export function toolsOf(given: unknown, place: Place, onUnread?: (name: string) => void): Tool[] {
   const where = 'the tools'
-  return itemsOf(given, where, place, isEarlier).flatMap(item => {
+  return itemsOf(given, where, place).flatMap(item => {
     const { functions, others } = splitTool(item)
     for (const name of others) onUnread?.(`${name} in tools`)
-    return functions.map((each): Tool => {
-      const definition = functionOf(each, where, place).function
-      return isEarlier ? { type: 'function', function: definition } : toolOf(definition)
-    })
+    return functions.map(each => toolOf(functionOf(each, where, place).function))
   })
 }
 
@@ -60,11 +53,11 @@ export function withoutForeignArguments<Message extends TemplateMessage>(
  * Reads a message's tool calls. OpenAI's files hold arguments as JSON text, and Hugging Face's as objects.
  * @throws MurmurError `DATA_INVALID`
  */
-export function callsOf(given: unknown, message: number, place: Place, isEarlier: boolean): ToolCall[] {
+export function callsOf(given: unknown, message: number, place: Place): ToolCall[] {
   const where = `the tool calls of message ${message}`
-  return itemsOf(given, where, place, isEarlier).map(item => {
+  return itemsOf(given, where, place).map(item => {
     const { id, function: called } = functionOf(item, where, place)
-    const values = parsed((called.arguments ?? called.parameters) || {}, where, place, isEarlier)
+    const values = parsed((called.arguments ?? called.parameters) || {}, where, place)
     if (!isMapping(values)) throw invalidData(place, `expected a JSON object as "arguments" in ${where}`)
     return {
       ...(typeof id === 'string' && { id }),
@@ -74,8 +67,8 @@ export function callsOf(given: unknown, message: number, place: Place, isEarlier
   })
 }
 
-const itemsOf = (given: unknown, where: string, place: Place, isEarlier: boolean): unknown[] =>
-  [parsed(given || [], where, place, isEarlier) ?? []].flat().map(item => parsed(item, where, place, isEarlier))
+const itemsOf = (given: unknown, where: string, place: Place): unknown[] =>
+  [parsed(given || [], where, place) ?? []].flat().map(item => parsed(item, where, place))
 
 function functionOf(outer: unknown, where: string, place: Place): { id: unknown; function: Tool['function'] } {
   const inner = isMapping(outer) && (outer.function ?? outer)
@@ -88,12 +81,11 @@ function functionOf(outer: unknown, where: string, place: Place): { id: unknown;
  * Returns a plain JSON value. Tables hold JSON as text, some files encode it twice, and Parquet gives integers as
  * BigInt.
  */
-function parsed(value: unknown, where: string, place: Place, isEarlier: boolean): unknown {
+function parsed(value: unknown, where: string, place: Place): unknown {
   const plain = (_: string, each: unknown): unknown => (typeof each === 'bigint' ? Number(each) : each)
   try {
-    const parse = isEarlier ? JSON.parse : parseAsWritten
-    const once = parse(typeof value === 'string' ? value : JSON.stringify(value, plain))
-    return typeof once === 'string' && /^\s*[{[]/.test(once) ? parse(once) : once
+    const once = parseAsWritten(typeof value === 'string' ? value : JSON.stringify(value, plain))
+    return typeof once === 'string' && /^\s*[{[]/.test(once) ? parseAsWritten(once) : once
   } catch (cause) {
     throw invalidData(place, `expected valid JSON in ${where}`, cause)
   }

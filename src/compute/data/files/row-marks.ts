@@ -30,14 +30,11 @@ export function wordOf(value: unknown): string {
   return Number.isNaN(number) ? word : String(number)
 }
 
-export const isBadRating = (value: unknown): boolean => /^(false|0|-1|no|bad)$/.test(wordOf(value))
-
-const isGoodRating = (value: unknown): boolean => /^(true|1|yes|good|)$/.test(wordOf(value))
-
-/** Whether a rating is good; undefined for any other value. Earlier readers must keep to their fewer words. */
+/** Whether a rating is good; undefined for any other value. */
 export function verdictOf(value: unknown): boolean | undefined {
-  if (isGoodRating(value) || /^(thumbs?[ _-]?up|accept(ed)?)$/.test(wordOf(value))) return true
-  return isBadRating(value) || /^(thumbs?[ _-]?down|reject(ed)?)$/.test(wordOf(value)) ? false : undefined
+  const word = wordOf(value)
+  if (/^(true|1|yes|good|thumbs?[ _-]?up|accept(ed)?|)$/.test(word)) return true
+  return /^(false|0|-1|no|bad|thumbs?[ _-]?down|reject(ed)?)$/.test(word) ? false : undefined
 }
 
 /** Returns the columns that may name a record's split, the likeliest first. */
@@ -82,45 +79,13 @@ export const namesSplit = (record: RawRecord, schema: RecordSchema): boolean =>
   Boolean(schema.split) ||
   columnsOf(record, schema).some(column => splitOfCell(record, column))
 
-/** Guesses a file's splits and ratings as `data.reader: 4` does. @param schema the schema of the `first` record */
-export async function findRowMarks(
-  records: AsyncIterable<RawRecord>,
-  first: RawRecord,
-  schema: RecordSchema,
-): Promise<RowMarks> {
-  // Only the last row settles which column holds the splits, so the rows are counted for each, and for none.
-  let candidates = [...columnsOf(first, schema), undefined].map((splitBy): RowMarks => ({ splitBy, splits: {} }))
-  const holdsOut = new Set<RowMarks>()
-  const others = new Set<string>()
-  for await (const record of records) {
-    candidates = candidates.filter(({ splitBy }) => splitBy === undefined || splitOfCell(record, splitBy))
-    for (const marks of candidates) {
-      const split = splitOfRecord(record, schema, marks)
-      marks.splits![split] = (marks.splits![split] ?? 0) + 1
-      if (marks.splitBy && isHeldOut(splitOfCell(record, marks.splitBy))) holdsOut.add(marks)
-    }
-    const rating = schema.rating && cellOf(record, schema.rating)
-    if (others.size < 3 && !isGoodRating(rating)) others.add(wordOf(rating))
-  }
-  // -1, 0 and 1 are three classes.
-  const isRated = others.values().every(isBadRating) && !(others.has('0') && others.has('-1'))
-  const chosen = candidates.find(marks => holdsOut.has(marks)) ?? candidates.at(-1)!
-  return {
-    ...(Object.keys(chosen.splits!).some(split => split !== 'other') && chosen),
-    ...(schema.rating !== undefined && { isRated }),
-  }
-}
-
 /**
- * Refuses a record with a split or rating that the file's survey missed. Only a file whose first record has one is
- * searched for them, because that reads all of it at every start.
+ * Refuses a record with a split that the file's survey missed. Only a file whose first record has one is
+ * searched for splits, because that reads all of it at every start.
  * @throws MurmurError `DATA_INVALID`
  */
-export function requireKnownMarks(record: RawRecord, schema: RecordSchema, marks: RowMarks): void {
-  const rating = schema.rating && marks.isRated === undefined ? wordOf(cellOf(record, schema.rating)) : ''
-  const isSplit = !marks.splits && isHeldOut(splitOfRecord(record, schema, marks))
-  // `false` is bad whatever the other rows hold.
-  const key = isSplit ? splitColumn(record, schema, marks) : rating !== 'false' && isBadRating(rating) && schema.rating
+export function requireKnownSplit(record: RawRecord, schema: RecordSchema, marks: RowMarks): void {
+  const key = !marks.splits && isHeldOut(splitOfRecord(record, schema, marks)) && splitColumn(record, schema, marks)
   if (!key) return
   const name = JSON.stringify(key)
   const remedy = record.place.sheet ? 'add that column to the first sheet' : `add ${name}: null there`

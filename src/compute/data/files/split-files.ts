@@ -1,7 +1,6 @@
 import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import type { DataFile } from './data-file.ts'
 import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
-import { readsBefore } from './reader-version.ts'
 import type { RecordSchema } from './record-schema.ts'
 import {
   areHeldOut,
@@ -42,8 +41,8 @@ export function splitFiles<File extends Candidate>(
   const order: Split[] = purpose === 'test' ? ['test', 'validation'] : [purpose]
   const wanted = order.find(split => all.some(file => splits.get(file) === split))
   const files = all.filter(file => file.isNamed || wanted === undefined || splits.get(file) === wanted)
-  if (purpose === 'train' && !wanted && !readsBefore(6, settings)) requireNamed(files)
-  if (purpose === 'train' && settings.fields?.split !== 'none' && !readsBefore(6, settings)) refuseMixed(files)
+  if (purpose === 'train' && !wanted) requireNamed(files)
+  if (purpose === 'train' && settings.fields?.split !== 'none') refuseMixed(files)
   const validation = needsValidation && wanted ? found('validation') : []
   const used = new Set([...files, ...validation])
   const mayBeHeldOut = (file: File): boolean =>
@@ -68,14 +67,13 @@ export function splitFiles<File extends Candidate>(
 }
 
 function settledSplits(all: readonly Candidate[], settings: SplitSettings): Map<Candidate, SplitName> {
-  const [isEarlier, isCurrent] = [readsBefore(4, settings), !readsBefore(6, settings)]
-  const splits = splitsOf(all, isEarlier)
-  if (!isEarlier) for (const file of besideTraining(all)) splits.set(file, 'other')
+  const splits = splitsOf(all)
+  for (const file of besideTraining(all)) splits.set(file, 'other')
   const hasCode = all.some(isCode)
   for (const [folder, group] of byFolder(all)) {
     const names = group.map(({ name }) => name)
-    if (isCurrent) for (const [file, part] of suspects(group, hasCode)) splits.set(file, part)
-    if (isCurrent && areHeldOut(names) && settings.fields?.split !== 'none') continue
+    for (const [file, part] of suspects(group, hasCode)) splits.set(file, part)
+    if (areHeldOut(names) && settings.fields?.split !== 'none') continue
     if (group.some(file => splits.get(file) !== 'train') && !areSplits(names, folder, settings))
       for (const file of group) splits.set(file, 'train')
   }
@@ -127,7 +125,7 @@ function refuseMixed(files: readonly Candidate[]): void {
  * @throws MurmurError `DATA_INVALID` if one is test or validation data, by its name or by all its rows
  */
 export function refuseHeldOut(files: readonly DataFile[], settings: SplitSettings): void {
-  if (settings.fields?.split === 'none' || readsBefore(6, settings)) return
+  if (settings.fields?.split === 'none') return
   const hasCode = files.some(isCode)
   const held = files.filter(isData).find(({ name, format, splits }) => {
     if (splits) return !(splits.train || splits.other)
@@ -173,13 +171,13 @@ function besideTraining(files: readonly Candidate[]): Candidate[] {
  * Finds each file's split by its name. blood_test.csv is a split only beside a training split or blood.csv, and the
  * tests in a corpus of source code never are.
  */
-function splitsOf(files: readonly Candidate[], isEarlier: boolean): Map<Candidate, SplitName> {
-  const hasTrain = files.some(file => isData(file) && splitOfName(file.name, { isEarlier }) === 'train')
-  const plain = files.filter(({ name, format }) => !isEarlier && format !== 'text' && !splitOfName(name))
+function splitsOf(files: readonly Candidate[]): Map<Candidate, SplitName> {
+  const hasTrain = files.some(file => isData(file) && splitOfName(file.name) === 'train')
+  const plain = files.filter(({ name, format }) => format !== 'text' && !splitOfName(name))
   const stems = new Set(plain.map(({ name }) => withoutSplit(name)))
   const splitOf = (file: Candidate): Split | undefined => {
     if (hasTrain ? !isData(file) : file.format === 'text') return undefined
-    return splitOfName(file.name, { isEarlier, isWhole: !hasTrain && !stems.has(withoutSplit(file.name)) })
+    return splitOfName(file.name, { isWhole: !hasTrain && !stems.has(withoutSplit(file.name)) })
   }
   return new Map(files.map(file => [file, splitOf(file) ?? 'train']))
 }

@@ -1,5 +1,4 @@
 import { ambiguousData, fieldFlag, listSome } from './invalid-data.ts'
-import { readsBefore } from './reader-version.ts'
 
 export type Split = 'train' | 'validation' | 'test'
 
@@ -32,15 +31,13 @@ const respelled = (name: string): string =>
 interface Matching {
   /** Whether to match only a name that cannot be a topic, as `training_requests` can. */
   isWhole?: boolean
-  /** Whether to match only the spellings that `data.reader: 3` knows. */
-  isEarlier?: boolean
 }
 
 /**
  * Returns the split that a name means, if any. @param name a file's name with its folders, a sheet's name, or a cell
  */
-export function splitOfName(name: string, { isWhole, isEarlier }: Matching = {}): Split | undefined {
-  const parts = (isEarlier ? name : respelled(name)).split('/').toReversed()
+export function splitOfName(name: string, { isWhole }: Matching = {}): Split | undefined {
+  const parts = respelled(name).split('/').toReversed()
   const forms = isWhole ? [WHOLE_NAME] : [WHOLE_NAME, SPLIT_OF_NAME]
   return forms.flatMap(form => parts.flatMap(part => form.filter(([, pattern]) => pattern.test(part))))[0]?.[0]
 }
@@ -70,7 +67,6 @@ export const hintsAtHeldOut = (name: string): boolean =>
 
 export interface SplitSettings {
   fields?: { split?: string | undefined } | undefined
-  reader?: number | undefined
 }
 
 /**
@@ -78,9 +74,9 @@ export interface SplitSettings {
  * or differs only in that word from another, as `qa_train` does from `qa_test`.
  * @throws MurmurError `DATA_INVALID` if only some are, or if test data might be trained on
  */
-export function areSplits(names: readonly string[], path: string, { fields, reader }: SplitSettings): boolean {
+export function areSplits(names: readonly string[], path: string, { fields }: SplitSettings): boolean {
   if (fields?.split === 'none') return false
-  if (fields?.split === 'names' || readsBefore(5, { reader })) return true
+  if (fields?.split === 'names') return true
   const parsed = names.map(name => {
     const plain = name.replace(/-\d+-of-\d+[^/]*$|\.(jsonl?|[ct]sv|parquet|xlsx|txt)(\.\w+)?$/i, '')
     const stem = withoutSplit(plain).replaceAll(/\d/g, '')
@@ -93,8 +89,7 @@ export function areSplits(names: readonly string[], path: string, { fields, read
   const held = parsed.filter(({ split }) => isHeldOut(split))
   if (unclear.length === 0) return true
   const hasHint = unclear.length < parsed.length || held.some(({ stem }) => ofStem.get(stem)!.size > 1)
-  const doubtful =
-    (hasHint ? held[0]?.name : undefined) ?? (readsBefore(6, { reader }) ? undefined : mayBeHeldOut(names))
+  const doubtful = (hasHint ? held[0]?.name : undefined) ?? mayBeHeldOut(names)
   if (doubtful === undefined) return false
   const shown = listSome([...new Set([doubtful, unclear[0]!.name, ...names])])
   throw ambiguousData(

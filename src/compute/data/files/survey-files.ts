@@ -10,9 +10,9 @@ import {
   sniffFile,
   unknownFields,
 } from './data-file.ts'
+import { NOT_TEXT, SAVE_AS_UTF8 } from './decode-text.ts'
 import { invalidData, listSome, plural } from './invalid-data.ts'
 import type { RawRecord } from './raw-record.ts'
-import { readsBefore } from './reader-version.ts'
 import {
   columnsRead,
   contentFields,
@@ -21,7 +21,7 @@ import {
   findColumn,
   type RecordSchema,
 } from './record-schema.ts'
-import { findRowMarks, namesSplit, type RowMarks } from './row-marks.ts'
+import { namesSplit, type RowMarks } from './row-marks.ts'
 import { surveyRows } from './survey-rows.ts'
 import { isLargeObject } from './too-long-json.ts'
 
@@ -48,6 +48,8 @@ interface Unusable {
   error: MurmurError
 }
 
+const OTHER_ENCODING = 'binary or not UTF-8'
+
 /**
  * Looks at the start of each file. One that cannot be trained on is refused if the user named it, and skipped if a folder holds it.
  * @throws MurmurError `DATA_INVALID`, `CORPUS_MISSING`
@@ -64,10 +66,10 @@ export async function surveyFiles(documents: readonly CorpusDocument[], settings
     if ('error' in found) skip(document, found)
     else usable.push(found)
   }
-  const [lost] = ['Arrow', 'spreadsheet', 'one large object', 'unknown fields'].flatMap(wanted =>
+  const [lost] = ['Arrow', 'spreadsheet', 'one large object', OTHER_ENCODING, 'unknown fields'].flatMap(wanted =>
     skipped.filter(({ reason }) => reason === wanted),
   )
-  if (!readsBefore(3, settings) && isDataSet(usable, skipped)) {
+  if (isDataSet(usable, skipped)) {
     for (const file of usable.filter(isCard))
       skip(file, {
         reason: 'describes the data',
@@ -120,10 +122,15 @@ async function surveyFile(document: CorpusDocument, settings: ReadSettings): Pro
   } catch (error) {
     // Folders hold all kinds of .json files that are not data; in other formats a broken record is a fault.
     if (error instanceof MurmurError && !error.details.ambiguous && /\.json$/i.test(path))
-      return { reason: isLargeObject(error) ? 'one large object' : 'not JSON records', error }
+      return { reason: whyNoJson(error), error }
     throw error
   }
   return { reason: 'no records', error: invalidData({ path }, `has no records${headerAdvice(file, settings)}`) }
+}
+
+function whyNoJson(error: MurmurError): string {
+  if (error.message.endsWith(SAVE_AS_UTF8)) return OTHER_ENCODING
+  return isLargeObject(error) ? 'one large object' : 'not JSON records'
 }
 
 /** Caches the marks of files, because a start surveys its files several times. */
@@ -137,23 +144,11 @@ async function rowMarks(
   schema: RecordSchema,
   settings: ReadSettings,
 ): Promise<RowMarks> {
-  if (readsBefore(4, settings) || !(schema.rating || namesSplit(first, schema))) return {}
+  if (!(schema.rating || namesSplit(first, schema))) return {}
   // Not imported, because browser peers bundle this too.
   const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
-  const key = JSON.stringify([
-    file.path,
-    file.bytes,
-    changed,
-    schema,
-    settings.reader,
-    settings.fields,
-    settings.columns,
-  ])
-  const records = readRawRecords(file, settings)
-  const isGuessed = readsBefore(5, settings) && !schema.split
-  const marks =
-    knownMarks.get(key) ??
-    (await (isGuessed ? findRowMarks(records, first, schema) : surveyRows(records, schema, file.path)))
+  const key = JSON.stringify([file.path, file.bytes, changed, schema, settings.fields, settings.columns])
+  const marks = knownMarks.get(key) ?? (await surveyRows(readRawRecords(file, settings), schema, file.path))
   if (knownMarks.size < MOST_KNOWN) knownMarks.set(key, marks)
   return marks
 }
@@ -171,8 +166,10 @@ function binaryFile(path: string): Unusable {
     const problem = 'is a spreadsheet that cannot be read: save it as CSV UTF-8, or as .xlsx without a password'
     return { reason: 'spreadsheet', error: invalidData({ path }, problem) }
   }
+  if (/\.(txt|md|[ct]sv|jsonl?|ndjson)(\.(gz|zstd?))?$/i.test(path))
+    return { reason: OTHER_ENCODING, error: invalidData({ path }, NOT_TEXT) }
   const problem =
-    'is a binary file: expected text, JSONL, JSON, CSV or TSV, plain or in gzip or zstd, or Parquet or .xlsx'
+    'is a binary file: expected text in UTF-8, JSONL, JSON, CSV or TSV, plain or in gzip or zstd, or Parquet or .xlsx'
   const hint = /\.(png|jpe?g)$/i.test(path) ? '. To classify folders of images, pass --set model.kind=cnn' : ''
   return { reason: 'binary', error: invalidData({ path }, problem + hint) }
 }

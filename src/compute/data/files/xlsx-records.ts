@@ -11,7 +11,6 @@ interface XlsxInit {
   named?: NamedColumns | undefined
   /** Whether sheets of these names are splits. */
   divides(names: readonly string[]): boolean
-  isEarlier: boolean
 }
 
 interface Table {
@@ -24,22 +23,18 @@ interface Table {
 
 /**
  * The rows of every visible sheet with known column names.
- * @param init `isEarlier` leaves out test and validation sheets, as `data.reader: 3` asks
  * @throws MurmurError `DATA_INVALID`
  */
 export async function* xlsxRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, recognises, named, divides, isEarlier }: XlsxInit,
+  { path, recognises, named, divides }: XlsxInit,
 ): AsyncGenerator<RawRecord> {
   const { xlsxSheets } = await import('./xlsx-sheets.ts')
-  const sheets = (await xlsxSheets(source, path, isEarlier)).filter(({ rows }) => rows.size > 0)
+  const sheets = (await xlsxSheets(source, path)).filter(({ rows }) => rows.size > 0)
   const known = named ? namedTables(sheets, named, path) : tablesIn(sheets, recognises)
-  const training = known.filter(
-    ({ sheet }) => !isEarlier || (splitOfName(sheet.name, { isEarlier }) ?? 'train') === 'train',
-  )
   // Without known names, the likeliest header lets the caller say which columns there are.
   const likely = [...tablesIn(sheets, names => names.length > 1), ...tablesIn(sheets, () => true)].slice(0, 1)
-  const tables = [training, known].find(({ length }) => length > 0) ?? likely
+  const tables = known.length > 0 ? known : likely
   const unread = sheets
     .filter(sheet => !tables.some(table => table.sheet === sheet))
     .map(({ name }) => `the sheet ${name}`)

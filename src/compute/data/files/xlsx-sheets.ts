@@ -27,23 +27,18 @@ let last: { hash: string; sheets: Sheet[] } | undefined
 
 /**
  * Parses the sheets of a workbook.
- * @param isEarlier whether to follow the rules of `data.reader: 3`
  * @throws MurmurError `DATA_INVALID`
  */
-export async function xlsxSheets(
-  source: Pick<Corpus, 'bytes' | 'read'>,
-  path: string,
-  isEarlier = false,
-): Promise<Sheet[]> {
+export async function xlsxSheets(source: Pick<Corpus, 'bytes' | 'read'>, path: string): Promise<Sheet[]> {
   try {
     const bytes = Buffer.alloc(source.bytes > MAX_BYTES ? 0 : source.bytes)
     source.read(0, bytes)
-    const hash = `${sha256Of(bytes)} ${isEarlier}`
+    const hash = sha256Of(bytes)
     if (last?.hash === hash) return last.sheets
     if (source.bytes > MAX_BYTES || !unpacksWithinLimit(bytes))
       throw invalidData({ path }, `unpacks to more than the limit of ${MAX_BYTES / 1e6} MB: save it as CSV UTF-8`)
-    const book = await convertBinary(isEarlier ? bytes : await respelled(bytes), path, { skipMerged: false })
-    last = { hash, sheets: book.sheets.map(sheet => sheetOf(sheet, book, isEarlier)) }
+    const book = await convertBinary(await respelled(bytes), path, { skipMerged: false })
+    last = { hash, sheets: book.sheets.map(sheet => sheetOf(sheet, book)) }
     return last.sheets
   } catch (cause) {
     if (cause instanceof MurmurError) throw cause
@@ -72,15 +67,11 @@ function unpacksWithinLimit(zip: Buffer): boolean {
   return left > 0
 }
 
-function sheetOf(
-  { name, hidden, cells, merges = [], rows: heights = [] }: Worksheet,
-  book: Workbook,
-  isEarlier: boolean,
-): Sheet {
+function sheetOf({ name, hidden, cells, merges = [], rows: heights = [] }: Worksheet, book: Workbook): Sheet {
   const rows: Sheet['rows'] = new Map()
   for (const [address, cell] of Object.entries(cells)) {
     const [column, row] = positionOf(address)
-    const text = cellText(cell, book, isEarlier)
+    const text = cellText(cell, book)
     if (text.trim() !== '') rows.set(row, Object.assign(rows.get(row) ?? {}, { [column]: text }))
   }
   // A cell that spans several rows, such as their common category, is stored in the first only.
@@ -105,15 +96,11 @@ function positionOf(address: string): [column: string, row: number] {
  * Writes numbers as the sheet shows them, such as 00501 or 15%. Dates get the ISO form, because their look depends on
  * the viewer's country.
  */
-function cellText(
-  { v: value, t: type, s: style = 0 }: Worksheet['cells'][string],
-  book: Workbook,
-  isEarlier: boolean,
-): string {
+function cellText({ v: value, t: type, s: style = 0 }: Worksheet['cells'][string], book: Workbook): string {
   if (typeof value !== 'number') return type === 'e' ? '' : String(value ?? '')
   const pattern = book.styles?.[style]?.numberFormat ?? 'General'
   const kind = getFormatInfo(pattern).type
-  if (kind === 'datetime' && value < 1 && !isEarlier) return format('hh:mm:ss', value)
+  if (kind === 'datetime' && value < 1) return format('hh:mm:ss', value)
   if (kind === 'date' || kind === 'datetime') {
     const days = value + (book.calculationProperties?.epoch === 1904 ? 1462 : 0)
     return format(kind === 'date' || Number.isInteger(days) ? 'yyyy-mm-dd' : 'yyyy-mm-dd hh:mm:ss', days)

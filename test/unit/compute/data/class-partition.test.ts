@@ -5,7 +5,6 @@ import {
   splitTextByClass,
   textClasses,
 } from '../../../../src/compute/data/class-partition.ts'
-import { documentedPackages, packageDocuments } from '../../../../src/compute/data/package-documents.ts'
 import { type Segment, splitText, splitUnits } from '../../../../src/compute/data/partition.ts'
 import { MurmurError } from '../../../../src/core/errors.ts'
 import { random } from '../../../../src/core/random.ts'
@@ -234,8 +233,4 @@ test('with a single folder or none, every document is a class', t => {
     t.is(new Set(textClassesOf(...names)).size, 3)
   }
   t.is(textClassesOf('alone').length, 1)
-})
-
-test('in package documentation, the class is the npm package', t => {
-  t.deepEqual([...new Set(textClasses(packageDocuments()))], [...documentedPackages])
 })

@@ -22,6 +22,17 @@ test('every window of a small corpus is continuous text', async t => {
   }
 })
 
+test('plain text is decoded alike wherever a line stands', async t => {
+  const clean = 'The parcel left the depot.\n'.repeat(3000)
+  const describe = async (content: string | Uint8Array) => (await openFiles(fileWith('a.txt', content))).describe()
+  for (const content of [`Done.\r\n${clean}`, `${clean}Done.\r\n`])
+    t.like(await describe(content), { tokens: clean.length + 'Done.\n'.length })
+  await t.throwsAsync(describe(Buffer.from(`${clean}déjà\n`, 'latin1')), {
+    code: 'DATA_INVALID',
+    message: /invalid UTF-8 in line 3001,/,
+  })
+})
+
 test('any split covers each token once, and no window spans two chunks', t => {
   const property = fc.property(
     fc.integer({ min: 1, max: 40 }),

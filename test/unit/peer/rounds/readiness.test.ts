@@ -28,6 +28,15 @@ test('a failed site says so and tries again, and is ready for the next announcem
   t.like(readiness.state, { kind: 'ready' })
 })
 
+test('a site that needs an answer says so, and waits for the next round instead of trying again', async t => {
+  const { time, readiness } = site()
+  t.is(readiness.ended(round, 'ANSWER_NEEDED'), undefined)
+  time.ms += 86_400_000
+  t.false(await readiness.assess(round, 3))
+  t.like(readiness.state, { kind: 'failed', code: 'ANSWER_NEEDED' })
+  t.true(await readiness.assess({ ...round, run: '3'.repeat(32) }, 4))
+})
+
 test('a site finds between rounds that its files are gone', async t => {
   const { readiness } = site()
   await readiness.assess({ ...round, isOver: true }, 4)

@@ -19,12 +19,7 @@ const quiet = { line: () => {}, warn: () => {} }
 test('settings mean the same in every Unicode encoding, and another one is named', async t => {
   const run = 'seed: 1\nname: Größe\n'
   const marked = (text: string): string => `\ufeff${text}`
-  for (const save of [
-    marked,
-    utf16,
-    (text: string) => utf16(marked(text)),
-    (text: string) => utf16(marked(text)).swap16(),
-  ]) {
+  for (const save of [marked, (text: string) => utf16(marked(text)), (text: string) => utf16(marked(text)).swap16()]) {
     t.deepEqual((await loadSpecification(fileWith('run.yaml', save(run)))).specification, parseSpecification(run))
     t.is((await loadExperiment(fileWith('e.yaml', save(experiment('question: Größe?'))))).question, 'Größe?')
     t.deepEqual(await readJson(folderWith({ 'config.json': save('{"a": "ö"}') }), 'config.json'), { a: 'ö' })
@@ -32,6 +27,9 @@ test('settings mean the same in every Unicode encoding, and another one is named
   }
   await t.throwsAsync(loadSpecification(fileWith('run.yaml', Buffer.from(run, 'latin1'))), {
     message: /run\.yaml: invalid UTF-8 in line 2/,
+  })
+  await t.throwsAsync(loadSpecification(fileWith('run.yaml', utf16(run))), {
+    message: /encoding .* byte order mark: save the file as UTF-8/,
   })
 })
 

@@ -37,7 +37,6 @@ async function read(path: string, settings: Partial<TextConfig> = {}, jinja?: st
 
 for (const [path, settings, first, warnings] of [
   ['context.jsonl', {}, 'Which shelf holds the box?\n\nBox 1 went to shelf 2.«Shelf 2.»', /^$/],
-  ['context.jsonl', { reader: 2 }, 'Which shelf holds the box?«Shelf 2.»', /^Not read: context\./],
   ['alpaca.jsonl', named('instruction', 'output'), 'Name the shelf.«Shelf 2.»', /^Not read: input, text\./],
   ['system-column.jsonl', named('question', 'answer'), 'Which shelf holds box 1?«Étagère 2.»', /^Not read: system\./],
   [
@@ -55,7 +54,6 @@ for (const [path, settings, first, warnings] of [
   ['train-false.jsonl', {}, 'Which shelf holds box 1?Wrong.\nAgain?«Shelf 2.»', /^$/],
   ['preferences.jsonl', named('prompt', 'chosen'), 'Which shelf holds box 1?«Shelf 2.»', /^$/],
   ['reasoning.jsonl', {}, 'Which shelf holds box 1?«Shelf 2.»', /no place for the reasoning_content of 12 examples/],
-  ['numbers.jsonl', { reader: 2 }, 'Tracking number of parcel 1?«9400111899223458000»', /^$/],
 ] as const) {
   test(`${path} with ${JSON.stringify(settings)}`, async t => {
     const found = await read(path, settings)
@@ -158,7 +156,6 @@ test('split files mean what they say', async t => {
   const data = await openFiles('splits', {}, { directory })
   t.regex(data.describe().summary, /8 for training, 2 for validation/)
   t.regex(data.warnings!.join(), /\(test split\): .*test\.jsonl/)
-  t.regex((await openFiles('splits', { reader: 2 }, { directory })).describe().summary, /^12 examples/)
   t.regex((await read('splits/test.jsonl')).warnings, /Used for training, though/)
   for (const [train, others] of [
     ['data/train-00000-of-00001.jsonl', 'data/test-00000-of-00001.jsonl README.md'],
@@ -222,10 +219,8 @@ test('common pairs of columns train their answers', async t => {
   for (const header of ['Question,Answer', 'input,output', 'text,label'])
     t.deepEqual((await read(table(`${header}\na,0`), { trainLabels: true })).texts, ['a«0»'])
   t.deepEqual((await read(table('text,label,label_text\na,0,billing'), { trainLabels: true })).answers, ['billing'])
-  for (const settings of [{}, { trainLabels: true, reader: 3 }])
-    t.is((await findTextFiles({ paths: [table('text,label\na,b')], directory }, settings)).content, 'documents')
+  t.is((await findTextFiles({ paths: [table('text,label\na,b')], directory }, {})).content, 'documents')
   t.is((await read('dataset-clone')).answers.length, 12)
-  await t.throwsAsync(read('dataset-clone', { reader: 3 }), { message: /found the fields question, answer/ })
 })
 
 test('a class under another name is the answer, unless it is part of the metadata of a document', async t => {
@@ -236,12 +231,12 @@ test('a class under another name is the answer, unless it is part of the metadat
 })
 
 test('extracted entities in a message are not taken for its content parts', async t => {
-  const answer = async (content: string, reader?: number) => {
+  const answer = async (content: string) => {
     const messages = `[{"role": "user", "content": "a"}, {"role": "assistant", "content": ${content}}]`
-    return (await read(fileWith('a.jsonl', `{"messages": ${messages}}`), { reader })).answers[0]
+    return (await read(fileWith('a.jsonl', `{"messages": ${messages}}`))).answers[0]
   }
   for (const list of ['[{"text": "Oslo", "label": "LOC"}]', '[{"text": "Oslo", "type": "city"}]'])
-    t.deepEqual([await answer(list), await answer(list, 3)], [list, 'Oslo'])
+    t.is(await answer(list), list)
   for (const parts of ['[{"type": "output_text", "text": "b", "annotations": []}]', '[{"text": "b", "image": null}]'])
     t.is(await answer(parts), 'b')
   await t.throwsAsync(answer('[{"type": "tool_use", "name": "f"}]'), { message: /only text among the content parts/ })
@@ -264,10 +259,10 @@ test('objects and lists are trained as JSON, and a single message as a message',
 })
 
 /** Examples to use, and for validation. */
-async function counts(path: string, places: { purpose?: Split; validationPaths?: string[] } = {}, reader?: number) {
-  const { files, validation = [] } = await findTextFiles({ paths: [path], directory, ...places }, { reader })
+async function counts(path: string, places: { purpose?: Split; validationPaths?: string[] } = {}, settings = {}) {
+  const { files, validation = [] } = await findTextFiles({ paths: [path], directory, ...places }, settings)
   const count = async (some: typeof files) =>
-    (await Promise.all(some.map(file => Array.fromAsync(readExamples(file, { reader }))))).flat().length
+    (await Promise.all(some.map(file => Array.fromAsync(readExamples(file, settings))))).flat().length
   return [await count(files), await count(validation)]
 }
 
@@ -278,8 +273,6 @@ test('a column or the sheets split a file', async t => {
     t.deepEqual(await counts(path, { purpose: 'test' }), [9, 0])
     t.regex((await read(path)).warnings, /^Used for validation.* 6 rows.*\nSkipped 9 rows \(test split\).*$/)
   }
-  t.deepEqual(await counts('split-column.csv', {}, 3), [45, 0])
-  t.deepEqual(await counts('three-sheets.xlsx', {}, 3), [30, 0])
   const rows = (...splits: string[]): string =>
     `prompt,completion,Split\n${splits.map((split, i) => `a,${i},${split}`).join('\n')}`
   t.deepEqual((await read(table(rows('unsupervised', ' Train', 'TEST')), { fields: { split: 'split' } })).answers, [
@@ -291,15 +284,14 @@ test('a column or the sheets split a file', async t => {
   t.deepEqual(await counts(folderWith({ 'a.csv': rows('train'), 'b.csv': rows('test', 'dev') })), [1, 1])
 })
 
-test('beside a training split, a stored run leaves out files of other names', async t => {
-  const trained = async (names: string, reader = 4): Promise<string> => {
+test('where names are splits, files of other names are left out beside a training split', async t => {
+  const trained = async (names: string): Promise<string> => {
     const files = names.split(' ').map(name => [name, name.endsWith('.txt') ? 'a' : '{"text": "a"}'])
-    const found = await findTextFiles({ paths: [folderWith(Object.fromEntries(files))], directory }, { reader })
+    const found = await findTextFiles({ paths: [folderWith(Object.fromEntries(files))], directory }, BY_NAMES)
     return found.files.map(({ name }) => name).join(' ')
   }
   t.is(await trained('holdout-00000-of-00001.jsonl train-00000-of-00001.jsonl'), 'train-00000-of-00001.jsonl')
   t.is(await trained('all.jsonl qa_train.jsonl qa_test.jsonl'), 'qa_train.jsonl')
-  t.is(await trained('all.jsonl train.jsonl test.jsonl', 3), 'all.jsonl train.jsonl')
   for (const topics of ['bus.txt train.txt', 'billing.jsonl training_requests.jsonl'])
     t.is(await trained(topics), topics)
 })
@@ -317,13 +309,16 @@ test('split names are recognised as people spell them, in folders and sheets', a
     ['TrainingExamples', 'TestExamples'],
   ] as const) {
     t.deepEqual((await read(folder(train, held), BY_NAMES)).answers, [train])
-    t.deepEqual(await counts(folder(train, held), {}, 3), [2, 0], held)
 
     const zip = new ZipArchive(new Uint8Array(readFileSync(join(directory, 'three-sheets.xlsx'))).buffer)
     const names = (await zip.readText('xl/workbook.xml'))!
     await zip.write('xl/workbook.xml', names.replace(/"train"/i, `"${train}"`).replace(/"test"/i, `"${held}"`))
     const book = fileWith('a.xlsx', new Uint8Array(zip.toArrayBuffer()))
-    t.deepEqual([...(await counts(book, {}, 4)), ...(await counts(book, { purpose: 'test' }, 4))], [30, 6, 9, 0], held)
+    t.deepEqual(
+      [...(await counts(book, {}, BY_NAMES)), ...(await counts(book, { purpose: 'test' }, BY_NAMES))],
+      [30, 6, 9, 0],
+      held,
+    )
   }
   t.like(await read(folder('DevOps', 'LATEST', 'Ops')), { answers: ['DevOps', 'LATEST', 'Ops'], warnings: '' })
   const unsure = await read(folder('blood_test', 'x-ray'))
@@ -336,7 +331,6 @@ test('a column such as set or subset splits a file only if it holds nothing but 
     table(`prompt,completion,${name}\n${values.map((value, i) => `a,${i},${value}`).join('\n')}`)
   for (const name of ['set', 'Subset', 'partition', 'split_name'])
     t.deepEqual(await counts(rows(name, 'train', 'Training', 'validate', 'Test set')), [2, 1], name)
-  t.deepEqual(await counts(rows('set', 'train', 'test'), {}, 3), [2, 0])
   for (const topics of [
     ['human_eval', 'train'],
     ['training', ''],
@@ -348,44 +342,17 @@ test('a column such as set or subset splits a file only if it holds nothing but 
 test('a JSON object may hold a list for each split', async t => {
   const path = fileWith('a.json', JSON.stringify({ test: pairs({}), train: pairs({}, {}, {}), dev: pairs({}, {}) }))
   t.deepEqual([...(await counts(path)), ...(await counts(path, { purpose: 'test' }))], [3, 2, 1, 0])
-  await t.throwsAsync(counts(path, {}, 3), { message: /found the fields test, train, dev/ })
 })
 
-test('a split or bad rating that the first record lacks is refused, not trained on', async t => {
+test('a split that the first record lacks is refused, not trained on', async t => {
   const file = (mark: object) => fileWith('a.jsonl', jsonl(pairs({}, mark)))
   await t.throwsAsync(read(file({ split: 'test' })), { code: 'DATA_INVALID', message: /line 2: .*"split": null/ })
-  await t.throwsAsync(read(file({ label: 0 }), { reader: 4 }), {
-    code: 'DATA_INVALID',
-    message: /line 2: .*"label": null/,
-  })
   for (const [key, value] of Object.entries({ split: 'test', label: 0 })) {
     const mended = fileWith('a.jsonl', jsonl(pairs({ [key]: null }, { [key]: value }, {})))
     t.deepEqual((await read(mended, { fields: { [key === 'label' ? 'rating' : key]: key } })).answers, ['0', '2'])
-    t.deepEqual((await read(file({ [key]: value }), { reader: 3 })).answers, ['0', '1'])
   }
   t.deepEqual((await read(file({ label: false }))).answers, ['0'])
   t.deepEqual((await read(file({ split: 'train', label: 1 }))).answers, ['0', '1'])
-})
-
-test('in a stored run, a rating column of good and bad counts as a label does', async t => {
-  const path = table('prompt,completion,Rating\na,0,good\na,1,bad')
-  t.deepEqual(
-    [(await read(path, { reader: 4 })).answers, (await read(path, { reader: 3 })).answers],
-    [['0'], ['0', '1']],
-  )
-})
-
-test('in a stored run, a label of 0 marks a bad answer, unless it is one of several classes', async t => {
-  const kept = async (labels: string, reader = 4): Promise<string> => {
-    const rows = labels.split(' ').map(label => `a,${label},${label}`)
-    return (await read(table(['prompt,completion,label', ...rows].join('\n')), { reader })).answers.join(' ')
-  }
-  t.deepEqual(
-    [await kept('0 1'), await kept('1.0 0.0'), await kept('-1 1'), await kept('No Yes')],
-    ['1', '1.0', '1', 'Yes'],
-  )
-  t.is(await kept('０ 1e0 NaN'), '1e0 NaN')
-  t.deepEqual([await kept('0 1 2'), await kept('-1 0 1'), await kept('0 1', 3)], ['0 1 2', '-1 0 1', '0 1'])
 })
 
 /** Rows whose answers count from 0, with one more column. */
@@ -421,13 +388,13 @@ test('what has two meanings is refused with the setting for each, and both work'
   await t.throwsAsync(read('formats.xlsx'), { message: /may be splits or topics/ })
 })
 
-test('topics are no splits, but stay so in a stored run', async t => {
+test('topics are no splits', async t => {
   for (const path of [
     filesNamed('blood_test diet strength_training'),
     filesNamed('billing diet training'),
     marked('split', 'legs|arms|circuit training'),
   ])
-    t.deepEqual([(await read(path)).answers.join(), (await read(path, { reader: 4 })).answers.join()], ['0,1,2', '2'])
+    t.is((await read(path)).answers.join(), '0,1,2')
 })
 
 test('a named column may have any name, but must be there and hold what it is named for', async t => {
@@ -479,7 +446,6 @@ test('reasoning may be a content part or a column, or be left out', async t => {
   for (const [path, settings, answer] of [
     [parts, {}, 'R|B$'],
     [parts, { fields: { reasoning: 'none' } }, '|B$'],
-    [parts, { reader: 4 }, '|R\nB$'],
     [marked('why', 'R'), { fields: { reasoning: 'why' } }, 'R|0$'],
   ] as const)
     t.deepEqual((await read(path, settings, jinja)).answers, [answer])
@@ -509,7 +475,6 @@ test('hidden rows and rows that a quote has joined are counted', async t => {
 
 test("LibreOffice's and East Asian dates", async t => {
   t.deepEqual((await read('dates-1904.xlsx')).answers, ['2025-03-04'])
-  t.deepEqual((await read('dates-1904.xlsx', { reader: 3 })).answers, ['2021-03-03'])
   t.deepEqual((await read('east-asian-dates.xlsx')).answers, Array(4).fill('2023-03-15'))
 })
 
@@ -526,9 +491,6 @@ const TURNS =
 test('no template or end token is applied twice', async t => {
   const path = table('prompt,completion\n<user>a$<assistant>,b$\n<user>a$<assistant> ,b')
   t.like(await read(path, {}, TURNS), { texts: Array(2).fill('<user>a$<assistant> «b$»'), warnings: '' })
-  const earlier = await read(path, { reader: 3 }, TURNS)
-  t.regex(earlier.texts[0]!, /^<user><user>/)
-  t.regex(earlier.warnings, /^Found the chat template's markers in 2 records/)
 })
 
 test('the Harmony format is refused by name', async t => {
@@ -550,11 +512,10 @@ test('a system message in text parts is text', async t => {
   t.deepEqual((await read(file)).texts, ['S\nq«a»'])
 })
 
-test('thumbs are ratings, except for a stored run', async t => {
+test('thumbs are ratings', async t => {
   const file = fileWith('a.csv', 'question,answer,rating\np,a,thumbs_up\nq,b,Thumbs down\n')
   await t.throwsAsync(read(file), { message: /data.fields.rating/ })
   t.deepEqual((await read(file, { fields: { rating: 'rating' } })).answers, ['a'])
-  t.deepEqual((await read(file, { reader: 4 })).answers, ['a', 'b'])
 })
 
 test('the first of several unknown records is no wrapper', async t => {

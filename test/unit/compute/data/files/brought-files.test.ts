@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import test from 'ava'
 import { parse } from 'yaml'
@@ -11,7 +10,6 @@ import { readDocuments } from '../../../../../src/compute/data/read-documents.ts
 import { findTextFiles, findTrainingFiles } from '../../../../../src/compute/data/text-input.ts'
 import { withNumbers } from '../../../../../src/compute/data/written-numbers.ts'
 import { longestContextOf } from '../../../../../src/compute/trainer/open-run.ts'
-import { readDataRecord, writeDataRecord } from '../../../../../src/run/own-data/data-record.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { fileWith, folderWith, inputs, jsonl, openFiles } from '../../../../support/data-files.ts'
 
@@ -87,8 +85,7 @@ for (const [train, held] of [
     const path = folder(`${train} ${held}`)
     await t.throwsAsync(trained(path), { code: 'DATA_INVALID', message: /split=names;.*split=none$/ })
     t.is(await trained(path, { fields: { split: 'names' } }), train)
-    for (const settings of [{ fields: { split: 'none' } }, { reader: 5 }])
-      t.is(await trained(path, settings), [train, held].toSorted().join(' '))
+    t.is(await trained(path, { fields: { split: 'none' } }), [train, held].toSorted().join(' '))
   })
 }
 
@@ -115,7 +112,6 @@ test('a test file that a shell listed beside others gets a question', async t =>
     (await findTextFiles({ paths: names.split(' '), directory }, settings)).files.length
   await t.throwsAsync(count('test.jsonl train.jsonl'), { message: /test\.jsonl.*leave it out.*split=none$/ })
   t.is(await count('test.jsonl train.jsonl', { fields: { split: 'none' } }), 2)
-  t.is(await count('test.jsonl train.jsonl', { reader: 5 }), 2)
   t.is(await count('blood_test.jsonl train.jsonl'), 2)
   t.is(await count('test.jsonl'), 1)
 })
@@ -128,7 +124,7 @@ for (const name of ['test.jsonl', 'support_test.jsonl', 'validation.jsonl', 'tes
     const path = folder(name)
     for (const paths of [[path], [join(path, name)]]) {
       await t.throwsAsync(toTrain(paths), { code: 'DATA_INVALID', message: /is named as test.*split=none$/ })
-      for (const settings of [{ fields: { split: 'none' } }, { reader: 5 }]) t.is(await toTrain(paths, settings), 1)
+      t.is(await toTrain(paths, { fields: { split: 'none' } }), 1)
     }
   })
 }
@@ -154,7 +150,6 @@ test('messages in a column of documents get a question', async t => {
   await t.throwsAsync(read(table('text', 'plain', `"${python}"`)), {
     message: /line 3: .*json\.dumps.*fields\.text=text$/,
   })
-  t.deepEqual((await read(table('text', `"${python}"`), { reader: 5 })).rows, [python])
   t.deepEqual((await read(lines({ text: `Send ${text}` }))).rows, [`Send ${text}`])
 })
 
@@ -167,7 +162,6 @@ test('a column that may belong to the prompt gets a question, and both answers w
     [table('id,prompt,Ticket body,completion', '1,P,x,a', '2,P,y,b', '3,P,z,a'), ['P\n\nx|*a', 'P|*a']],
   ] as const) {
     t.deepEqual(await answersTo(path), [...expected])
-    t.is((await read(path, { reader: 5 })).rows[0], expected[1])
   }
   for (const path of [
     table('id,prompt,completion,source', '1,P,a,s', '2,P,b,s', '3,P,c,s'),
@@ -183,8 +177,7 @@ test('an example beside its rendered text gets a question, with a prompt that la
   t.deepEqual(await answersTo(rendered), ['I\n\nN|*a', 'I N: a'])
   t.deepEqual(await answersTo(table('query,text,answer', 'Q,passage,a')), ['Q\n\npassage|*a', 'passage'])
   t.deepEqual(await answersTo(table('instruction,text,label', 'I,I: a,a')), ['I|*a', 'I: a|*a'])
-  for (const settings of [{ reader: 5 }, { trainLabels: false }])
-    t.deepEqual((await read(rendered, settings)).rows, ['I N: a'])
+  t.deepEqual((await read(rendered, { trainLabels: false })).rows, ['I N: a'])
   const { warnings } = await openFiles(
     table('instruction,answer,text', `I,a,I: a ${'word '.repeat(200)}`),
     { partitions: 1 },
@@ -219,7 +212,6 @@ test('ids, known parts and copies are not reported as unread, but other columns 
 test("Python's NaN is an empty cell, except within text", async t => {
   const path = fileWith('a.jsonl', String.raw`{"instruction": "\"NaN\\", "input": NaN, "output": -Infinity}`)
   t.deepEqual((await read(path)).rows, ['"NaN\\|*-Infinity'])
-  await t.throwsAsync(read(path, { reader: 5 }), { message: /invalid JSON/ })
 })
 
 test('records may be stored by id', async t => {
@@ -227,7 +219,6 @@ test('records may be stored by id', async t => {
   const pair = (answer: string): object => ({ question: 'q', answer })
   const path = file({ 20: pair('a'), x: pair('b') })
   t.deepEqual(await read(path), { rows: ['q|*a', 'q|*b'], unread: [] })
-  await t.throwsAsync(read(path, { reader: 5 }), { message: /found the fields 20, x/ })
   const unknown = file({ 1: { ASK: 'q', verdict: 'a' }, 2: { ASK: 'r', verdict: 'b' } })
   await t.throwsAsync(read(unknown), { message: /row 1: found the fields ASK, verdict/ })
   t.deepEqual((await read(unknown, { fields: { prompt: 'ask', completion: 'verdict' } })).rows, ['q|*a', 'r|*b'])
@@ -252,7 +243,6 @@ test('a list of messages is a conversation', async t => {
     ['{"columns": ["prompt", "completion"], "index": [0], "data": [["q", "a"]]}', /orient="records"/],
   ] as const)
     await t.throwsAsync(read(fileWith('a.jsonl', text)), { message })
-  await t.throwsAsync(read(lines(...chats), { reader: 5 }), { message: /found the fields role, content/ })
 })
 
 test('records in a nested list are refused with the command that takes them out', async t => {
@@ -346,21 +336,4 @@ test('no context is advised that the base does not allow', async t => {
     longestContextOf({ ...model, kind: 'adapter', virtualTokens: 24 } as typeof model, { settings: { context: 1024 } }),
     1000,
   )
-})
-
-test('a run of 0.5.0 keeps its reader, in a record that 0.5.0 can still read', async t => {
-  const stored = await readDataRecord(join(inputs, '../stored/205f1de3/chat'), '3df14c3812dabd2f07f93e693c465fcd')
-  t.is(stored?.reading?.reader, 5)
-  const directory = folderWith({})
-  for (const [reading, version, written] of [
-    [{ reader: 5 }, 3, undefined],
-    [{ reader: 4 }, 3, 4],
-    [{ reader: 5, redaction: { replace: true } }, 4, 5],
-    [{ reader: undefined }, 4, undefined],
-  ] as const) {
-    await writeDataRecord(directory, { run: 'a', reading })
-    const found = JSON.parse(readFileSync(join(directory, 'own-data.json'), 'utf8'))
-    t.deepEqual([found.version, found.reading.reader], [version, written])
-    t.is((await readDataRecord(directory, 'a'))?.reading?.reader, reading.reader)
-  }
 })

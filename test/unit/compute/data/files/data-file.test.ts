@@ -4,7 +4,7 @@ import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import test from 'ava'
 import * as fc from 'fast-check'
 import { type ReadSettings, readRecords, readText } from '../../../../../src/compute/data/files/data-file.ts'
-import { decodeText } from '../../../../../src/compute/data/files/decode-text.ts'
+import { StrictDecoder } from '../../../../../src/compute/data/files/decode-text.ts'
 import { jsonRecords } from '../../../../../src/compute/data/files/json-records.ts'
 import { conversationOf } from '../../../../../src/compute/data/files/record-content.ts'
 import { findTextFiles } from '../../../../../src/compute/data/text-input.ts'
@@ -103,15 +103,15 @@ test('records and their lines do not depend on where reads end', async t => {
   const property = fc.asyncProperty(rows, fc.integer({ min: 1, max: 9 }), async (pairs, size) => {
     const bytes = encoders[1]!(jsonl(recordsOf(pairs)))
     async function* pieces() {
-      for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size)
+      const decoder = new StrictDecoder('utf-8', problem => new Error(problem))
+      for (let at = 0; at < bytes.length; at += size) yield decoder.decode(bytes.subarray(at, at + size))
     }
     t.deepEqual(
       await Array.fromAsync(
-        jsonRecords(decodeText(pieces(), 'utf-8', 'a'), {
+        jsonRecords(pieces(), {
           path: 'a',
           recognises: names => names.length > 0,
-          parse: JSON.parse,
-          hasColumns: true,
+          divides: () => false,
         }),
       ),
       recordsOf(pairs).map((value, i) => ({ value, place: { path: 'a', line: i + 1 } })),
@@ -176,8 +176,11 @@ const refusals: [name: string, content: () => string | Uint8Array, message: RegE
   ['short.csv', () => 'prompt,completion\na,b\nhalf a\nprompt,c\n', /line 3: found 1 cell /],
   ['quote.csv', () => 'prompt,completion\na,b\n"c,d\ne,f\n"g",h\n', /line 3: the quotes/],
   ['twice.csv', () => 'text,Text\na,b\n', /two columns are named "text"/],
-  ['latin1.txt', () => fixture('text/latin1.txt'), /invalid UTF-8 at byte offset 15:/],
-  ['late.txt', () => Buffer.from(`${'a'.repeat(65_535)}ä b`, 'latin1'), /offset 65535:/],
+  ['latin1.txt', () => fixture('text/latin1.txt'), /invalid UTF-8 in line 1, .*encoding: save the file as UTF-8/],
+  ['late.txt', () => Buffer.from(`${'a\n'.repeat(40_000)}ä b\nc`, 'latin1'), /invalid UTF-8 in line 40001,/],
+  ['cut.txt', () => Buffer.from('a\n鯨').subarray(0, -1), /invalid UTF-8 in line 2,/],
+  ['unmarked.csv', () => Buffer.from('text\nabc\n', 'utf16le'), /encoding .* byte order mark: save the file as UTF-8/],
+  ['appended.txt', () => `${'a\n'.repeat(40_000)}${'b\0'.repeat(100)}`, /in line 40001, .*encoding/],
   ['photo.txt', () => fixture('mixed/photo.png'), /is a binary file/],
   ['cut.jsonl.gz', () => fixture('text/documents.jsonl.gz').subarray(0, -20), /truncated gzip/],
   ['cut.jsonl.zst', () => fixture('text/documents.jsonl.zst').subarray(0, -20), /truncated zstd/],

@@ -1,0 +1,43 @@
+import { placeholderContent } from '../../compute/data/own-placeholder.ts'
+import { isMapping } from '../../core/settings/merge.ts'
+
+/**
+ * How the text that a run has trained on may differ from what its files give today. Releases up to 0.5.0 read records
+ * by other rules, so `any` file may. Up to 0.9.0, only `line-ends` after the start of a plain file stayed as they were.
+ */
+export const TEXT_CHANGES = ['any', 'line-ends'] as const
+
+export type TextChange = (typeof TEXT_CHANGES)[number]
+
+/** The part of a data record that these functions look at. */
+interface Recorded {
+  data?: readonly string[] | undefined
+  unconfirmed?: TextChange | undefined
+}
+
+/**
+ * Migrates own-data.json. Versions 1 to 3 imply the readers 3 to 5, and `reading.reader` names any of 1 to 5.
+ * @param record the record without its version
+ */
+export function migrateDataRecord(record: unknown, version: unknown = 1): unknown {
+  if (!isMapping(record) || Number(version) >= 5) return record
+  const hasReader = version !== 4 || (isMapping(record.reading) && record.reading.reader !== undefined)
+  return { ...record, unconfirmed: hasReader ? 'any' : 'line-ends' }
+}
+
+/**
+ * Returns how a run's text may have changed since it last trained here, unless its user has agreed to that. Releases
+ * up to 0.2.0 wrote no record, and named the files in the specification. Up to 0.9.0, that could also name a reader.
+ * @param canonical the run's stored specification, before any migration
+ */
+export function textChangeOf(record: Recorded | undefined, canonical: string): TextChange | undefined {
+  const { paths = [], reader }: { paths?: string[]; reader?: number } = JSON.parse(canonical).data
+  if (!record) return paths.length > 0 && !placeholderContent(paths) ? 'any' : undefined
+  return record.unconfirmed && reader ? 'any' : record.unconfirmed
+}
+
+/** Whether a run with a key may have invitations though it has not started, as up to 0.5.0. Its id must then stay. */
+export const mayBePromised = (record: Recorded | undefined): boolean => !record || record.unconfirmed === 'any'
+
+/** Whether a run that names the built-in text may have trained on files, as --data once made it do without saying so. */
+export const mayHaveOwnFiles = (record: Recorded | undefined): boolean => !record || record.data !== undefined

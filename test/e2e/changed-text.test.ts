@@ -1,0 +1,41 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
+import { murmurInProcess } from '../support/murmur-in-process.ts'
+
+const RUN = 'model: {layers: 1, width: 8, heads: 2, context: 8}\ndata: {partitions: 1}\nsteps: 1000000\n'
+const CPU = ['--backend', 'cpu', '--threads', '1', '--json']
+const LINES = Array.from({ length: 200 }, (_, i) => `Box ${i} has left the depot, writes ann@example.org.`)
+
+/** Trains for a while, and returns the run's id. */
+async function interrupted(...args: string[]): Promise<string> {
+  const command = murmurInProcess(...args)
+  await Promise.race([command.printed(/"type":"step"/), command.ended])
+  return JSON.parse((await command.stop()).stdout.split('\n')[0]!).run
+}
+
+/** Begins a run, and gives it the data record of a release with other rules for reading. */
+async function begun(data: string): Promise<{ train: string[]; id: string; record: string }> {
+  const directory = folderWith({})
+  const train = ['train', fileWith('run.yaml', RUN), '-d', directory, '--data', data, ...CPU]
+  const id = await interrupted(...train, '--redact')
+  const record = join(directory, 'own-data.json')
+  const today = JSON.parse(readFileSync(record, 'utf8'))
+  writeFileSync(record, JSON.stringify({ ...today, version: 4, reading: { ...today.reading, reader: 5 } }))
+  return { train, id, record }
+}
+
+test.serial('a run whose records were read by other rules asks once, and keeps its id and redaction', async t => {
+  const { train, id, record } = await begun(fileWith('a.jsonl', jsonl(LINES.map(text => ({ text })))))
+  for (const start of ['first', 'second'])
+    await t.throwsAsync(interrupted(...train), { code: 'ANSWER_NEEDED', message: /murmur data .*--migrate$/ }, start)
+  t.is(await interrupted(...train, '--migrate'), id)
+  t.is(await interrupted(...train), id)
+  t.like(JSON.parse(readFileSync(record, 'utf8')), { reading: { redaction: { replace: true } } })
+})
+
+test.serial('a run on plain text goes on without a question', async t => {
+  const { train, id } = await begun(fileWith('a.txt', LINES.join('\n')))
+  t.is(await interrupted(...train), id)
+})
