@@ -35,7 +35,7 @@ export interface TokenGenerator {
   close(): Promise<void>
 }
 
-interface GreedyBatch {
+export interface GreedyBatch {
   requests: readonly Pick<GenerationInit, 'prompt' | 'count'>[]
   ends: readonly number[]
 }

@@ -2,7 +2,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
 import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
-import { INSTALL_PYTORCH, PythonWorker } from './python-worker.ts'
+import { PythonWorker } from './python-worker.ts'
 
 export interface LoadBaseInit {
   /** The adapter to add. Its parameters are A and B of each layer in turn. */
@@ -12,8 +12,6 @@ export interface LoadBaseInit {
    * generation.
    */
   stage?: { blocks: readonly number[]; slots: number }
-  /** Whether requests will choose among several adapters. @default false */
-  switchesAdapters?: boolean
   threads: number
   /** The bytes of the device's memory that may be used. @default all that are free */
   memory?: number | undefined
@@ -48,7 +46,7 @@ type LoadReply = Omit<LoadedBase, 'worker'> & DeviceReport
  */
 export async function loadBase(
   model: TransformersModel | undefined,
-  { memory: limit, signal, trained, float16, onWarning, switchesAdapters, ...init }: LoadBaseInit,
+  { memory: limit, signal, onWarning, ...init }: LoadBaseInit,
 ): Promise<LoadedBase> {
   if (!model) {
     const message = 'transformers has no architecture for this model, which may be pruned: pass --backend cpu'
@@ -56,16 +54,8 @@ export async function loadBase(
   }
   const worker = await PythonWorker.start(signal)
   try {
-    if (init.stage && worker.revision < (init.rows ? 6 : 5)) {
-      const message = `The Python package murmur-mesh is too old to compute a stage: ${INSTALL_PYTORCH}`
-      throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
-    }
-    if (switchesAdapters && worker.revision < 5) {
-      const message = `The Python package murmur-mesh is too old for --adapter: ${INSTALL_PYTORCH}`
-      throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
-    }
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
-    const fields = { ...model, ...init, memory, ...(worker.revision >= 2 && { trained, float16 }) }
+    const fields = { ...model, ...init, memory }
     const { summary, weights, freeBytes, problem } = await worker.request<LoadReply>('load', fields, { signal })
     if (problem) onWarning?.(gpuWarning(problem))
     return { worker, summary, weights, deviceBytes: freeBytes ?? undefined }

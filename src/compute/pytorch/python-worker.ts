@@ -13,7 +13,7 @@ export const INSTALL_PYTORCH =
   'run `pip install "./python[finetune]"` in a clone of murmur, or set MURMUR_PYTHON to a Python that has it'
 
 /** The protocol's version, as in python/src/murmur_mesh/_worker/__main__.py, which describes the frames. */
-const PROTOCOL = 1
+const PROTOCOL = 2
 
 /** The deadline of a request, in case a device hangs. One step of a large model on a CPU can take most of an hour. */
 const DEADLINE_MS = 3 * 3_600_000
@@ -36,7 +36,6 @@ export type Reply<Fields> = Fields & { values: Float32Array }
 
 interface Hello {
   protocol: number
-  revision?: number
   versions: Record<string, string>
   memory?: MemoryAddress | null
 }
@@ -52,8 +51,6 @@ interface RequestInit {
 /** A Python process that computes with transformers and PEFT, one request at a time. */
 export class PythonWorker implements AsyncDisposable {
   versions: Readonly<Record<string, string>> = {}
-  /** Counts additions to the protocol, which the Python package of an earlier release lacks. */
-  revision = 1
   isOpen = true
   readonly #child: ChildProcessWithoutNullStreams
   readonly #chunks: AsyncIterator<Uint8Array>
@@ -95,17 +92,14 @@ export class PythonWorker implements AsyncDisposable {
     for (const python of MURMUR_PYTHON ? [MURMUR_PYTHON] : ['python3', 'python']) {
       const worker = new PythonWorker(python)
       try {
-        const {
-          protocol,
-          revision = 1,
-          versions,
-          memory,
-        } = await withDeadline(systemClock, HELLO_MS, 'starting', signal, () => worker.request<Hello>('hello'))
+        const { protocol, versions, memory } = await withDeadline(systemClock, HELLO_MS, 'starting', signal, () =>
+          worker.request<Hello>('hello'),
+        )
         if (protocol === PROTOCOL) {
           if (memory) worker.#shared = await openShared(memory)
-          return Object.assign(worker, { versions, revision })
+          return Object.assign(worker, { versions })
         }
-        failures.push(`${python}: its murmur-mesh is of another release`)
+        failures.push(`${python}: its murmur-mesh is not the version that this murmur needs`)
       } catch (error) {
         failures.push(`${python}: ${worker.isOpen ? messageOf(error) : await worker.#ended}`)
       }

@@ -1,7 +1,13 @@
 import { abortable } from '../../core/abortable.ts'
 import { Generation, type GenerationLimits } from '../generate/generation.ts'
 import { Review } from '../generate/review.ts'
-import type { GeneratedToken, GenerationInit, ReviewedToken, TokenGenerator } from '../generate/token-generator.ts'
+import type {
+  GeneratedToken,
+  GenerationInit,
+  GreedyBatch,
+  ReviewedToken,
+  TokenGenerator,
+} from '../generate/token-generator.ts'
 import type { AdapterSet } from './adapter-set.ts'
 import type { LoadedBase } from './load-base.ts'
 import type { PythonWorker } from './python-worker.ts'
@@ -42,17 +48,14 @@ export class PytorchGenerator implements TokenGenerator {
     }
   }
 
-  get greedy(): TokenGenerator['greedy'] {
-    if (this.#worker.revision < 3) return undefined
-    return async ({ requests, ends }, signal) => {
-      const values = await this.#request('greedy', { requests, ends, symbols: this.#limits.symbols }, signal)
-      const width = values.length / requests.length
-      return requests.map(({ count }, row) => {
-        const tokens = [...values.subarray(row * width, row * width + Math.min(width, count))]
-        const end = tokens.findIndex(token => ends.includes(token))
-        return end < 0 ? tokens : tokens.slice(0, end)
-      })
-    }
+  async greedy({ requests, ends }: GreedyBatch, signal: AbortSignal): Promise<number[][]> {
+    const values = await this.#request('greedy', { requests, ends, symbols: this.#limits.symbols }, signal)
+    const width = values.length / requests.length
+    return requests.map(({ count }, row) => {
+      const tokens = [...values.subarray(row * width, row * width + Math.min(width, count))]
+      const end = tokens.findIndex(token => ends.includes(token))
+      return end < 0 ? tokens : tokens.slice(0, end)
+    })
   }
 
   async review(

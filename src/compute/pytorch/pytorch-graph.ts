@@ -44,7 +44,7 @@ export function pytorchGraph(
       return loss!
     },
     async evaluate(batch) {
-      const asked = worker.revision >= 3 && !batch.inputs && { best: true }
+      const asked = !batch.inputs && { best: true }
       const [loss, accuracy, ...best] = await run('evaluate', { examples: examplesOf(batch, context), ...asked })
       return { loss: loss!, metrics: { accuracy: accuracy! }, ...(asked && { best }) }
     },

@@ -41,7 +41,6 @@ export async function openPytorch(model: StreamedModel, init: OpenPytorchInit): 
   try {
     const loaded = await loadBase(await filesOf(base), {
       lora: adapters.lora,
-      switchesAdapters: adapters.hasSeveral,
       threads,
       weights: weights as Exclude<typeof weights, 'int8'>,
       signal,

@@ -1,7 +1,7 @@
 import { outlinedModel } from '../../compute/models/outline.ts'
 import { baseStages } from '../../compute/models/stages.ts'
 import { storedBlocks, streamWidth } from '../../compute/models/stored-blocks.ts'
-import { INSTALL_PYTORCH, PythonWorker } from '../../compute/pytorch/python-worker.ts'
+import { PythonWorker } from '../../compute/pytorch/python-worker.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Division } from '../../core/split-layout.ts'
 import { transformersFolder } from '../huggingface/model-folder.ts'
@@ -25,10 +25,6 @@ export async function requireStages(
   const starts = later.map(([first]) => Number(first!.name.replace('blocks-', '')))
   onProgress?.({ task: `checking that ${model.config.model_type} can be split into stages` })
   await using worker = await PythonWorker.start(signal)
-  if (worker.revision < 5) {
-    const message = `The Python package murmur-mesh is too old to split this architecture: ${INSTALL_PYTORCH}`
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message })
-  }
   const { width } = await worker.request<{ width: number }>('trace', { config: model.config, starts }, { signal })
   const reason = [
     width !== streamWidth(outline, model) && `${width} values pass between its blocks, which is not its hidden size`,

@@ -16,13 +16,8 @@ from typing import Any
 from . import Float16Overflow, Json, Refusal
 from .shared_memory import SharedMemory
 
-PROTOCOL = 1
-REVISION = 6
-"""Counts additions to the protocol. 2: `load` takes `trained` and `float16`. 3: `greedy`, and `evaluate`'s `best`.
-4: `load` takes `stage`, and devices report their `freeBytes`.
-5: a stage's passes are packed, and may read `predicted` weights. A request may name its `adapter`.
-`trace`, and stages that generate.
-6: a stage divides a pass that is too large to compute at once."""
+PROTOCOL = 2
+"""Raised with every change of a request or reply. murmur refuses a worker with another version."""
 LENGTHS = struct.Struct("<II")
 
 
@@ -66,8 +61,7 @@ class Worker:
             problem = gpu_problem()  # before another library asks torch, which warns only once
         match task:
             case "hello":
-                additions = {"revision": REVISION, "memory": self.shared.address}
-                return {"protocol": PROTOCOL, "versions": versions(), **additions}
+                return {"protocol": PROTOCOL, "versions": versions(), "memory": self.shared.address}
             case "probe":
                 device = find_device()
                 found = {"device": device.name, "accelerated": device.kind != "cpu", "freeBytes": device.free_bytes}

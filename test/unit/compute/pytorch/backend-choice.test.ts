@@ -30,7 +30,7 @@ const train = (...args: string[]): Promise<{ stderr: string }> =>
 /** Makes murmur find a Python that gives these replies, and crashes at any other request. */
 function scriptPython(replies: object): void {
   const script = `#!${process.execPath}
-    const replies = ${JSON.stringify({ hello: { protocol: 1, versions: {} }, ...replies })}
+    const replies = ${JSON.stringify({ hello: { protocol: 2, versions: {} }, ...replies })}
     process.stdin.on('data', bytes => {
       const task = /"task":"(\\w+)"/.exec(bytes)?.[1]
       if (!task) return
@@ -117,22 +117,25 @@ test('a GPU that torch cannot use is named by doctor and at the start', async t 
   t.regex((await murmurInProcess('generate', base, '--tokens', '1').ended).stderr, warning)
 })
 
-test('the rehearsal has the length of the longest example, and a worker of revision 1 gets no newer fields', async t => {
+test('the rehearsal has the length of the longest example', async t => {
   const long = fileWith('b.jsonl', `${readFileSync(data)}\n${jsonl([{ prompt: 'cat 1234567', completion: 'purr' }])}`)
-  for (const revision of [undefined, 2]) {
-    scriptPython({ hello: { protocol: 1, revision }, load: {} })
-    const args = ['--base', await tinyModelFolder(t), '--data', long, '--backend', 'pytorch', '-d', folderWith({})]
-    await t.throwsAsync(murmurInProcess('train', ...args).ended, { message: /the driver failed/ })
-    const asked = readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1')
-    const [longest, ...examples] = Array.from(asked.matchAll(/"tokens":(\d+|\[.*?\])/g), ([, json]) =>
-      JSON.parse(json!),
-    )
-    t.deepEqual(
-      examples.map(tokens => tokens.length),
-      [longest + 1],
-    )
-    t.is(asked.includes('"float16":true'), revision === 2)
-  }
+  scriptPython({ load: {} })
+  const args = ['--base', await tinyModelFolder(t), '--data', long, '--backend', 'pytorch', '-d', folderWith({})]
+  await t.throwsAsync(murmurInProcess('train', ...args).ended, { message: /the driver failed/ })
+  const asked = readFileSync(`${process.env.MURMUR_PYTHON}.log`, 'latin1')
+  const [longest, ...examples] = Array.from(asked.matchAll(/"tokens":(\d+|\[.*?\])/g), ([, json]) => JSON.parse(json!))
+  t.deepEqual(
+    examples.map(tokens => tokens.length),
+    [longest + 1],
+  )
+  t.true(asked.includes('"float16":true'))
+})
+
+test('a worker of another version is refused, with the command that installs the right one', async t => {
+  scriptPython({ hello: { protocol: 1, versions: {} } })
+  await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), {
+    message: /not the version that this murmur needs.*pip install/,
+  })
 })
 
 test('the closing check for personal details uses the backend that trained', async t => {
