@@ -33,7 +33,7 @@ export async function enrolSite(
   { paths, invitation }: { paths: RunPaths; invitation: Invitation | undefined },
   resources: AsyncDisposableStack,
 ): Promise<Site> {
-  if (options.run) requireScriptFlags(context, paths)
+  if (options.run) requireScriptFlags(context)
   else await openLimits(options)
   await migrateMaskedRuns(paths.root, options)
   const chosen = await chosenOptions(context, options, 'joiner')

@@ -6,7 +6,7 @@ import type { CommandContext } from '../command.ts'
 import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
 
 /** Options that `join --stay` acts on itself, whatever trains its rounds. */
-const OF_STAY = ['stay', 'run', 'directory', 'health', 'failOnInterrupt', 'json', 'quiet']
+const OF_STAY = ['stay', 'run', 'directory', 'health', 'failOnInterrupt', 'json', 'quiet', 'migrate']
 
 /** Whether an option is a protection that works only where murmur itself reads the data. */
 const needsOwnTrainer = (key: string): boolean => key === 'privacy' || key.startsWith('redact')
@@ -31,17 +31,14 @@ export async function chosenOptions(
  * directory.
  * @throws MurmurError `USAGE`
  */
-export function requireScriptFlags({ given = [], output }: CommandContext, paths: RunPaths): void {
+export function requireScriptFlags({ given = [] }: Pick<CommandContext, 'given'>): void {
   const lost = given.filter(option => {
     const key = option.attributeName()
     return needsOwnTrainer(key) || !(isSiteOption(key) || OF_STAY.includes(key))
   })
   if (lost.length === 0) return
   const message = `The script of --run cannot be given ${lost.map(({ long }) => long).join(', ')}: leave that out, and set it in the script`
-  // Release 0.6.0 enrolled sites with such flags. Their services go on, unless a protection would be lost.
-  if (isEnrolled(paths) && !lost.some(option => !option.negate && needsOwnTrainer(option.attributeName())))
-    output.warn(message)
-  else throw new MurmurError({ code: 'USAGE', message })
+  throw new MurmurError({ code: 'USAGE', message })
 }
 
 /** Names the stored options that a command does not repeat, so that none acts unseen. */

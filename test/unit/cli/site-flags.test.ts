@@ -237,10 +237,10 @@ test('a script can add to the protections of its directory, and only a command c
   await t.throwsAsync(stay(paths, '--run=x'), { message: /asks for redaction/ })
 })
 
-test('an enrolled service goes on with a flag that its script cannot take, unless that is a protection', async t => {
+test('an enrolled site refuses a flag that its script cannot take', async t => {
   const paths = newPaths()
   await enrol(paths, invitation)
-  t.regex((await stay(paths, '--run=x', '--data=d')).join(), /cannot be given --data/)
+  await t.throwsAsync(stay(paths, '--run=x', '--data=d'), { message: /cannot be given --data/ })
   await t.throwsAsync(stay(paths, '--run=x', '--privacy=epsilon=3'), { message: /cannot be given --privacy/ })
 })
 
