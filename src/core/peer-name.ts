@@ -6,9 +6,6 @@ import { MurmurError } from './errors.ts'
  */
 export const PEER_NAME = /^(?![ \p{M}])(?!.*\p{M}{5})[\p{L}\p{M}\p{N}._ -]{1,64}(?<! )$/u
 
-/** Returns a name as peers up to release 0.8.0 accept it. They refuse a whole message for a combining mark. */
-export const withoutMarks = (name: string): string => name.replaceAll(/\p{M}/gu, '').trim()
-
 /** Derives a peer's name from a host name, without the domain. */
 export function peerNameOf(host: string): string {
   const [first = ''] = host.split('.')

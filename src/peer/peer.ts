@@ -2,7 +2,6 @@ import { isErrorCode } from '../core/errors.ts'
 import { warn } from '../core/telemetry.ts'
 import { requireRoom } from '../run/specification/peer-limit.ts'
 import { confined } from './connection/boundary.ts'
-import { withSparseState } from './connection/sparse-state.ts'
 import { awaitFirstStep, restartOf, watchSwarm } from './life/beginning.ts'
 import { endRun } from './life/end-run.ts'
 import { LocalSite } from './life/local-site.ts'
@@ -30,7 +29,7 @@ export interface Peer {
  */
 export function createPeer(components: PeerComponents, init: PeerInit): Peer & Pick<Recovery, 'rollBack'> {
   requireRoom(init.specification, init.quorum ?? 1)
-  const transport = withSparseState(confined(components.transport, init.specification), init.specification)
+  const transport = confined(components.transport, init.specification)
   const site = new LocalSite({ ...components, transport: withTransferEvents(transport, components.telemetry) }, init)
   return { run: signal => live(site, signal), rollBack: (...order) => site.recovery.rollBack(...order) }
 }

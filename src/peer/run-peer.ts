@@ -29,7 +29,6 @@ import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { confined } from './connection/boundary.ts'
 import { ownInvitations } from './connection/own-invitations.ts'
-import { withSparseState } from './connection/sparse-state.ts'
 import { type GuaranteeSources, guaranteeOf } from './disclosure/guarantee.ts'
 import { PrivacyBudget } from './disclosure/privacy-budget.ts'
 import { keepRun } from './ending/keeping/keep-run.ts'
@@ -62,8 +61,7 @@ import { MODEL_PROTOCOL } from './transfer/models/model-protocol.ts'
  * continues there: as the same peer, in the same run directory, with the parameters of the hosts there.
  */
 export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<void> {
-  const ofRun = withSparseState(confined(peer.transport, peer.specification), peer.specification)
-  const role = { ...peer, transport: withReplaceableHandlers(ofRun) }
+  const role = { ...peer, transport: withReplaceableHandlers(confined(peer.transport, peer.specification)) }
   let part = await runOnce(role, init, signal)
   const { weights: _, ...moved } = role
   const quiet = { ...init, onListening: undefined, onReady: undefined }

@@ -21,7 +21,7 @@ export const FIELDS: Record<string, Classified> = {
   'exchange/calls/protocol': { protocol: 'type reason' },
   'exchange/exactly-once/offer': { protocol: 'type version run id shard length codec', decisions: 'reason' },
   'exchange/fragments/link': {
-    protocol: 'type run damps id index shard start sequence',
+    protocol: 'type run id index shard start sequence',
     timing: 'time echo',
     decisions: 'outcome weight',
   },
@@ -64,7 +64,6 @@ export const FIELDS: Record<string, Classified> = {
   },
   'exchange/slices/protocol': { protocol: 'type run slice trains', activations: 'loss' },
   'exchange/sparse/entries': { model: 'count low high places codes' },
-  'exchange/sparse/former-release': { protocol: 'type' },
   'exchange/sparse/ranges': {
     setup: 'index offset length blocks columns tensor start end chunks tensors matrices isAdapter statistics',
   },
@@ -75,7 +74,7 @@ export const FIELDS: Record<string, Classified> = {
   'exchange/sparse/update': {
     protocol: 'part chunks',
     amount: 'weight',
-    timing: 'affordable steps',
+    timing: 'affordable',
     buffers: 'statistics',
     model: 'size scale change sketches directions sums',
   },
@@ -91,7 +90,7 @@ export const FIELDS: Record<string, Classified> = {
   },
   'peer/rounds/announcer': {
     protocol:
-      'credential name fullName address relayed state finished departures sequence signature wantsTicket refused bytes ticket',
+      'credential name address relayed state finished departures sequence signature wantsTicket refused bytes ticket',
   },
   'peer/rounds/site-state': {
     protocol: 'sequence run round sites',
@@ -109,7 +108,7 @@ export const FIELDS: Record<string, Classified> = {
   'network/libp2p/tls-listener': { protocol: 'identity key' },
   'network/membership/status': {
     protocol: `version sequence startedAt state shards step addresses name region exchanges id partner shard calls
-      ok failed intervalMs quorum suspect peer`,
+      ok failed intervalMs quorum suspect peer path`,
     amount: 'tokens',
     training: 'loss',
     timing: 'staleness tokensPerSecond backend ago ms bytesSent bytesReceived',
@@ -146,7 +145,7 @@ export const FIELDS: Record<string, Classified> = {
   'peer/transfer/hand-over': { protocol: 'run shard kept' },
   'peer/starting/joining/partition-claims': { protocol: 'run claim partition settled revision addresses referrals' },
   'peer/transfer/state-protocol': {
-    protocol: `type run shards shards.name shards.layout patient snapshot reason step shards.length compares
+    protocol: `type run shards shards.name shards.layout snapshot reason step shards.length
       version shard begin`,
     amount: 'tokens counts',
     model: 'shards.sha256 checksum holds blocks',
@@ -158,7 +157,7 @@ export const FIELDS: Record<string, Classified> = {
   'peer/member/site-report': {
     protocol: `version plan progress progress.step progress.onlyHere progress.isStepping progress.done model vitals isOrdered wait
       delivery dropped unreachable departures peer signature parts finalShards result result.missing
-      result.missing.peer result.missing.name result.quorum result.scores run follow report same deltas
+      result.missing.peer result.missing.name result.quorum result.scores run follow report same
       doneWithin isFull`,
     amount: 'plan.steps plan.examples plan.weight',
     timing: 'progress.stepMs progress.waitsForNetwork',

@@ -176,7 +176,7 @@ isolated('offers that make no sense cost a page nothing', async t => {
   await stranger.start()
   await stranger.dial(`${serving.addresses()[0]}/p2p-circuit/p2p/${id}`, signal)
   for (const offer of ['{}', '{"sdp":"v=0"}', '{"sdp":""}', ...Array<string>(20).fill('{"sdp":"v=1"}')]) {
-    const channel = await stranger.open(id, '/murmuration/webrtc/1.0.0', signal)
+    const channel = await stranger.open(id, '/murmuration/webrtc/2.0.0', signal)
     await t.throwsAsync(async () => {
       await channel.send(new TextEncoder().encode(offer), signal)
       await channel.receive(signal)

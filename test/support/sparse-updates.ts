@@ -31,7 +31,6 @@ export async function updateOf(
     scale: 1,
     change: norm,
     affordable: 1,
-    steps: 1,
     sketches: new Uint8Array(sketchesLength(range)),
     directions: new Int8Array(),
     chunks,

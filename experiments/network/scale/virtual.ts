@@ -48,7 +48,14 @@ export async function measure({ peers, scope, interval, seconds }: Setup): Promi
       const partner = hosts[draw.integer(hosts.length)]!
       await (await transport.open(partner, '/exchange', signal)).close()
       const sizes = { ms: 40 + draw.next(), distance: draw.next(), staleness: 0, bytesSent: 8000, bytesReceived: 8000 }
-      membership.reportExchange({ id: '0123456789abcdef@direct', partner, shard: 'model', outcome: 'ok', ...sizes })
+      membership.reportExchange({
+        id: '0123456789abcdef',
+        path: 'direct',
+        partner,
+        shard: 'model',
+        outcome: 'ok',
+        ...sizes,
+      })
     }
   }
 

@@ -56,7 +56,7 @@ export async function findSwarm(where: string | undefined, signal: AbortSignal):
     await systemClock.sleep(LISTEN_MS, signal)
     const components = { transport: observing.transport, clock: systemClock }
     const asked = [...shards].slice(0, MOST_ASKED).map(async ([peer, shards]) => {
-      // A peer that has left, or runs an older release, is left out of the plan.
+      // A peer that has left is left out of the plan.
       const found = await askForResources(components, peer, signal).catch(() => undefined)
       return found ? [{ ...found, shards }] : []
     })

@@ -7,7 +7,6 @@ import { MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { withSparseState } from '../../peer/connection/sparse-state.ts'
 import { observeRun } from '../../peer/observe.ts'
 import { requireOwnFiles } from '../../peer/starting/joining/own-files.ts'
 import { fetchMean } from '../../peer/transfer/fetch-mean.ts'
@@ -52,7 +51,7 @@ export async function snapshotOfSwarm(
       while (statuses.size === 0) await clock.sleep(POLL_MS, inner)
     })
     await clock.sleep(2000 * specification.heartbeat.interval, signal) // two heartbeats, to hear the other peers
-    const transport = withSparseState(observing.transport, specification)
+    const { transport } = observing
     const peers = [...statuses].filter(([, { state }]) => state !== 'joining').map(([peer]) => peer)
     const file = await fetchTokenizer({ transport, clock }, specification, peers, signal)
     if (!transformerOf(specification.model)) requireOwnFiles(specification, places) // the model's size follows from them

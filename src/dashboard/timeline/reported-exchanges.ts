@@ -1,5 +1,4 @@
 import { ALL_PEERS, type ExchangeEvent, type Recorded } from '../../core/telemetry.ts'
-import { splitPath } from '../../network/membership/status.ts'
 import { isOutcome } from '../../run/records/event-schema.ts'
 import type { Observation } from './observation.ts'
 
@@ -14,10 +13,9 @@ export function reportedExchanges(observation: Observation): Recorded<ExchangeEv
   if (observation.type !== 'heartbeat') return []
   const { by, time, status } = observation
   return (status.exchanges ?? []).flatMap(({ outcome, ago, ms, distance, ...reported }) => {
-    if (!isOutcome(outcome)) return [] // of a later version
+    if (!isOutcome(outcome)) return []
     return {
       ...reported,
-      ...splitPath(reported.id),
       type: 'exchange' as const,
       role: 'initiator' as const,
       outcome,

@@ -45,11 +45,9 @@ export class MomentBounds {
   }
 }
 
-/**
- * The factors that bring moments within the bounds. Without `bounds`, which earlier releases do not state, they are 1.
- */
-export function factorsWithin(size: MomentSize, bounds: MomentSize | undefined): Record<keyof Moments, number> {
-  const factor = (key: keyof MomentSize): number => (bounds && size[key] > bounds[key] ? bounds[key] / size[key] : 1)
+/** The factors that bring moments within the bounds. */
+export function factorsWithin(size: MomentSize, bounds: MomentSize): Record<keyof Moments, number> {
+  const factor = (key: keyof MomentSize): number => (size[key] > bounds[key] ? bounds[key] / size[key] : 1)
   const second = factor('second')
   return { second, first: Math.min(factor('first'), Math.sqrt(second) * factor('step')) }
 }

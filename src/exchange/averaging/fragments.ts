@@ -7,7 +7,7 @@ import { algorithm } from './algorithm.ts'
 import { asynchronousAverager } from './asynchronous.ts'
 import { secondMoment } from './second-moment.ts'
 
-/** The largest `length`, which released runs may have. A fragment holds a little less, to leave room for its head. */
+/** The largest `length`. A fragment holds a little less, to leave room for its head. */
 const LONGEST = 64_270
 
 const options = settings(

@@ -10,9 +10,6 @@ import type { OuterState, OuterStep } from './outer-step.ts'
 // A member that is new, or has missed an averaging round, gets DiLoCo's outer state from the others. That happens
 // within a round: a state that it fetched on joining would be out of date by then.
 
-/** What a member has learned of the others' states. A higher one prevails. `unknown`: a member of an earlier release does not say. */
-const SEEN = { alike: 0, differs: 1, unknown: 2 }
-
 const NOTHING = new Float32Array()
 const EXACT = wireFormat('float32')
 
@@ -31,21 +28,22 @@ interface Comparison {
 /** Prepares an averaging round in which the members also find out whether they have the same outer state. */
 export function compareOuter(group: PeerGroup, outer: OuterStep): Comparison {
   const mark = markOf(outer.state)
-  let seen = SEEN.alike
+  // Members pass on that they have seen another state, so that all learn of it.
+  let differs = false
   let aligned: Promise<boolean> | undefined
   return {
     group: {
       ...group,
       send: (to, part, values, format, [note = 0] = [], until) =>
-        group.send(to, part, values, format, [note, mark, seen], until),
+        group.send(to, part, values, format, [note, mark, Number(differs)], until),
       async receive(...message) {
         const notes = await group.receive(...message)
-        seen = Math.max(seen, notes[2] ?? SEEN.unknown, notes[1] === mark ? SEEN.alike : SEEN.differs)
+        differs ||= notes[1] !== mark || notes[2] !== 0
         return notes
       },
     },
     align() {
-      aligned ??= seen === SEEN.differs ? alignOuter(group, outer, mark) : Promise.resolve(seen === SEEN.alike)
+      aligned ??= differs ? alignOuter(group, outer, mark) : Promise.resolve(true)
       return aligned
     },
   }

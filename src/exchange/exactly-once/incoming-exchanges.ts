@@ -111,7 +111,6 @@ export class IncomingExchanges<Answer> {
   /**
    * Answers an offer: refuses it, or is ready and runs the exchange. Reports what it came to.
    * @param accepted what the offer is about, or why it is refused
-   * @param terms further fields of `ready`
    */
   async answerOffer<Accepted extends object>(
     channel: Channel,
@@ -119,7 +118,6 @@ export class IncomingExchanges<Answer> {
     accepted: Accepted | Refusal,
     signal: AbortSignal,
     exchange: (accepted: Accepted, report: ExchangeReport, part: PartnersTurn) => Promise<void>,
-    terms: object = {},
   ): Promise<void> {
     const { clock, telemetry, onTransfer } = this.#components
     const begun = clock.now()
@@ -144,7 +142,7 @@ export class IncomingExchanges<Answer> {
       }
       await this.inTurn(channel, { id: offer.id, urgent: false, onWait }, signal, async () => {
         await told
-        await sendMessage(channel, { type: 'ready', ...terms }, signal)
+        await sendMessage(channel, { type: 'ready' }, signal)
         await this.#watched(channel, offer.shard, signal, part => exchange(subject, report, part))
       })
       record('ok')

@@ -36,7 +36,7 @@ export class Damping {
     const { shard, start, sequence } = header
     const weight = this.#policy(this.#context.stepsSince(link.localTime(header.readAt))) ?? 0
     this.#weights.set(received, weight)
-    if (link.damps) link.send({ type: 'damping', shard, start, sequence, weight })
+    link.send({ type: 'damping', shard, start, sequence, weight })
   }
 
   /**
@@ -46,7 +46,7 @@ export class Damping {
   agreed(received: Received, granted: NeighbourDamping): number | undefined {
     const { link, header } = received
     const own = this.#weights.get(received)
-    if (own === undefined || own === 0 || !link.damps) return own
+    if (own === undefined || own === 0) return own
     const theirs = granted.get(link.peer)
     return theirs && theirs.sequence >= header.sequence ? Math.min(own, theirs.weight) : undefined
   }

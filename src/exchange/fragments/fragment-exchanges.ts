@@ -93,7 +93,7 @@ export class FragmentExchanges implements ExchangeProtocol {
         if (outcome === 'invalid') link.close(new MurmurError({ code: 'MESSAGE_INVALID', message: 'Not a fragment' }))
       },
     })
-    this.#neighbours = new Neighbourhood(components, this.#damping !== undefined, {
+    this.#neighbours = new Neighbourhood(components, {
       onFragment: (link, data) => this.#inbox.receive(link, data),
       onMessage: (link, message) => this.#onMessage(link, message),
       onChange: () => this.#onLinksChanged(),

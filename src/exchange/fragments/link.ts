@@ -9,8 +9,6 @@ const ping = z.object({
   type: z.literal('ping'),
   run: z.string().max(128),
   time: z.number(),
-  /** Says that the sender has a staleness policy, and sends and takes `damping`. Release 0.8.0 does neither. */
-  damps: z.literal(true).optional(),
 })
 const pong = z.object({ type: z.literal('pong'), echo: z.number(), time: z.number() })
 
@@ -54,7 +52,7 @@ const message = z.discriminatedUnion('type', [ping, pong, receipt, verdict, damp
  * subscribed to the other's topic. No parameters travel here.
  */
 export const LINK_PROTOCOL = declareProtocol({
-  id: '/murmuration/neighbour/1.0.0',
+  id: '/murmuration/neighbour/2.0.0',
   schemas: { message },
   deadlineMs: 60_000,
   discloses: 'protocol',
@@ -67,9 +65,6 @@ const PING_MS = 10_000
 
 /** A neighbour that leaves so many messages unread loses its link. */
 const MOST_UNSENT = 256
-
-/** What each of this peer's pings says about it. */
-export type Greeting = Pick<z.infer<typeof ping>, 'run' | 'damps'>
 
 interface LinkListener {
   onReady(): void
@@ -84,11 +79,9 @@ export class Link {
   isReady = false
   /** The time of the neighbour's first ping, on its clock. What it read before may be of a model that it has since replaced. */
   since = Infinity
-  /** Whether the neighbour agrees on the weight of a stale exchange: see `Damping`. */
-  damps = false
   readonly #channel: Channel
   readonly #clock: Clock
-  readonly #greeting: Greeting
+  readonly #run: string
   readonly #closed = new AbortController()
   /** This peer's clock minus the neighbour's lies in this interval. */
   #offset = { least: 0, most: 0 }
@@ -98,12 +91,12 @@ export class Link {
   #unsent = 0
   #reports = 0
 
-  constructor(channel: Channel, clock: Clock, greeting: Greeting) {
+  constructor(channel: Channel, clock: Clock, run: string) {
     this.peer = channel.peer
     this.openedAt = clock.now()
     this.#channel = channel
     this.#clock = clock
-    this.#greeting = greeting
+    this.#run = run
   }
 
   /** Reads the neighbour's messages until the link ends. @throws the error that ended it */
@@ -132,7 +125,7 @@ export class Link {
     }
     this.#pingedAt = time
     this.#awaitsPong = true
-    this.send({ type: 'ping', ...this.#greeting, time })
+    this.send({ type: 'ping', run: this.#run, time })
   }
 
   /** Translates a past time on the neighbour's clock to this peer's. The error is at most half of a round trip. */
@@ -168,10 +161,8 @@ export class Link {
     this.#channel.abort(reason)
   }
 
-  #onPing({ run, time, damps }: z.infer<typeof ping>): void {
-    if (run !== this.#greeting.run)
-      throw new MurmurError({ code: 'RUN_MISMATCH', message: `Peer ${this.peer} has another run` })
-    this.damps = damps === true
+  #onPing({ run, time }: z.infer<typeof ping>): void {
+    if (run !== this.#run) throw new MurmurError({ code: 'RUN_MISMATCH', message: `Peer ${this.peer} has another run` })
     const now = this.#clock.now()
     if (!this.isReady) this.#offset = { least: now - time, most: now - time }
     this.since = Math.min(this.since, time)

@@ -1,13 +1,13 @@
 import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
-import { asError, isErrorCode, MurmurError } from '../../core/errors.ts'
+import { asError, MurmurError } from '../../core/errors.ts'
 import { neighboursOf } from '../../core/neighbours.ts'
 import { remember } from '../../core/remember.ts'
-import { type ExchangeFailure, warn } from '../../core/telemetry.ts'
+import type { ExchangeFailure } from '../../core/telemetry.ts'
 import type { Channel, PeerId, TopicValidator } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
 import { failureOf } from '../failure.ts'
-import { type Greeting, LINK_PROTOCOL, Link, type LinkMessage } from './link.ts'
+import { LINK_PROTOCOL, Link, type LinkMessage } from './link.ts'
 import { fragmentTopic, MOST_NEIGHBOURS } from './message.ts'
 
 /**
@@ -19,9 +19,6 @@ const ALL_HEARD = 7
 const RETRY_MS = 1000
 
 const OPEN_MS = 15_000
-
-/** A peer that is just starting has no protocols yet, so it counts as an earlier release only after so many attempts. */
-const MISMATCHES = 3
 
 const MOST_REMEMBERED = 4096
 
@@ -41,20 +38,15 @@ export interface NeighbourListener {
  */
 export class Neighbourhood {
   readonly #c: AveragerComponents
-  readonly #greeting: Greeting
   readonly #listener: NeighbourListener
   readonly #links = new Map<PeerId, { link: Link; isOwn: boolean }>()
   readonly #opening = new Set<PeerId>()
   readonly #retryAt = new Map<PeerId, number>()
-  readonly #mismatches = new Map<PeerId, number>()
   readonly #tasks = new Set<Promise<void>>()
   readonly #stopped = new AbortController()
-  #hasWarned = false
 
-  /** @param damps whether the run has a staleness policy */
-  constructor(components: AveragerComponents, damps: boolean, listener: NeighbourListener) {
+  constructor(components: AveragerComponents, listener: NeighbourListener) {
     this.#c = components
-    this.#greeting = { run: components.run, ...(damps && { damps }) }
     this.#listener = listener
   }
 
@@ -138,25 +130,6 @@ export class Neighbourhood {
     if (this.#stopped.signal.aborted) return
     this.#c.reputation.failed(peer, ms)
     this.#listener.onUnreachable(peer, failureOf(error), ms)
-    if (!isErrorCode(error, 'PROTOCOL_MISMATCH')) return
-    remember(this.#mismatches, peer, 1 + (this.#mismatches.get(peer) ?? 0), MOST_REMEMBERED)
-    if (this.#mismatches.get(peer)! >= MISMATCHES) this.#askToUpgrade(peer, 'cannot average with this one')
-  }
-
-  #onReady(link: Link): void {
-    if (this.#greeting.damps && !link.damps)
-      this.#askToUpgrade(
-        link.peer,
-        'applies `averaging.staleness` on one side only, so that the slower site loses part of its share',
-      )
-    this.#listener.onChange()
-  }
-
-  #askToUpgrade(peer: PeerId, fault: string): void {
-    if (this.#hasWarned) return
-    this.#hasWarned = true
-    const message = `Peer ${peer} runs an earlier release, whose \`fragments\` ${fault}: upgrade it, and repeat its command`
-    warn(this.#c.telemetry, 'protocol-mismatch', message)
   }
 
   /** Subscribes to the neighbour's topic until the link ends. Where both peers have opened one, that of the lower id stays. */
@@ -165,7 +138,7 @@ export class Neighbourhood {
     const former = this.#links.get(peer)
     const yields = former !== undefined && former.isOwn !== isOwn && isOwn !== transport.id < peer
     if (yields || this.#stopped.signal.aborted) return channel.abort(ended('has another link'))
-    const link = new Link(channel, clock, this.#greeting)
+    const link = new Link(channel, clock, run)
     this.#links.set(peer, { link, isOwn })
     former?.link.close(ended('has a new link'))
     const topic = fragmentTopic(run, peer)
@@ -174,7 +147,7 @@ export class Neighbourhood {
         from === peer && this.#links.get(peer)?.link === link ? this.#listener.onFragment(link, data) : 'ignore',
       )
       await link.listen({
-        onReady: () => this.#onReady(link),
+        onReady: () => this.#listener.onChange(),
         onMessage: message => this.#listener.onMessage(link, message),
       })
     } catch (error) {

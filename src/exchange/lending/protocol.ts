@@ -34,7 +34,7 @@ const blocks = { first: z.int().min(0).max(1023), count: z.int().min(1).max(1023
 const opened = z.strictObject({
   type: z.literal('opened'),
   ...blocks,
-  /** Present only if the blocks are a stage of a run, so borrowers of earlier releases never get this field. */
+  /** Present only if the blocks are a stage of a run. */
   stage: z
     .strictObject({
       /** The SHA-256 of the stage's trained parameters. */

@@ -112,15 +112,14 @@ export class Initiator {
     const { exchange, view } = attempt
     const { report } = exchange
     const offer = exchange.offer({ length: view.length, codec: this.#init.codec.name })
-    const wanted = swap.wanted(view)
-    await sendMessage(channel, { ...offer, draw: view.draw, precision: wanted }, signal)
-    const ready = await exchange.untilReady(
+    const precision = swap.wanted(view)
+    await sendMessage(channel, { ...offer, draw: view.draw, precision }, signal)
+    await exchange.untilReady(
       inner => receiveMessage(channel, ['waiting', 'ready', 'refused'], inner),
       AbortSignal.any([signal, attempt.overtaken]),
     )
     attempt.overtaken.throwIfAborted()
     attempt.leave = turns.begin()
-    const precision = ready.type === 'ready' && ready.precision === wanted ? wanted : undefined
     attempt.correction = await swap.run(channel, { ...view, precision }, signal)
     report.distance = attempt.correction.distance
     report.staleness = Math.max(0, this.#init.step() - attempt.correction.step)

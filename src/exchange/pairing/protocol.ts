@@ -9,13 +9,11 @@ export const MOST_REST_MS = 300_000
 
 const weight = z.number().gt(0).max(1)
 
-/** A codec that is asked for in place of int8. It counts if `ready` repeats it, which earlier releases do not. */
-const precision = z.enum(PRECISIONS).optional()
-
 const pairOffer = offer.extend({
   /** The number of the random draw that picks the shard's coordinates, unless all are meant: see `View`. */
   draw: z.int().min(0).max(0xffffffff).optional(),
-  precision,
+  /** A codec that both sides use in place of int8. */
+  precision: z.enum(PRECISIONS).optional(),
 })
 const committed = z.object({
   type: z.literal('committed'),
@@ -27,11 +25,11 @@ const committed = z.object({
 
 const message = z.discriminatedUnion('type', [
   pairOffer,
-  ready.extend({ precision }),
+  ready,
   waiting,
   refused,
   z.object({ type: z.literal('commit'), id: exchangeId, weight }),
-  // An abort without a reason is due to staleness, or comes from an earlier release.
+  // An abort without a reason is due to staleness.
   z.object({ type: z.literal('abort'), reason: z.literal('too-far').optional() }),
   committed,
   z.object({ type: z.literal('unknown') }),
@@ -50,7 +48,7 @@ export type Committed = z.infer<typeof committed>
  * values at the same time. A commit whose answer was lost is sent again as the first message of a new stream. Lengths of bulk bytes follow from shard and codec and never from a message.
  */
 export const AVERAGE_PROTOCOL = declareProtocol({
-  id: '/murmuration/average/2.0.0',
+  id: '/murmuration/average/3.0.0',
   schemas: { message },
   deadlineMs: 'adaptive',
   discloses: 'model',

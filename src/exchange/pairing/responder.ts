@@ -78,13 +78,8 @@ export class Responder {
     await this.#incoming.onStream(stream, signal, async (channel, inner) => {
       const first = await receiveMessage(channel, ['offer', 'commit'], inner)
       if (first.type === 'commit') return await this.#answerCommit(channel, first, inner)
-      await this.#incoming.answerOffer(
-        channel,
-        first,
-        this.#accept(first),
-        inner,
-        (view, report, part) => this.#exchange(channel, first.id, view, { report, part }, inner),
-        { precision: first.precision },
+      await this.#incoming.answerOffer(channel, first, this.#accept(first), inner, (view, report, part) =>
+        this.#exchange(channel, first.id, view, { report, part }, inner),
       )
     })
   }

@@ -89,7 +89,7 @@ export class SiteMoments {
     partner: MomentTerms & { peer: PeerId },
     share: number,
   ): void {
-    if (partner.moments === 'none') return
+    if (partner.moments === 'none' || !own.bounds || !partner.bounds) return
     const { moments, sent, received, decoder } = this.#room(range.length)
     for (const [terms, codes] of [[own, sent] as const, [partner, received] as const])
       if (terms.moments === 'second') clearFirstMoment(codes)

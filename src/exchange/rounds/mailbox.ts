@@ -166,7 +166,7 @@ export class Mailbox {
     for (const peer of peers) void this.#announce(peer, round, [])
   }
 
-  /** Tells peers that values are arriving here. Earlier releases take it for `announceRound`. */
+  /** Tells peers that values are arriving here. */
   announceProgress(peers: readonly PeerId[]): void {
     for (const peer of peers) this.#announceOnce(peer, [1])
   }

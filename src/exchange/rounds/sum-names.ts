@@ -2,8 +2,8 @@ import type { SumName } from '../../core/parameters.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import type { PeerGroup } from './peer-group.ts'
 
-// What a member brings to an averaging round is coded as one integer. Earlier releases know only the first two codes,
-// or send 0 for both.
+// What a member brings to an averaging round is coded as one integer. A message without one, as in the second half of
+// a ring, counts as 0.
 const WHOLE_GRADIENT = 1
 export const PARAMETERS = 2
 

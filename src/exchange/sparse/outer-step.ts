@@ -53,8 +53,7 @@ export class OuterStep {
   prepare(notes: readonly Notes[], others: readonly Notes[], steps: number): void {
     const memory = MEMORY ** (steps / USUAL_PERIOD)
     const rateAt = this.#c.influence.rates()
-    // Sites of 0.8.0 send directions for an adapter too, which would be the only ones heard.
-    if (!this.#isAdapter) this.#heard = notes.map(({ directions }) => directions).filter(({ length }) => length > 0)
+    this.#heard = notes.map(({ directions }) => directions).filter(({ length }) => length > 0)
     for (const [i, matrix] of this.#matrices.entries()) {
       const theirs = others.map(({ sketches }) => sketches.subarray(i * SKETCH_BYTES, (i + 1) * SKETCH_BYTES))
       const cosine = meanCosine(matrix.sample.sketch, theirs)

@@ -36,8 +36,7 @@ interface Account {
   /** The share of the unsent change that the last rebase left in the trainer, by tensor. */
   retained: (Span & { share: number })[]
   outer: OuterStep
-  /** The steps that the latest update during training covered. The next two fields are from that update too. */
-  steps: number
+  /** The size of the change in the latest update during training. The statistics are from that update too. */
   change: number
   statistics: Float32Array
   /** Whether the bound has discarded some of the latest update. */
@@ -110,7 +109,7 @@ export class OwnChange {
     const { density, steps, proposes } = init
     return this.#withUnsent(range, async (unsent, account) => {
       const statistics = Float32Array.from(range.statistics.flatMap(({ start, end }) => [...own.subarray(start, end)]))
-      Object.assign(account, { steps, statistics, phase: 'training' })
+      Object.assign(account, { statistics, phase: 'training' })
       account.outer.prepare(sum.notesOf(range, [transport.id, ...sites()]), sum.notesOf(range, sites()), steps)
       const directions = new Int8Array(proposes ? directionsLength(range) : 0)
       const norm = await this.#accumulate(range, own, proposes ? directions : undefined)
@@ -313,14 +312,14 @@ export class OwnChange {
    */
   #update(range: Range, selected: { chunks: CodedChunk[]; norm: number }, gain: number, factor: number): Extracted {
     const { schedule, contribution } = this.#c
-    const { steps, change, statistics, outer } = this.#accounts.get(range)!
+    const { change, statistics, outer } = this.#accounts.get(range)!
     const level = (magnitude: number): number => Math.fround(onGrid(gain * magnitude))
     const chunks = selected.chunks.map(chunk => {
       const [low, high] = [level(chunk.low), level(chunk.high)]
       return { ...chunk, low, high, count: low + high > 0 ? chunk.count : 0 }
     })
     const growth = growthOver(schedule.period)
-    const claims = { weight: contribution?.weight() ?? 0, affordable: schedule.affordable, steps }
+    const claims = { weight: contribution?.weight() ?? 0, affordable: schedule.affordable }
     const notes = { statistics, change, sketches: outer.sketches, directions: new Int8Array() }
     return { part: range, chunks, size: selected.norm / growth, scale: factor * growth, ...claims, ...notes }
   }
@@ -374,7 +373,6 @@ const newAccount = (unsent: Uint16Array, outer: OuterStep): Account => ({
   unsent,
   retained: [],
   outer,
-  steps: 0,
   change: 0,
   statistics: new Float32Array(),
   isClipped: false,

@@ -9,7 +9,6 @@ import type { Averager, AveragerComponents, AveragingCounters, ExchangeOutcome, 
 import { ExchangeRefused } from '../failure.ts'
 import { Agreement } from './agreement.ts'
 import { Feeds } from './feeds.ts'
-import { answerFormerRelease } from './former-release.ts'
 import { branchesOf, Gaps } from './gaps.ts'
 import { Inbox, type SparseState } from './inbox.ts'
 import { Influence } from './influence.ts'
@@ -143,7 +142,6 @@ export class SparseAverager implements Averager, SharedModel {
     if (this.#isServing) return
     this.#isServing = true
     await this.#c.transport.handle(SPARSE_PROTOCOL.id, (channel, signal) => this.#answer(channel, signal))
-    await answerFormerRelease(this.#c)
   }
 
   /**

@@ -22,7 +22,7 @@ export const DENSITY = { least: 1 / 4096, most: 1 / 8, flush: 1 / 4 }
 /** The limit on every number in an update but statistics. No run is long enough to add such numbers up to infinity. */
 const LARGEST = 1e18
 
-const HEADER_BYTES = 21
+const HEADER_BYTES = 20
 const CHUNK_HEADER_BYTES = 10
 
 export interface Update {
@@ -31,8 +31,6 @@ export interface Update {
   weight: number
   /** The author's `Schedule.affordable`, up to 255. */
   affordable: number
-  /** The steps that this change took, up to 255. Only earlier releases read it. */
-  steps: number
   /**
    * The size that the update would have had without clipping. `scale` relates its norm to its real size: see
    * `UpdateBound`.
@@ -81,7 +79,6 @@ export function encodeUpdate(update: Update): Uint8Array {
     part: range,
     weight,
     affordable,
-    steps,
     size,
     scale,
     change,
@@ -94,7 +91,7 @@ export function encodeUpdate(update: Update): Uint8Array {
   const counts = Uint16Array.of(range.index, ...chunks.map(({ count }) => count))
   const filled = chunks.filter(({ count }) => count > 0)
   const numbers = Float32Array.of(weight, size, scale, change, ...filled.flatMap(({ low, high }) => [low, high]))
-  const small = Uint8Array.of(affordable, Math.min(255, steps), Number(directions.length > 0))
+  const small = Uint8Array.of(affordable, Number(directions.length > 0))
   const entries = filled.flatMap(({ places, codes }) => [places, codes])
   const pieces = [counts, numbers, statistics, ...entries, small, sketches, directions, sums]
   const body = new Uint8Array(pieces.reduce((sum, { byteLength }) => sum + byteLength, 0))
@@ -138,14 +135,14 @@ export async function decodeUpdate(
     places: take(placesLength(chunk.count, chunk.end - chunk.start)),
     codes: take(Math.ceil(chunk.count / 4)),
   }))
-  const [affordable = 0, steps = 0, hasDirections] = take(3)
+  const [affordable = 0, hasDirections] = take(2)
   const sketches = new Uint8Array(aligned(sketchesLength(range)))
   const directions = new Int8Array(aligned(hasDirections ? directionsLength(range) : 0))
   const sums = body.subarray(at)
   if (sums.length > 0 && sums.length !== sumsLength(range)) throw invalid('has the wrong length')
   await inTurns(clock, chunks, chunk => checkPlaces(chunk, simd))
   const [weight = 0, size = 0, scale = 0, change = 0] = numbers
-  return { part: range, weight, affordable, steps, size, scale, change, chunks, statistics, sketches, directions, sums }
+  return { part: range, weight, affordable, size, scale, change, chunks, statistics, sketches, directions, sums }
 }
 
 /** Returns the Euclidean norm of an update's entries. */

@@ -16,10 +16,7 @@ export const revocationsSchema = z.strictObject({
 
 export type Revocations = z.infer<typeof revocationsSchema>
 
-/**
- * The entry that ends a run. As an entry of this list, the order reaches every member at its next connection, also
- * through earlier releases.
- */
+/** The entry that ends a run. As an entry of this list, the order reaches every member at its next connection. */
 export const endOf = (run: string): string => `end ${run}`
 
 /** The entry that orders a run's first, second or later rollback. @param target the name of the model to return to */
@@ -30,7 +27,7 @@ const rollbackEntries = (list: Revocations | undefined, run: string): string[] =
 
 export const rollbacksIn = (list: Revocations | undefined, run: string): number => rollbackEntries(list, run).length
 
-/** The name of the model that the latest rollback returns to. Earlier releases named none. */
+/** The name of the model that the latest rollback returns to. */
 export const rollbackTargetIn = (list: Revocations | undefined, run: string): string | undefined =>
   rollbackEntries(list, run).at(-1)?.split(' ')[3]
 

@@ -253,12 +253,7 @@ export class RunAccess {
   }
 
   async #ask(transport: Transport, own: Uint8Array | undefined, peer: PeerId, signal: AbortSignal): Promise<void> {
-    const channel = await transport.open(peer, ACCESS_PROTOCOL.id, signal).catch((error: unknown) => {
-      // Peers of older versions take part in public runs.
-      if (!this.#ticket && isErrorCode(error, 'PROTOCOL_MISMATCH')) return undefined
-      throw error
-    })
-    if (!channel) return
+    const channel = await transport.open(peer, ACCESS_PROTOCOL.id, signal)
     try {
       const shown = { credential: own && encodeBase64(own), revocations: this.#revocations }
       const { refused, credential, revocations } = await askOn(channel, ACCESS_PROTOCOL, shown, signal)

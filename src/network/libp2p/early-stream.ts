@@ -14,7 +14,7 @@ const accepted = new WeakMap<Connection, string>()
 
 /**
  * Opens a stream. Negotiating its protocol takes a round trip, so where the answer is known, the first message follows the proposal at
- * once. The bytes are those of multistream-select either way, which every release understands.
+ * once. The bytes are those of multistream-select either way.
  */
 export async function openStream(connection: Connection, protocol: string, signal: AbortSignal): Promise<ByteStream> {
   const peer = connection.remotePeer.toString()

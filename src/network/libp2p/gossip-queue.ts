@@ -7,7 +7,7 @@ import { type SendWindow, UNPACED_BYTES } from './send-window.ts'
 import { CLOSE_MS } from './stream-state.ts'
 
 /**
- * Largest frame that a peer reads or sends. A longer one makes gossipsub drop its sender, and released peers have the same limit. This
+ * Largest frame that a peer reads or sends. A longer one makes gossipsub drop its sender. This
  * peer puts one message into a frame, which leaves the rest for control messages.
  */
 export const MAX_FRAME_BYTES = MAX_PUBLISH_WINDOW_BYTES

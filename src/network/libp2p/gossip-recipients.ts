@@ -120,7 +120,7 @@ export function skipDirectRecipients(pubsub: GossipSub, self: PeerId): void {
 
 /**
  * Sends this peer's list of recipients ahead of a message whenever it has changed. It travels as the message id of an
- * IDONTWANT, which means nothing to released peers, and holds for as long as its stream.
+ * IDONTWANT, and holds for as long as its stream.
  * @returns the latest list of a neighbour, or of this peer, for a topic
  */
 function shareRecipients(router: Router, self: PeerId): (author: PeerId, topic: string) => string | undefined {

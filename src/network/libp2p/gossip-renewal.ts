@@ -67,14 +67,6 @@ export function hasGossipStreams(node: MurmurNode, peer: PeerId): boolean {
   return outboundStreams(node).has(peer.toString()) && hasInboundStream(node, peer)
 }
 
-/**
- * Closes the outbound gossip stream to a peer that has no inbound one. Such a peer tries again when this one opens a
- * new stream, and released peers do so at no other time.
- */
-export function retireUnanswered(node: MurmurNode, peer: PeerId): void {
-  if (!hasInboundStream(node, peer)) retire(node, peer.toString())
-}
-
 function hasInboundStream(node: MurmurNode, peer: PeerId): boolean {
   const { streamsInbound } = node.services.pubsub as unknown as { streamsInbound: Map<string, { rawStream: Stream }> }
   const stream = streamsInbound.get(peer.toString())?.rawStream

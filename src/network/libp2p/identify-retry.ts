@@ -4,7 +4,7 @@ import { systemClock } from '../../core/clock.ts'
 import { discard } from '../../core/debug-log.ts'
 import { isRelayed } from './addresses.ts'
 import { bestConnection } from './best-connection.ts'
-import { hasGossipStreams, identifyAgain, retireUnanswered } from './gossip-renewal.ts'
+import { hasGossipStreams, identifyAgain } from './gossip-renewal.ts'
 import type { MurmurNode } from './node.ts'
 
 const LOOK_MS = 1_000
@@ -41,7 +41,6 @@ export function retryIdentify(node: MurmurNode, wantsRelay: boolean, signal: Abo
     retries.set(connection, retry)
     if (systemClock.now() < retry.at) return
     retry.at = Infinity
-    retireUnanswered(node, connection.remotePeer)
     await identifyAgain(node, connection, signal).catch(discard('identifying a peer again'))
     retry.pauseMs = Math.min(2 * retry.pauseMs, RETRY.lastMs)
     retry.at = systemClock.now() + retry.pauseMs

@@ -12,15 +12,7 @@ import { IdleLanes, onNextStream } from './idle-lanes.ts'
 import type { MurmurNode } from './node.ts'
 import type { AcceptSocket } from './shared-tcp.ts'
 import { libp2pByteStream } from './stream.ts'
-import {
-  dialTls,
-  HANDSHAKE_MS,
-  isReusable,
-  isUnsupported,
-  type Ticket,
-  TlsListener,
-  ticketSchema,
-} from './tls-listener.ts'
+import { dialTls, HANDSHAKE_MS, isUnsupported, type Ticket, TlsListener, ticketSchema } from './tls-listener.ts'
 import { TlsStream } from './tls-stream.ts'
 
 /** Milliseconds after a failure until lanes are tried again: the port may be closed for good. */
@@ -39,7 +31,7 @@ const laneTicket = ticketSchema.extend({
  * to the one that dialled.
  */
 const TICKET_PROTOCOL = declareProtocol({
-  id: '/murmuration/lane/2.0.0',
+  id: '/murmuration/lane/3.0.0',
   schemas: { ticket: ticketSchema, laneTicket },
   deadlineMs: HANDSHAKE_MS,
   discloses: 'protocol',
@@ -202,7 +194,7 @@ function tiedTo(connection: Connection, tls: TLSSocket): TLSSocket {
 }
 
 function streamOf({ remotePeer }: Connection, tls: TLSSocket, reuse: () => void): ByteStream {
-  return new TlsStream(remotePeer.toString(), tls, isReusable(tls) ? reuse : undefined)
+  return new TlsStream(remotePeer.toString(), tls, reuse)
 }
 
 function bytesOf(connection: Connection, stream: Stream): ByteStream {

@@ -25,7 +25,7 @@ export interface SendWindowComponents {
  * Limits the bulk data in flight on one connection to what its path delivers in a few hundred milliseconds. Heartbeats share that
  * connection, and would otherwise queue behind megabytes in socket buffers and relays.
  *
- * A ping follows each chunk, and its pong acknowledges the chunk end to end. The receiver only has to answer pings, as every release does.
+ * A ping follows each chunk, and its pong acknowledges the chunk end to end. The receiver only has to answer pings.
  */
 export class SendWindow {
   readonly #c: SendWindowComponents

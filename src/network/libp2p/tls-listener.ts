@@ -25,13 +25,6 @@ export const LANE_TLS: SecureContextOptions = {
 /** All dials share one context, because making it takes a millisecond. */
 const secureContext = createSecureContext(LANE_TLS)
 
-/** Suffix of an ALPN name: the connection may carry one stream after another. Earlier releases offer and select only the plain name. */
-const REUSABLE = '+reusable'
-
-const protocolOf = (name: string): string => (name.endsWith(REUSABLE) ? name.slice(0, -REUSABLE.length) : name)
-
-export const isReusable = ({ alpnProtocol }: TLSSocket): boolean => `${alpnProtocol}`.endsWith(REUSABLE)
-
 /** Milliseconds of silence before TCP probes a connection, so that routers do not forget an idle one. */
 const KEEP_ALIVE_MS = 20_000
 
@@ -67,7 +60,7 @@ export class TlsListener {
         this.#identities.set(tls, identity)
         return this.#issued.get(identity)?.key ?? null
       },
-      ALPNCallback: ({ protocols }) => protocols.find(name => supports(protocolOf(name))),
+      ALPNCallback: ({ protocols }) => protocols.find(name => supports(name)),
     })
     this.#server.on('secureConnection', tls => this.#onSecure(tls))
     this.#server.on('tlsClientError', (_, tls) => tls.destroy())
@@ -99,7 +92,7 @@ export class TlsListener {
   #onSecure(tls: TLSSocket): void {
     this.#handshakes.get(farEnd(tls))?.()
     const issued = this.#issued.get(this.#identities.get(tls) ?? '')
-    if (issued && typeof tls.alpnProtocol === 'string') issued.onConnection(tls, protocolOf(tls.alpnProtocol))
+    if (issued && typeof tls.alpnProtocol === 'string') issued.onConnection(tls, tls.alpnProtocol)
     else tls.destroy() // revoked meanwhile, or without a protocol
   }
 }
@@ -121,7 +114,7 @@ export async function dialTls(
     socket: tunnel?.setKeepAlive(true, KEEP_ALIVE_MS),
     secureContext,
     ...{ host, port: port!, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
-    ALPNProtocols: [protocol + REUSABLE, protocol],
+    ALPNProtocols: [protocol],
     pskCallback: () => ({ identity, psk: Buffer.from(key, 'base64') }),
   })
   try {

@@ -15,10 +15,7 @@ const FRAME_BYTES = 256 * 1024
 /** Bytes of a frame's length, little-endian. */
 const HEADER_BYTES = 8
 
-/**
- * Markers that stand in place of a frame's length, and end a direction in order or with a reset. Only reusable
- * connections know the latter.
- */
+/** Markers that stand in place of a frame's length, and end a direction in order or with a reset. */
 const END = Buffer.alloc(HEADER_BYTES)
 const RESET = Buffer.alloc(HEADER_BYTES, 0xff)
 
@@ -48,15 +45,15 @@ export class TlsStream implements ByteStream {
   /** Bytes of that frame that have not come yet. */
   #missing = 0
   #ended = { here: false, there: false }
-  readonly #reuse: (() => void) | undefined
+  readonly #reuse: () => void
   readonly #listeners = {
     data: (chunk: Buffer) => this.#onData(chunk),
     error: (error: Error) => this.#state.fail(channelBroken(this.#peer, 'was reset', error)),
     close: () => this.#onClose(),
   }
 
-  /** @param reuse takes the connection over, paused, once both directions have ended. @default it is closed then */
-  constructor(peer: PeerId, tls: TLSSocket, reuse?: () => void) {
+  /** @param reuse takes the connection over, paused, once both directions have ended. */
+  constructor(peer: PeerId, tls: TLSSocket, reuse: () => void) {
     this.#peer = peer
     this.#tls = tls
     this.#reuse = reuse
@@ -65,13 +62,9 @@ export class TlsStream implements ByteStream {
     tls.resume()
   }
 
-  get #isComplete(): boolean {
-    return this.#ended.here && this.#ended.there
-  }
-
-  /** Whether the connection has been handed on for reuse, and so may belong to another stream already. */
+  /** Whether both directions have ended. The connection is then handed on for reuse, and may belong to another stream already. */
   get #isHandedOver(): boolean {
-    return this.#isComplete && this.#reuse !== undefined
+    return this.#ended.here && this.#ended.there
   }
 
   get broken(): AbortSignal {
@@ -121,7 +114,7 @@ export class TlsStream implements ByteStream {
     if (this.broken.aborted) return
     this.#state.fail(error)
     if (this.#isHandedOver || this.#tls.destroyed) return
-    if (this.#reuse && !this.#ended.here && this.#state.moved <= MAX_RESET_BYTES) {
+    if (!this.#ended.here && this.#state.moved <= MAX_RESET_BYTES) {
       this.#waitingBytes = 0
       this.#discard()
       void this.#end(RESET)
@@ -237,16 +230,14 @@ export class TlsStream implements ByteStream {
   }
 
   #finishIfEnded(): void {
-    if (!this.#isComplete) return
-    if (this.#reuse) {
-      this.#tls.pause()
-      for (const [event, listener] of Object.entries(this.#listeners)) this.#tls.off(event, listener)
-      this.#state.onClose(undefined)
-      this.#reuse()
-    } else this.#tls.end()
+    if (!this.#isHandedOver) return
+    this.#tls.pause()
+    for (const [event, listener] of Object.entries(this.#listeners)) this.#tls.off(event, listener)
+    this.#state.onClose(undefined)
+    this.#reuse()
   }
 
   #onClose(): void {
-    this.#state.onClose(this.#isComplete ? undefined : channelBroken(this.#peer, 'was reset'))
+    this.#state.onClose(channelBroken(this.#peer, 'was reset'))
   }
 }

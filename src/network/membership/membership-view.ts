@@ -93,14 +93,9 @@ export class MembershipView {
     return this.#entries.values().some(({ answers }) => answers === false)
   }
 
-  /** The number of members, or 0 if one of them would take a longer interval for silence. */
-  countIfPatient(): number {
-    let count = 0
-    for (const { status, answers } of this.#entries.values()) {
-      if (status.intervalMs === undefined) return 0
-      if (answers !== false) count++
-    }
-    return count
+  /** The number of members that have not failed to answer a probe. */
+  countAnswering(): number {
+    return this.#entries.values().reduce((count, { answers }) => count + Number(answers !== false), 0)
   }
 
   /** Lists the peers that have not answered a probe yet. A silent one is listed again when it has rested. */

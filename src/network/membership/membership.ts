@@ -370,7 +370,7 @@ export class Membership {
     if (named.has(peer) || named.size >= UNREACHABLE.mostNamed) return
     named.add(peer)
     this.#withoutPath.set(peer, this.#view.get(peer)?.name)
-    const message = `${this.#view.get(peer)?.name ?? peer} is in the run, but this site cannot reach it, directly or through a member, and so does not count it. Open a TCP port at either site, run \`murmur bootstrap\` where both reach it, or check for --no-relay, --deny and older releases`
+    const message = `${this.#view.get(peer)?.name ?? peer} is in the run, but this site cannot reach it, directly or through a member, and so does not count it. Open a TCP port at either site, run \`murmur bootstrap\` where both reach it, or check for --no-relay and --deny`
     warn(this.#telemetry, 'unreachable', message)
   }
 
@@ -435,7 +435,7 @@ export class Membership {
   }
 
   #interval(): number {
-    return this.#grows?.at(this.#clock.now(), this.#view.countIfPatient()) ?? this.#heartbeatMs
+    return this.#grows?.at(this.#clock.now(), this.#view.countAnswering()) ?? this.#heartbeatMs
   }
 
   async #publish(): Promise<void> {

@@ -1,11 +1,10 @@
 import * as z from 'zod'
 import { MAX_SHARDS } from '../../core/layout.ts'
-import { PEER_NAME, withoutMarks } from '../../core/peer-name.ts'
+import { PEER_NAME } from '../../core/peer-name.ts'
 import { declareTopic } from '../../core/protocols.ts'
-import type { NetworkPath } from '../transport.ts'
 
 /** Version of the status, which every peer publishes at each heartbeat. */
-export const STATUS_VERSION = 1
+export const STATUS_VERSION = 2
 
 /** Longest status on the wire, in bytes. */
 export const MAX_STATUS_BYTES = 16 * 1024
@@ -17,6 +16,8 @@ export const MAX_NAME = 128
 
 /** The largest number of exchanges, and of groups of calls, in one status. */
 export const MAX_REPORTED_EXCHANGES = 8
+
+export const MAX_INTERVAL_MS = 200_000
 
 const count = z.int().nonnegative()
 
@@ -44,17 +45,10 @@ const ReportedExchange = z.strictObject({
   staleness: z.number().nonnegative(),
   /** Root mean square difference of the shard's parameters; null if it was not measured. */
   distance: z.number().nonnegative().nullable(),
+  path: z.enum(['direct', 'relayed']).optional(),
 })
 
 export type ReportedExchange = z.infer<typeof ReportedExchange>
-
-/** The path of a reported exchange travels as a suffix of its id, because released peers reject a status with a new field. */
-export const idWithPath = (id: string, path: NetworkPath | undefined): string => (path ? `${id}@${path}` : id)
-
-export function splitPath(id: string): { id: string; path?: NetworkPath } {
-  const path = (['direct', 'relayed'] as const).find(each => id.endsWith(`@${each}`))
-  return path ? { id: id.slice(0, -path.length - 1), path } : { id }
-}
 
 /** Micro-batches that the peer sent to the next stage of the model in about a second, for observers. */
 const ReportedCalls = z.strictObject({
@@ -80,7 +74,7 @@ const Status = z.strictObject({
   startedAt: z.number().nonnegative(),
   /** What people call the peer. Several peers may have the same name. */
   name: z.string().regex(PEER_NAME).optional(),
-  state: z.enum(['joining', 'training', 'lingering', 'serving', 'leaving']),
+  state: z.enum(['joining', 'training', 'paused', 'lingering', 'serving', 'leaving']),
   /** The names of the shards that the peer hosts. */
   shards: z.array(text(64).min(1)).max(MAX_SHARDS),
   /** Local steps finished. */
@@ -101,13 +95,16 @@ const Status = z.strictObject({
     .optional(),
   /** The newest exchanges that the peer initiated since its last status. */
   exchanges: z.array(ReportedExchange).max(MAX_REPORTED_EXCHANGES).optional(),
-  /**
-   * The peer's newest calls since its last status. Set only in a run whose model is cut into stages, since older
-   * versions know neither stages nor this field.
-   */
+  /** The peer's newest calls since its last status. Set only in a run whose model is cut into stages. */
   calls: z.array(ReportedCalls).max(MAX_REPORTED_EXCHANGES).optional(),
   /** The addresses at which the peer can be dialled. */
   addresses: z.array(text(256)).max(MAX_STATUS_ADDRESSES),
+  /** Milliseconds until the peer's next heartbeat. Absent in a run whose interval is fixed. */
+  intervalMs: z.int().min(1).max(MAX_INTERVAL_MS).optional(),
+  /** The number of peers that this peer's `--wait-for` asks for, or 1. Set only while it waits for the run to begin. */
+  quorum: z.number().min(1).optional(),
+  /** A member that the peer cannot reach, and the `sequence` of that member's last status. Set only in a large swarm. */
+  suspect: z.strictObject({ peer: text(MAX_NAME), sequence: count }).optional(),
 })
 
 export const STATUS_TOPIC = declareTopic({
@@ -117,68 +114,11 @@ export const STATUS_TOPIC = declareTopic({
   inSecureRun: 'allowed',
 })
 
-type WireStatus = z.infer<typeof Status>
-
-export type Status = Omit<WireStatus, 'state'> & {
-  state: WireStatus['state'] | 'paused'
-  /**
-   * Milliseconds until the peer's next heartbeat. Absent if its interval is fixed, and then it expects the same of all
-   * others.
-   */
-  intervalMs?: number
-  /** The number of peers that this peer's `--wait-for` asks for, or 1. Set only while it waits for the run to begin. */
-  quorum?: number | undefined
-  /**
-   * A member that the peer cannot reach, and the `sequence` of that member's last status. Set only in a large swarm.
-   */
-  suspect?: { peer: string; sequence: number } | undefined
-}
-
-export const MAX_INTERVAL_MS = 200_000
+export type Status = z.infer<typeof Status>
 
 /** Milliseconds of silence after this status by which its peer is lost: one heartbeat may go missing. */
 export function allowedSilence({ intervalMs = 0 }: Pick<Status, 'intervalMs'>, timeoutMs: number): number {
   return Math.max(timeoutMs, 2.5 * intervalMs)
-}
-
-/**
- * The interval, the suspect, the quorum and a name with combining marks travel as last addresses, which released peers
- * skip because they cannot parse them.
- */
-const NAME = /^\/name\/(.+)$/
-const INTERVAL = /^\/interval\/(\d+)$/
-const SUSPECT = /^\/suspect\/(\d{1,15})\/(.+)$/
-const QUORUM = /^\/quorum\/(\d{1,6})$/
-
-/** Released peers reject a new state. So `paused` travels as `joining`, which they do not average with, and this suffix of the backend. */
-const PAUSED = ' (paused)'
-
-function toWire({ intervalMs, quorum, suspect, ...status }: Status): Status {
-  const { name } = status
-  if (name !== undefined) status.name = withoutMarks(name)
-  const extras = [
-    status.name === name ? [] : `/name/${name}`,
-    suspect ? `/suspect/${suspect.sequence}/${suspect.peer}` : [],
-    quorum ? `/quorum/${quorum}` : [],
-    intervalMs ? `/interval/${intervalMs}` : [],
-  ].flat()
-  if (extras.length > 0)
-    status.addresses = [...status.addresses.slice(0, MAX_STATUS_ADDRESSES - extras.length), ...extras]
-  return status.state === 'paused' ? { ...status, state: 'joining', backend: status.backend + PAUSED } : status
-}
-
-function fromWire(wire: WireStatus): Status {
-  const intervalMs = Math.min(MAX_INTERVAL_MS, Number(INTERVAL.exec(wire.addresses.at(-1) ?? '')?.[1]))
-  let status: Status = intervalMs ? { ...wire, intervalMs, addresses: wire.addresses.slice(0, -1) } : wire
-  const quorum = Number(QUORUM.exec(status.addresses.at(-1) ?? '')?.[1])
-  if (quorum) status = { ...status, quorum, addresses: status.addresses.slice(0, -1) }
-  const [, sequence, peer] = SUSPECT.exec(status.addresses.at(-1) ?? '') ?? []
-  if (peer)
-    status = { ...status, suspect: { peer, sequence: Number(sequence) }, addresses: status.addresses.slice(0, -1) }
-  const name = NAME.exec(status.addresses.at(-1) ?? '')?.[1]
-  if (name && PEER_NAME.test(name)) status = { ...status, name, addresses: status.addresses.slice(0, -1) }
-  if (status.state !== 'joining' || !status.backend.endsWith(PAUSED)) return status
-  return { ...status, state: 'paused', backend: status.backend.slice(0, -PAUSED.length) }
 }
 
 /** Whether a peer's parameters are the swarm's current ones. */
@@ -188,7 +128,7 @@ export const isEstablished = ({ state }: Pick<Status, 'state'>): boolean =>
 export type StatusFault = 'too-long' | 'not-json' | 'version' | 'schema'
 
 export function encodeStatus(status: Status): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(toWire(status)))
+  return new TextEncoder().encode(JSON.stringify(status))
 }
 
 /**
@@ -214,7 +154,7 @@ function decode(data: Uint8Array): Status | StatusFault {
     return 'not-json'
   }
   const parsed = Status.safeParse(value)
-  if (parsed.success) return fromWire(parsed.data)
+  if (parsed.success) return parsed.data
   const version = typeof value === 'object' && value !== null && 'version' in value ? value.version : undefined
   return Number.isInteger(version) && version !== STATUS_VERSION ? 'version' : 'schema'
 }

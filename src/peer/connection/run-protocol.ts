@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { declareProtocol } from '../../core/protocols.ts'
 import { converse } from '../../network/request.ts'
 import { MAX_MESSAGE_BYTES, type PeerId, type Transport } from '../../network/transport.ts'
@@ -8,7 +8,7 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 const RUN_PROTOCOL = declareProtocol({
-  id: '/murmuration/run/1.0.0',
+  id: '/murmuration/run/3.0.0',
   schemas: {},
   deadlineMs: 15_000,
   discloses: 'setup',
@@ -16,16 +16,10 @@ const RUN_PROTOCOL = declareProtocol({
 })
 
 /**
- * The same message under a higher version, for runs in stages. A host of the last stage calls nobody, so one with
- * stage/2.0.0 would wait in silence. A conflict in this protocol makes it ask for an upgrade when it joins.
- */
-const STAGED_RUN_PROTOCOL = declareProtocol({ ...RUN_PROTOCOL, id: '/murmuration/run/2.0.0' })
-
-/**
  * Sends the run's specification to peers that ask: one message, the canonical specification in UTF-8.
  * @throws MurmurError `SPECIFICATION_INVALID` if it is longer than a message
  */
-export async function serveRun(transport: Transport, canonicalText: string, hasStages = false): Promise<void> {
+export async function serveRun(transport: Transport, canonicalText: string): Promise<void> {
   const message = new TextEncoder().encode(canonicalText)
   if (message.length > MAX_MESSAGE_BYTES) {
     throw new MurmurError({
@@ -34,8 +28,7 @@ export async function serveRun(transport: Transport, canonicalText: string, hasS
       details: { bytes: message.length },
     })
   }
-  const { id } = hasStages ? STAGED_RUN_PROTOCOL : RUN_PROTOCOL
-  await transport.handle(id, (channel, signal) => channel.send(message, signal))
+  await transport.handle(RUN_PROTOCOL.id, (channel, signal) => channel.send(message, signal))
 }
 
 /**
@@ -50,13 +43,9 @@ export async function fetchRun(
   expected: string | undefined,
   signal: AbortSignal,
 ): Promise<RunSpecification> {
-  const ask = (protocol: typeof RUN_PROTOCOL | typeof STAGED_RUN_PROTOCOL): Promise<Uint8Array> =>
-    converse({ transport, clock }, protocol, peer, signal, (channel, inner) => channel.receive(inner))
-  const bytes = await ask(RUN_PROTOCOL).catch((error: unknown) => {
-    const spoken = isErrorCode(error, 'PROTOCOL_MISMATCH') && error.details.spoken
-    if (Array.isArray(spoken) && spoken.includes(STAGED_RUN_PROTOCOL.id)) return ask(STAGED_RUN_PROTOCOL)
-    throw error
-  })
+  const bytes = await converse({ transport, clock }, RUN_PROTOCOL, peer, signal, (channel, inner) =>
+    channel.receive(inner),
+  )
   const specification = parseCanonical(decode(bytes, peer))
   const run = runId(specification)
   if (expected !== undefined && run !== expected) {

@@ -1,10 +1,10 @@
 import type { Clock } from '../../core/clock.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { findProtocol } from '../../core/protocols.ts'
+import { findProtocol, findTopic } from '../../core/protocols.ts'
 import { remember } from '../../core/remember.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
-import { decodeStatus, STATUS_VERSION } from '../../network/membership/status.ts'
+import { decodeStatus, STATUS_TOPIC, STATUS_VERSION } from '../../network/membership/status.ts'
 import { parseJson } from '../../network/messages.ts'
 import { isVersionConflict, protocolMismatch } from '../../network/protocol-mismatch.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
@@ -51,6 +51,7 @@ export class VersionWatch {
   #whileJoining: Map<PeerId, unknown> | undefined = new Map()
   #isEstablished = false
   #hearsIntroducer = false
+  #hasWarned = false
   #attempts = 0
   #firstAt = 0
   #stateConflict: unknown
@@ -75,7 +76,7 @@ export class VersionWatch {
         }),
       subscribe: (topic, validate) =>
         transport.subscribe(topic, (peer, data) => {
-          if (peer === init.introducer && !this.#hearsIntroducer) this.#onHeartbeat(peer, data)
+          if (STATUS_TOPIC === findTopic(topic)) this.#onHeartbeat(peer, data)
           return validate(peer, data)
         }),
     })
@@ -116,18 +117,26 @@ export class VersionWatch {
 
   #onHeartbeat(peer: PeerId, data: Uint8Array): void {
     const status = decodeStatus(data)
-    this.#hearsIntroducer = typeof status !== 'string'
+    const isIntroducer = peer === this.#init.introducer
+    this.#hearsIntroducer ||= isIntroducer && typeof status !== 'string'
     if (status !== 'version') return
     const { version } = parseJson(data) as { version: number }
-    this.#onConflict(peer, protocolMismatch(peer, `heartbeat/${STATUS_VERSION}`, [`heartbeat/${version}`]))
+    const error = protocolMismatch(peer, `heartbeat/${STATUS_VERSION}`, [`heartbeat/${version}`])
+    // Such a peer never becomes a member, so no stream would show the conflict, and both would train apart in silence.
+    if (isIntroducer && !this.#hearsIntroducer) this.#onConflict(peer, error)
+    else this.#warnOnce(error)
+  }
+
+  #warnOnce(error: unknown): void {
+    if (!this.#hasWarned) warn(this.#c.telemetry, 'protocol-mismatch', error)
+    this.#hasWarned = true
   }
 
   #onConflict(peer: PeerId, error: unknown): void {
-    const isFirst = this.#attempts++ === 0
-    if (isFirst) this.#firstAt = this.#c.clock.now()
+    if (this.#attempts++ === 0) this.#firstAt = this.#c.clock.now()
     remember(this.#conflicting, peer, true, MOST_REMEMBERED)
     if (this.#earlier.includes(peer) && this.#isOutsider()) this.#incompatible.abort(error)
-    else if (isFirst) warn(this.#c.telemetry, 'protocol-mismatch', error)
+    else this.#warnOnce(error)
   }
 
   #isOutsider(): boolean {

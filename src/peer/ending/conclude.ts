@@ -91,12 +91,9 @@ export async function conclude(
   const earlier = outcome.result?.model === model ? outcome.result : undefined
   // A mean reaches all its members, but a site may fail to complete a shared or split model.
   const presumesShared = ending.isMean && (!(common.isReplicated || shards) || ending.members.length > ALL_ASKED)
-  // Earlier releases hash only their own part of a model.
-  const resultOf = (report: Site['report']) =>
-    member.hosting.versions && !report?.finalShards ? undefined : report?.result
   const hasHash = ({ peer, report }: Site): boolean =>
-    resultOf(report)
-      ? resultOf(report)?.model === model
+    report?.result
+      ? report.result.model === model
       : (presumesShared && ending.members.includes(peer)) ||
         ending.holders?.includes(peer) ||
         (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
@@ -108,7 +105,7 @@ export async function conclude(
   // Silence is no evidence of another model.
   const isUnheard = (site: Site): boolean =>
     (shards ? site.hasFinished : ending.isMean && ending.members.includes(site.peer)) &&
-    !resultOf(site.report) &&
+    !site.report?.result &&
     !hasHash(site)
   const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>(
     member.hasText ? [[transport.id, own]] : [],

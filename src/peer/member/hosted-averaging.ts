@@ -14,7 +14,6 @@ import { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import type { Averager, AveragerComponents, AveragerFactory } from '../../exchange/averager.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Membership } from '../../network/membership/membership.ts'
-import { idWithPath } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { withPaths } from './with-paths.ts'
@@ -196,7 +195,8 @@ export class HostedAveraging {
     if (event.role !== 'initiator') return
     const { id, partner, shard, outcome, ms, staleness, distance, bytesSent, bytesReceived } = event
     const exchange = {
-      id: idWithPath(id, event.path),
+      id,
+      path: event.path,
       partner,
       shard,
       outcome,

@@ -21,10 +21,7 @@ export const departure = z.object({ peer: peerId, signature: z.base64().max(128)
 
 export type Departure = z.output<typeof departure>
 
-/**
- * What a site tells the others about itself. None of it can be verified. Later versions may add fields, which are
- * dropped here.
- */
+/** What a site tells the others about itself. None of it can be verified. */
 export const siteReport = z.object({
   version: z.int().min(1),
   plan: z.object({
@@ -117,13 +114,12 @@ export type SiteReport = z.output<typeof siteReport>
 /** The message that opens a stream. The answer is a report, and with `follow` another one whenever there is news. */
 const reportRequest = z.object({ run: z.string().max(128), follow: z.boolean(), report: siteReport })
 
-/** A follower that asks for `deltas` gets only the names of the fields that are the `same` as in the stream's last report. */
-const deltaRequest = reportRequest.extend({ deltas: z.boolean().optional() })
+/** A report that only names the fields that are the `same` as in the stream's last report. */
 const delta = siteReport.extend({ same: z.array(z.string()).optional() })
 
 export const SITE_PROTOCOL = declareProtocol({
   id: '/murmuration/site/1.0.0',
-  schemas: { question: deltaRequest, answer: delta },
+  schemas: { question: reportRequest, answer: delta },
   deadlineMs: 15_000,
   discloses: 'protocol',
   inSecureRun: 'allowed',

@@ -304,8 +304,8 @@ export class SwarmMember {
     const groups = shardGroupsOf(this.shards, {
       peers: () => this.membership.peers().filter(({ peer }) => !this.#c.site.isApart(peer)),
     })
-    // Only a loop's groups are cut into pieces: earlier releases expect those of built-in models whole.
-    return this.#init.specification.model.kind === 'external' ? groups.flatMap(inPieces) : groups
+    // A mixture's trunk and experts have different hosts, and each mean counts by itself.
+    return groups.length === 1 ? inPieces(groups[0]!) : groups
   }
 
   /** Returns the number of unfinished peers that have proven that they take part. Nobody else is waited for. */

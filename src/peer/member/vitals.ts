@@ -56,13 +56,7 @@ export const vitalsSchema = z.object({
   readings: readingsSchema,
   /** How the site has found itself to differ. No site can accuse another. */
   difference: difference.optional(),
-  /** The site's concerns. Other releases may name more, which are ignored. */
-  concerns: z
-    .array(z.string())
-    .max(8)
-    .transform(names => CONCERNS.filter(each => names.includes(each)))
-    .optional()
-    .catch(undefined),
+  concerns: z.array(z.enum(CONCERNS)).max(CONCERNS.length).optional().catch(undefined),
   fingerprint: fingerprintSchema.optional(),
   wantsToStop: z.boolean().optional(),
 })

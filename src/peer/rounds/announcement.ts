@@ -9,6 +9,7 @@ import { MAX_ADDRESSES } from '../../run/access/invitation.ts'
 import { readRevocations } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { adoptedSchema } from '../../run/checkpoint/stored-rounds.ts'
+import { migrateAnnouncement } from '../../run/migrations/announcement.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
 
 // An announcement is the organizer's signed message to the enrolled sites: which round is open, which model is current,
@@ -26,10 +27,6 @@ const announcementSchema = z.object({
       run: z.string().regex(/^[0-9a-f]{32}$/),
       /** The round's specification, in canonical form. */
       specification: z.string(),
-      /** The field in which release 0.7.0 signed the specification. */
-      settings: z.string().optional(),
-      /** The field that holds the specification in the signed text: see `UPGRADE_NOTICE`. */
-      canonical: z.string().optional(),
       addresses: z.array(z.string()).max(MAX_ADDRESSES),
       /** The time until which sites get a ticket, in milliseconds since the Unix epoch. */
       deadline: z.number().min(0).max(8e15),
@@ -64,19 +61,8 @@ const stored = z.object({ text: z.string(), signature: z.base64(), isDisputed: z
 const fileOf = ({ root }: RunPaths): string => join(root, 'announcement.json')
 const statement = (text: string): string => `murmuration announcement 1\n${text}`
 
-/**
- * The text that is signed where earlier releases look for a round's specification. Sites of 0.6.0 hand no protection to
- * a script, and those of 0.7.0 would hold up a round under `fragments` without learning why. Both would ignore a new
- * protocol version in silence, but this makes them exit with "upgrade murmur".
- */
-const UPGRADE_NOTICE = '{"version":7}'
-
-function contentOf(text: string): Announcement | undefined {
-  const content = announcementSchema.safeParse(parseJson(new TextEncoder().encode(text))).data
-  const round = content?.round
-  if (round) round.specification = round.canonical ?? round.settings ?? round.specification
-  return content
-}
+const contentOf = (text: string): Announcement | undefined =>
+  announcementSchema.safeParse(migrateAnnouncement(parseJson(new TextEncoder().encode(text)))).data
 
 export type KnownAnnouncement = Announcement & SignedAnnouncement
 
@@ -113,8 +99,6 @@ export async function announce(
   const { sequence = 0, round, adopted, unsigned, removed = [] } = (await readAnnouncement(paths)) ?? {}
   const all = new Set([...removed, ...excludedBy(await readRevocations(paths))])
   const next: Announcement = { sequence: sequence + 1, round, adopted, unsigned, removed: [...all], ...changes }
-  const notices = { specification: UPGRADE_NOTICE, settings: UPGRADE_NOTICE }
-  next.round &&= { ...next.round, ...notices, canonical: next.round.specification }
   const text = JSON.stringify(next)
   await saveAnnouncement(paths, { text, signature: encodeBase64(key.sign(statement(text))) })
 }

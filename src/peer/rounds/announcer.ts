@@ -4,7 +4,7 @@ import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { discard } from '../../core/debug-log.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { PEER_NAME, withoutMarks } from '../../core/peer-name.ts'
+import { PEER_NAME } from '../../core/peer-name.ts'
 import { declareProtocol } from '../../core/protocols.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { checkCredential, makeCredential } from '../../network/access/credential.ts'
@@ -50,10 +50,8 @@ const MOST_DIALLED = 32
 /** What a site says about itself with each question and answer. */
 const card = z.object({
   credential: z.base64().max(256),
-  /** The site's name. Absent from a command that only visits. */
+  /** The site's name. Like `state`, it is absent from a command that only visits. */
   name: z.string().regex(PEER_NAME).optional(),
-  /** The name with its combining marks, if it has any. Sites up to release 0.8.0 would refuse those in `name`. */
-  fullName: z.string().regex(PEER_NAME).optional(),
   address: z.string().max(512).optional(),
   relayed: z.string().max(512).optional(),
   state: siteState.optional(),
@@ -295,8 +293,7 @@ export class Announcer implements AsyncDisposable {
     const addresses = transport.addresses()
     return {
       ...visitor,
-      name: withoutMarks(name),
-      ...(withoutMarks(name) !== name && { fullName: name }),
+      name,
       address: plainAddressOf(transport.id, addresses),
       relayed: plainAddressOf(
         transport.id,
@@ -316,14 +313,13 @@ export class Announcer implements AsyncDisposable {
 
   /** Checks and stores another site's card. @returns the same as `judge` */
   async #meet(peer: PeerId, theirs: Card): Promise<string | null | undefined> {
-    const { credential, signature, state = { kind: 'outdated' }, finished, departures = [] } = theirs
-    const name = theirs.fullName ?? theirs.name
+    const { credential, signature, name, state, finished, departures = [] } = theirs
     const serial = await this.judge(peer, credential)
     if (!serial) this.#shown.delete(peer)
     if (!serial) return serial
     for (const each of this.#shown.keys())
       if (this.#shown.size > MOST_DIALLED && !this.transport.connected().includes(each)) this.#shown.delete(each)
-    if (name === undefined) return serial
+    if (name === undefined || !state) return serial
     const [address, relayed] = [theirs.address, theirs.relayed].map(each => plainAddressOf(peer, [each ?? '']))
     const site = { peer, name, serial, address, relayed, state, finished, seenAt: this.#clock.date() }
     await this.#store(() => noteEnrolledSite(this.#init.paths, site))

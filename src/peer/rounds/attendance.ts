@@ -88,8 +88,7 @@ export class Attendance {
     const { sequence, waitFor, awaitsConsent } = this.#init
     if (!this.#heard.has(peer)) {
       if (this.#clock.now() - this.#began < SILENCE_MS) return undefined
-      const last = state?.kind === 'outdated' ? `, and ${stateText(state)}` : ''
-      const text = `does not answer. It was last seen on ${new Date(seenAt).toISOString().slice(0, 10)}${last}`
+      const text = `does not answer. It was last seen on ${new Date(seenAt).toISOString().slice(0, 10)}`
       return { reason: 'site-not-ready', text, isAwaited: waitFor > 1 }
     }
     if (!state || state.kind === 'ready' || state.kind === 'training') return undefined

@@ -4,6 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { AdmissionGate } from '../../network/admission.ts'
 import { relaysOf } from '../../network/reach.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { formerOptions } from '../../run/migrations/site-options.ts'
 import { type SiteData, withRemembered } from '../../run/own-data/site-data.ts'
 import { openGate } from '../connection/open-gate.ts'
 import { readAnnouncement } from './announcement.ts'
@@ -78,20 +79,15 @@ async function optionsNow(paths: RunPaths, stored: SiteOptions | undefined, init
   // ledger and data record preserve its other protections.
   if (!isEnrolled(paths) && !init.nextRound && !init.enrols)
     return { ...defined({ name, moments }), ...(shareMetrics === false && { shareMetrics }), ...chosen }
-  const held = stored ?? (await formerOptions(paths))
+  const held = stored ?? (await impliedOptions(paths))
   // Stored protections override a script's keywords, which are code that the site's operator may not have written.
   const protections = init.external && !init.enrols && defined({ shareMetrics, moments })
   return { ...held, ...chosen, ...defined({ redaction: merged(chosen.redaction, held.redaction) }), ...protections }
 }
 
-/**
- * Returns the options of a directory from release 0.6.0. That stored none, but its last announcement names the
- * organizer's relay.
- */
-async function formerOptions(paths: RunPaths): Promise<SiteOptions> {
-  const isOrganizer = (await readEnrolment(paths))?.addresses.length === 0
-  const bootstrap = (isOrganizer && (await readAnnouncement(paths))?.round?.addresses.flatMap(relaysOf)) || []
-  return bootstrap.length > 0 ? { bootstrap } : {}
+/** Returns the options of a directory that has stored none. */
+async function impliedOptions(paths: RunPaths): Promise<SiteOptions> {
+  return formerOptions(await readEnrolment(paths), (await readAnnouncement(paths))?.round?.addresses.flatMap(relaysOf))
 }
 
 const merged = (given: SiteOptions['redaction'], earlier: SiteOptions['redaction']): SiteOptions['redaction'] =>

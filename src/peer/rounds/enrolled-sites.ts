@@ -5,6 +5,7 @@ import { readStored, writeStored } from '../../core/stored-json.ts'
 import { excludedBy } from '../../network/access/revocations.ts'
 import { readRevocations } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { migrateEnrolledSite } from '../../run/migrations/enrolled.ts'
 import { MOST_SITES } from '../../run/records/report-schema.ts'
 import { readAnnouncement } from './announcement.ts'
 import { siteResult, siteState } from './site-state.ts'
@@ -28,7 +29,7 @@ const site = z.object({
 
 export type EnrolledSite = z.output<typeof site>
 
-const contents = z.object({ sites: z.array(site) })
+const contents = z.object({ sites: z.array(z.preprocess(migrateEnrolledSite, site)) })
 
 const fileOf = ({ root }: RunPaths): string => join(root, 'enrolled.json')
 

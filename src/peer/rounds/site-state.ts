@@ -12,8 +12,7 @@ const runId = z.string().regex(/^[0-9a-f]{32}$/)
 const sequence = z.int().min(0).optional()
 
 export const siteState = z.discriminatedUnion('kind', [
-  // A site of release 0.6.0 sends no state, and is noted as `outdated`.
-  z.object({ kind: z.enum(['ready', 'left', 'outdated']) }),
+  z.object({ kind: z.enum(['ready', 'left']) }),
   z.object({ kind: z.literal('training'), run: runId }),
   z.object({ kind: z.literal('failed'), sequence, code: z.string().regex(/^[A-Z_]{1,32}$/) }),
   z.object({
@@ -47,14 +46,13 @@ export function refusing(objections: readonly Objection[], sequence: number): Si
 export function stateText(state: SiteState): string {
   switch (state.kind) {
     case 'failed':
-      if (state.code === 'FORMAT_TOO_NEW') return stateText({ kind: 'outdated' })
+      if (state.code === 'FORMAT_TOO_NEW') return 'cannot read the round, and must upgrade murmur'
+      if (state.code === 'PROTOCOL_MISMATCH') return 'runs another version of murmur: upgrade the older one'
       return `has failed with ${state.code}; its own log has the details`
     case 'refusing': {
       const what = state.objections.map(kind => OBJECTIONS[kind]).join(', nor to ')
       return `stays out: its operator has not agreed to ${what} (${state.keys.join(', ')})`
     }
-    case 'outdated':
-      return 'runs an earlier release, and must upgrade murmur'
     case 'left':
       return 'has left'
     default:

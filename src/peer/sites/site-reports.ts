@@ -106,7 +106,7 @@ export class SiteReports {
     }
   }
 
-  /** Sends one report and receives one. @returns false if the site did not answer, as those of earlier releases do not */
+  /** Sends one report and receives one. @returns false if the site did not answer */
   async exchangeReports(peer: PeerId, signal: AbortSignal): Promise<boolean> {
     return (await this.#ask(peer, 'swap', signal)) !== undefined
   }
@@ -140,7 +140,7 @@ export class SiteReports {
     let answer: SiteReport | undefined
     await longRequest(this.#c, SITE_PROTOCOL, { peer }, signal, async channel => {
       const own = this.#reportFor(peer, purpose === 'compare')
-      await this.#soon(signal, inner => sendMessage(channel, { run, follow, deltas: true, report: own }, inner))
+      await this.#soon(signal, inner => sendMessage(channel, { run, follow, report: own }, inner))
       for (let last: [string, unknown][] = []; ; ) {
         const { same, ...changed } = await this.#soon(signal, inner =>
           receiveMessage(channel, SITE_PROTOCOL.schemas.answer, inner),
@@ -170,7 +170,7 @@ export class SiteReports {
       ...this.#reportFor(peer, !asked.follow && asked.report.model !== undefined),
       ...full,
     })
-    const encode = asked.deltas ? deltaEncoder() : (report: SiteReport) => report
+    const encode = deltaEncoder()
     const send = (): Promise<void> => this.#soon(signal, inner => sendMessage(channel, encode(own()), inner))
     if (!asked.follow) return await send()
     this.#followers.set(peer, channel)

@@ -109,8 +109,7 @@ export async function handOver(
 }
 
 /**
- * Asks a peer to keep some shards. Each is named by itself, because earlier releases keep them one by one. Never
- * rejects: a failure counts as a refusal.
+ * Asks a peer to keep some shards, one by one. Never rejects: a failure counts as a refusal.
  * @returns whether the peer has them all
  */
 export async function offerShards(

@@ -80,7 +80,7 @@ class StateSource {
     // `ask.snapshot` names the copy from which a broken transfer came, so that the joiner can resume it.
     await this.#serve(channel, signal, inner =>
       this.#snapshot.read(async snapshot => {
-        if (ask.patient) await this.#reassure(channel, snapshot, inner)
+        await this.#reassure(channel, snapshot, inner)
         await this.#send(channel, await snapshot, shards, inner)
       }, ask.snapshot),
     )

@@ -64,7 +64,7 @@ export class ShardReceiver {
     const shards = Array.from(asked, shard => ({ name: shard.name, layout: shardDigest(layout, shard) }))
     const snapshot = this.partial?.peer === channel.peer ? this.partial.snapshot : undefined
     const answer = await within(ANSWER_TIMEOUT + preparingMs(layout.length), signal, async outer => {
-      await stateMessages.send(channel, { type: 'ask', run, patient: true, snapshot, shards }, outer)
+      await stateMessages.send(channel, { type: 'ask', run, snapshot, shards }, outer)
       for (; ; await clock.turn()) {
         const next = await within(ANSWER_TIMEOUT, outer, inner =>
           stateMessages.receive(channel, ['preparing', 'manifest', 'refused'], inner),
@@ -85,8 +85,7 @@ export class ShardReceiver {
     const { clock, hashes, into } = this.#c
     const { length, sha256 } = offerOf(manifest, shard)!
     if (length !== shard.length) throw invalid(channel.peer, `${shard.length} values of ${shard.name}, got ${length}`)
-    if (manifest.snapshot !== undefined && hashes.get(shard) === sha256)
-      return await this.decline(channel, shard, signal)
+    if (hashes.get(shard) === sha256) return await this.decline(channel, shard, signal)
     if (this.#buffer.length < length) this.#buffer = new Float32Array(length)
     const values = this.#buffer.subarray(0, length)
     const progress = progressClock(clock, () => channel.bytesReceived)
@@ -120,12 +119,12 @@ export class ShardReceiver {
     const { snapshot } = manifest
     const { sha256 } = offerOf(manifest, shard)!
     const last = this.partial
-    const resumes = snapshot !== undefined && last?.shard === shard && last.peer === peer && last.sha256 === sha256
+    const resumes = last?.shard === shard && last.peer === peer && last.sha256 === sha256
     const begin = resumes ? Math.floor(last.bytes / 4) : 0
     const partial = { shard, peer, snapshot, sha256, bytes: 4 * begin }
     this.partial = partial
     let ranges = [{ offset: begin, length: shard.length - begin }]
-    if (begin === 0 && manifest.compares && hashes.has(shard)) {
+    if (begin === 0 && hashes.has(shard)) {
       await readRange(into, shard.offset, values)
       const holds = await blockDigests(values, 0, shard, clock)
       await stateMessages.send(channel, { type: 'want', shard: shard.name, holds }, signal)

@@ -58,7 +58,6 @@ const snapshot = z.int().min(0).optional()
 const ask = z.object({
   type: z.literal('ask'),
   run: z.string().max(128),
-  patient: z.boolean().optional(),
   snapshot,
   /** The wanted shards. The `layout` of each is its `shardDigest`. */
   shards: z.array(z.object({ name: shardName, layout: sha256 })).max(MAX_SHARDS),
@@ -66,7 +65,6 @@ const ask = z.object({
 const refused = z.object({ type: z.literal('refused'), reason: z.enum(['busy', 'mismatch', 'not-finite']) })
 const manifest = z.object({
   type: z.literal('manifest'),
-  compares: z.boolean().optional(),
   snapshot,
   /** Local steps the source had finished, and tokens it had trained on, at the moment of the copy. */
   step: z.int().min(0),
@@ -101,13 +99,13 @@ export type Refusal = z.infer<typeof refused>
  * An `ask` names shards, and the manifest lists those that the source hosts with the same layout. A `want` names one of
  * them. The source retains the copy that the manifest describes until the stream ends, and a little longer if it
  * breaks. A joiner resumes by naming the manifest's `snapshot` in its next `ask`, and the number of values that it has
- * in its `want`. Earlier releases name no snapshot.
+ * in its `want`. A stored copy of a shard never changes, and has no `snapshot`.
  *
- * A source says `preparing` to a `patient` joiner until its copy is ready. Where the manifest has `compares`, a `want` may list the
- * digests of the blocks that the joiner holds: the source then answers `differs`, and sends those blocks alone.
+ * A source says `preparing` until its copy is ready. A `want` may list the digests of the blocks that the joiner holds:
+ * the source then answers `differs`, and sends those blocks alone.
  */
 export const STATE_PROTOCOL = declareProtocol({
-  id: '/murmuration/state/2.0.0',
+  id: '/murmuration/state/4.0.0',
   schemas: { message: z.discriminatedUnion('type', [ask, refused, preparing, manifest, want, differs]) },
   deadlineMs: ANSWER_TIMEOUT,
   discloses: 'model',

@@ -151,7 +151,6 @@ export class SharedSnapshot {
       values,
       manifest: shards && {
         type: 'manifest',
-        compares: true,
         snapshot,
         ...copied,
         tokens,

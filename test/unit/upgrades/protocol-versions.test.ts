@@ -1,19 +1,15 @@
 import test, { type ExecutionContext } from 'ava'
-import * as z from 'zod'
 import { systemClock } from '../../../src/core/clock.ts'
-import { logCounts, updatesIn } from '../../../src/core/log-counts.ts'
 import { silentTelemetry } from '../../../src/core/telemetry.ts'
 import { AVERAGE_PROTOCOL } from '../../../src/exchange/pairing/protocol.ts'
-import { answerFormerRelease } from '../../../src/exchange/sparse/former-release.ts'
 import { SPARSE_PROTOCOL } from '../../../src/exchange/sparse/protocol.ts'
 import { deriveTransport } from '../../../src/network/derived-transport.ts'
+import { statusTopic } from '../../../src/network/membership/membership.ts'
 import { memoryNetwork } from '../../../src/network/memory.ts'
-import { receiveMessage, sendMessage } from '../../../src/network/messages.ts'
 import { protocolMismatch } from '../../../src/network/protocol-mismatch.ts'
 import type { TopicValidator } from '../../../src/network/transport.ts'
 import { findRun } from '../../../src/peer/connection/find-run.ts'
 import { VersionWatch } from '../../../src/peer/connection/version-watch.ts'
-import { serveJoiners } from '../../../src/peer/starting/joining/serve-joiners.ts'
 import { runFolder } from '../../support/run-folder.ts'
 import { SwarmInProcess, tinySpecification } from '../../support/swarm-in-process.ts'
 
@@ -33,10 +29,7 @@ for (const [family, algorithm] of [
       const founder = await swarm.add('founder')
       await founder.event('step')
       const plain = swarm.network.transport('joiner')
-      // Its answer to sparse/1.0.0 keeps that name.
-      const version = family === 'sparse' ? '3.0.0' : '[0-9.]+'
-      const newer = (protocol: string): string =>
-        protocol.replace(new RegExp(`/${family}/${version}`), `/${family}/9.0.0`)
+      const newer = (protocol: string): string => protocol.replace(new RegExp(`/${family}/[0-9.]+`), `/${family}/9.0.0`)
       swarm.network.transport = () =>
         deriveTransport(plain, {
           open: (peer, protocol, until) => plain.open(peer, newer(protocol), until),
@@ -45,7 +38,7 @@ for (const [family, algorithm] of [
           handle: (protocol, handler) => plain.handle(newer(protocol), handler),
         })
       const joiner = await swarm.add('joiner', { introducer: 'founder', dials: ['founder'] })
-      const message = new RegExp(`supports /murmuration/${family}/[123].0.0.*, this peer /murmuration/${family}/9.0.0`)
+      const message = new RegExp(`supports /murmuration/${family}/[1-8].0.0.*, this peer /murmuration/${family}/9.0.0`)
       await t.throwsAsync(joiner.ended, { code: 'PROTOCOL_MISMATCH', message })
       const last = founder.all('step').at(-1)!.step
       await founder.event('step', ({ step }) => step > last + 10)
@@ -54,66 +47,6 @@ for (const [family, algorithm] of [
     },
   )
 }
-
-test.serial('only a sparse run refuses its model to earlier releases', async t => {
-  const { text } = await runFolder(t)
-  const ask = async (algorithm: string): Promise<void> => {
-    const swarm = new SwarmInProcess(t, tinySpecification(text, { averaging: { algorithm } }))
-    await (await swarm.add('founder', { quorum: 2 })).event('waiting')
-    const earlier = swarm.network.transport('earlier')
-    await earlier.start()
-    t.teardown(() => earlier.stop())
-    await earlier.open(await earlier.dial('/memory/founder', signal), '/murmuration/state/2.0.0', signal)
-  }
-  await ask('pairwise')
-  await t.throwsAsync(ask('sparse'), { message: /state\/3.0.0.*update the older one/ })
-})
-
-test('a run in stages tells joiners of release 0.8.0 to upgrade, and is found by newer ones', async t => {
-  const { text } = await runFolder(t)
-  const network = memoryNetwork()
-  const [founder, joiner] = [network.transport('founder'), network.transport('joiner')]
-  for (const each of [founder, joiner]) {
-    await each.start()
-    t.teardown(() => each.stop())
-  }
-  const specification = tinySpecification(text, { stages: 2, model: { layers: 2 } })
-  await serveJoiners({ transport: founder, specification, tokenizer: undefined, own: () => t.fail() })
-  await t.throwsAsync(joiner.open(await joiner.dial('/memory/founder', signal), '/murmuration/run/1.0.0', signal), {
-    message: /run\/2.0.0.*update the older one/,
-  })
-  t.is((await findRun(joiner, { address: '/memory/founder', run: undefined }, signal)).specification.stages, 2)
-})
-
-test('a site with sparse/1.0.0 is sent for the model, unless it has finished', async t => {
-  const network = memoryNetwork()
-  const [transport, former] = [network.transport('self'), network.transport('former')]
-  for (const each of [transport, former]) {
-    await each.start()
-    t.teardown(() => each.stop())
-  }
-  const training = ['former']
-  const shards = [{ name: 'model', offset: 0, length: 1 }]
-  await answerFormerRelease({
-    transport,
-    clock: systemClock,
-    shards,
-    partners: () => ['former'],
-    training: () => training,
-  })
-  const holdings = async () => {
-    const channel = await former.open(await former.dial('/memory/self', signal), '/murmuration/sparse/1.0.0', signal)
-    await sendMessage(channel, { type: 'holdings', run: 'run' }, signal)
-    return await receiveMessage(
-      channel,
-      logCounts.extend({ kept: z.strictObject({}), step: z.int(), isClosed: z.boolean() }),
-      signal,
-    )
-  }
-  t.true(updatesIn(await holdings()) > 1e12)
-  training.pop()
-  await t.throwsAsync(holdings())
-})
 
 test('a site that resumes among another sparse version gives up before it trains, in one line', async t => {
   const transport = deriveTransport(memoryNetwork().transport('self'), {
@@ -190,18 +123,21 @@ test('a joiner that tries only its neighbour gives up after a minute', async t =
   t.true(await givesUpAt('odd'))
 })
 
-test('heartbeats of another version count only from the introducer', async t => {
+test('heartbeats of another version stop a peer if its introducer sends them, and otherwise warn it once', async t => {
   const validators: TopicValidator[] = []
   const transport = deriveTransport(memoryNetwork().transport('self'), {
     subscribe: async (_, validate) => void validators.push(validate),
   })
-  const components = { transport, clock: { now: () => 0 }, telemetry: silentTelemetry, members: () => [] }
+  const events: unknown[] = []
+  const telemetry = { record: (event: unknown) => events.push(event) }
+  const components = { transport, clock: { now: () => 0 }, telemetry, members: () => [] }
   const watch = new VersionWatch(components, { introducer: 'founder' })
-  await watch.follow(watch.transport.subscribe('status', () => 'ignore'))
-  validators[0]!('stranger', Buffer.from('{"version":9}'))
+  await watch.follow(watch.transport.subscribe(statusTopic('run'), () => 'ignore'))
+  for (const peer of ['stranger', 'other']) validators[0]!(peer, Buffer.from('{"version":1}'))
+  t.like(events, [{ reason: 'protocol-mismatch' }, undefined])
   t.false(watch.incompatible.aborted)
   validators[0]!('founder', Buffer.from('{"version":9}'))
-  t.regex(watch.incompatible.reason.message, /heartbeat\/9, this peer heartbeat\/1/)
+  t.regex(watch.incompatible.reason.message, /heartbeat\/9, this peer heartbeat\/2/)
 })
 
 test('an inviter with another run protocol is not taken for a bootstrap node', async t => {
@@ -213,7 +149,7 @@ test('an inviter with another run protocol is not taken for a bootstrap node', a
   }
   await inviter.handle('/murmuration/run/9.0.0', async () => {})
   const finding = findRun(joiner, { address: '/memory/inviter', run: '0'.repeat(32) }, signal)
-  await t.throwsAsync(finding, { code: 'PROTOCOL_MISMATCH', message: /run\/9.0.0.*run\/1.0.0/ })
+  await t.throwsAsync(finding, { code: 'PROTOCOL_MISMATCH', message: /run\/9.0.0.*run\/3.0.0/ })
 })
 
 test("a peer's version cannot control the terminal", t => {

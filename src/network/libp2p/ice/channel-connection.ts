@@ -4,9 +4,6 @@ import { pEvent } from 'p-event'
 import { asError } from '../../../core/errors.ts'
 import { type Detours, PAYLOAD_BYTES, ResumableLink } from './resumable-link.ts'
 
-/** The largest message that every browser takes. */
-const MESSAGE_BYTES = 64 * 1024
-
 /** Bytes that wait in the channel: sending pauses at the most, and goes on at the least. Heartbeats queue behind them. */
 const QUEUED = { least: 128 * 1024, most: 256 * 1024 }
 
@@ -17,7 +14,7 @@ const QUEUED = { least: 128 * 1024, most: 256 * 1024 }
 const OVERFLOW_BYTES = 4 << 20
 
 /**
- * The interval of empty keepalive messages, and how many may be missed. ICE takes 30 seconds to notice a dead path, by
+ * The interval of keepalive messages, and how many may be missed. ICE takes 30 seconds to notice a dead path, by
  * when the swarm has given the peer up.
  */
 const KEEPALIVE = { ms: 1_000, mostMissed: 6 }
@@ -26,11 +23,8 @@ const KEEPALIVE = { ms: 1_000, mostMissed: 6 }
 const MOST_MISSED_ALONE = 25
 
 export interface ChannelInit extends AbstractMultiaddrConnectionInit {
-  /**
-   * The way through the relay for when the channel stalls. Undefined if the other side is of a release whose messages
-   * are bare bytes.
-   */
-  detours?: Detours | undefined
+  /** The way through the relay for when the channel stalls. */
+  detours: Detours
 }
 
 /** The members of `RTCDataChannel` that are used here: Node has no such type. */
@@ -45,8 +39,8 @@ export interface DataChannel extends EventTarget {
 
 /** Adapts a WebRTC data channel to libp2p's interface for raw connections. */
 export class ChannelConnection extends AbstractMultiaddrConnection {
-  readonly link: ResumableLink | undefined
-  readonly #detours: Detours | undefined
+  readonly link: ResumableLink
+  readonly #detours: Detours
   readonly #channel: DataChannel
   /**
    * The keepalives missed in a row. They are counted in timer ticks, so that a stall of this process is not held
@@ -55,18 +49,17 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
   #missed = 0
 
   constructor(channel: DataChannel, { detours, ...init }: ChannelInit) {
-    super({ ...init, maxMessageSize: detours ? PAYLOAD_BYTES : MESSAGE_BYTES })
+    super({ ...init, maxMessageSize: PAYLOAD_BYTES })
     this.#channel = channel
     this.#detours = detours
-    this.link = detours && this.#linkWith(detours)
+    this.link = this.#linkWith(detours)
     channel.binaryType = 'arraybuffer'
     channel.bufferedAmountLowThreshold = QUEUED.least
     channel.addEventListener('message', event => {
       const { data } = event as MessageEvent
       this.#missed = 0
       if (!(data instanceof ArrayBuffer)) this.abort(new Error('Expected bytes, got text'))
-      else if (this.link) this.#receiveFrame(new Uint8Array(data))
-      else this.onData(new Uint8Array(data))
+      else this.#receiveFrame(new Uint8Array(data))
     })
     channel.addEventListener('bufferedamountlow', () => this.#drainIfRoom())
     channel.addEventListener('close', () => this.onTransportClosed())
@@ -81,7 +74,7 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
   }
 
   #linkWith(detours: Detours): ResumableLink {
-    this.addEventListener('close', () => this.link?.endDetour())
+    this.addEventListener('close', () => this.link.endDetour())
     const onPayload = (payload: Uint8Array): void => {
       this.#missed = 0
       this.onData(payload)
@@ -94,16 +87,14 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
   }
 
   #keepAlive(): void {
-    const most = this.#detours?.isAvailable() === false ? MOST_MISSED_ALONE : KEEPALIVE.mostMissed
+    const most = this.#detours.isAvailable() ? KEEPALIVE.mostMissed : MOST_MISSED_ALONE
     if (++this.#missed > most) this.abort(new Error('The direct path has gone silent'))
-    else if (this.link) this.#guarded(() => this.link?.tick())
-    else this.#sendDirectly(new Uint8Array())
+    else this.#guarded(() => this.link.tick())
   }
 
   sendData(data: { subarray(): Uint8Array }): SendResult {
     const message = data.subarray() as Uint8Array<ArrayBuffer>
-    if (this.link) this.link.send(message)
-    else this.#sendDirectly(message)
+    this.link.send(message)
     return { sentBytes: message.length, canSendMore: this.#hasRoom() }
   }
 
@@ -112,7 +103,7 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
   }
 
   #receiveFrame(frame: Uint8Array): void {
-    const reply = this.#guarded(() => this.link?.receive(frame))
+    const reply = this.#guarded(() => this.link.receive(frame))
     try {
       if (this.#channel.bufferedAmount > OVERFLOW_BYTES) this.abort(new Error('The peer reads nothing'))
       else if (reply) this.#channel.send(reply)
@@ -122,8 +113,8 @@ export class ChannelConnection extends AbstractMultiaddrConnection {
   }
 
   #hasRoom(): boolean {
-    if (this.link?.hasRoom === false) return false
-    return this.link?.isDetoured || this.#guarded(() => this.#channel.bufferedAmount < QUEUED.most) === true
+    if (!this.link.hasRoom) return false
+    return this.link.isDetoured || this.#guarded(() => this.#channel.bufferedAmount < QUEUED.most) === true
   }
 
   #drainIfRoom(): void {

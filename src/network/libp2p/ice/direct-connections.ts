@@ -18,9 +18,7 @@ import type { Detours, ResumableLink } from './resumable-link.ts'
 import { explainLoadFailure, type IceSession } from './session.ts'
 import { stunEndpoint } from './stun-endpoint.ts'
 
-interface Attempt extends Pick<Channel, 'peer' | 'address'> {
-  protocol: string
-}
+type Attempt = Pick<Channel, 'peer' | 'address'>
 
 const Description = z.strictObject({
   sdp: z
@@ -29,17 +27,14 @@ const Description = z.strictObject({
     .refine(sdp => !/^m=(?!application )/m.test(sdp), 'only a data channel may be described'),
 })
 
-/** Negotiates a WebRTC connection over a relayed one, with one offer and one answer in JSON. */
+/** Negotiates a WebRTC connection over a relayed one, with one offer and one answer. Its channel carries a `ResumableLink`. */
 const PROTOCOL = declareProtocol({
-  id: '/murmuration/webrtc/1.0.0',
+  id: '/murmuration/webrtc/2.0.0',
   schemas: { question: Description, answer: Description },
   deadlineMs: 15_000,
   discloses: 'protocol',
   inSecureRun: 'allowed',
 })
-
-/** Negotiates in the same way a channel that carries the frames of a `ResumableLink`. */
-const RESUMABLE_PROTOCOL = declareProtocol({ ...PROTOCOL, id: '/murmuration/webrtc/2.0.0' })
 
 /** Carries the frames of a `ResumableLink` over a relayed connection while the channel stalls. */
 const DETOUR_PROTOCOL = declareProtocol({
@@ -96,8 +91,7 @@ export class DirectConnections {
 
   /** Makes connections until the signal fires. */
   async start(signal: AbortSignal): Promise<void> {
-    await this.#transport.handle(PROTOCOL.id, channel => this.#answer(channel, PROTOCOL.id, signal))
-    await this.#transport.handle(RESUMABLE_PROTOCOL.id, channel => this.#answer(channel, RESUMABLE_PROTOCOL.id, signal))
+    await this.#transport.handle(PROTOCOL.id, channel => this.#answer(channel, signal))
     await this.#transport.handle(
       DETOUR_PROTOCOL.id,
       async (channel, over) => await this.#links.get(channel.peer)?.serve(channel, over),
@@ -109,10 +103,7 @@ export class DirectConnections {
       this.#maintained.add(connection)
       const closed = new AbortController()
       connection.addEventListener('close', () => closed.abort())
-      const protocol = protocols.includes(RESUMABLE_PROTOCOL.id) ? RESUMABLE_PROTOCOL.id : PROTOCOL.id
-      this.#maintain(connection, protocol, AbortSignal.any([signal, closed.signal])).catch(
-        discard('keeping a direct connection'),
-      ) // only the signal ends it
+      this.#maintain(connection, AbortSignal.any([signal, closed.signal])).catch(discard('keeping a direct connection')) // only the signal ends it
     }
     this.#node.addEventListener('peer:identify', onIdentify, { signal })
   }
@@ -132,14 +123,12 @@ export class DirectConnections {
     await whileSettling(relayed, isOver, signal)
   }
 
-  async #maintain(relayed: Connection, protocol: string, signal: AbortSignal): Promise<void> {
+  async #maintain(relayed: Connection, signal: AbortSignal): Promise<void> {
     const peer = relayed.remotePeer.toString()
     await whileSettling(relayed, () => this.#init.isMember(peer), signal)
     for (let pause = RETRY.firstMs; relayed.status === 'open'; ) {
       if (!this.#isDirect(peer))
-        await this.#offer({ peer, address: String(relayed.remoteAddr), protocol }, signal).catch(
-          discard('hole punching'),
-        )
+        await this.#offer({ peer, address: String(relayed.remoteAddr) }, signal).catch(discard('hole punching'))
       await systemClock.sleep(pause, signal)
       pause = this.#isDirect(peer) ? RETRY.firstMs : Math.min(pause * RETRY.factor, RETRY.lastMs)
     }
@@ -151,15 +140,14 @@ export class DirectConnections {
 
   #offer(attempt: Attempt, signal: AbortSignal): Promise<void> {
     return this.#connect(attempt, 'outbound', signal, (session, until) =>
-      request(this.#transport.open(attempt.peer, attempt.protocol, until), async channel => {
+      request(this.#transport.open(attempt.peer, PROTOCOL.id, until), async channel => {
         session.accept((await askOn(channel, PROTOCOL, { sdp: await session.describe() }, until)).sdp)
       }),
     )
   }
 
-  #answer(channel: Channel, protocol: string, signal: AbortSignal): Promise<void> {
-    const { peer, address } = channel
-    return this.#connect({ peer, address, protocol }, 'inbound', signal, async (session, until) => {
+  #answer(channel: Channel, signal: AbortSignal): Promise<void> {
+    return this.#connect(channel, 'inbound', signal, async (session, until) => {
       const { sdp } = await receiveMessage(channel, Description, until)
       await sendMessage(channel, { sdp: await session.describe(sdp) }, until)
       await channel.close()
@@ -167,7 +155,7 @@ export class DirectConnections {
   }
 
   async #connect(
-    { peer, address, protocol }: Attempt,
+    { peer, address }: Attempt,
     direction: Connection['direction'],
     signal: AbortSignal,
     negotiate: (session: IceSession, signal: AbortSignal) => Promise<void>,
@@ -175,14 +163,13 @@ export class DirectConnections {
     if (!this.#mayConnect(peer)) throw new Error(`No direct connection to peer ${peer} now`)
     this.#connecting.add(peer)
     try {
-      const detours = protocol === RESUMABLE_PROTOCOL.id ? this.#detoursTo(peer) : undefined
-      const session = await this.#openSession(address, direction, detours)
+      const session = await this.#openSession(address, direction, this.#detoursTo(peer))
       const over = AbortSignal.any([signal, session.ended])
       await withDeadline(systemClock, PROTOCOL.deadlineMs, 'A direct connection', over, async until => {
         await negotiate(session, until)
         const { upgrader } = this.#node.services.internals
         const connection = await session.opened(until)
-        if (connection.link) this.#registerLink(peer, connection.link, session.ended)
+        this.#registerLink(peer, connection.link, session.ended)
         if (direction === 'inbound') await upgrader.upgradeInbound(connection, { signal: until })
         else await upgrader.upgradeOutbound(connection, { signal: until })
       }).catch((error: unknown) => {
@@ -218,7 +205,7 @@ export class DirectConnections {
     return isRoom && isNeeded && this.#init.isMember(peer) && this.#attempts.admits(peer)
   }
 
-  async #openSession(relayed: string, direction: Connection['direction'], detours?: Detours): Promise<IceSession> {
+  async #openSession(relayed: string, direction: Connection['direction'], detours: Detours): Promise<IceSession> {
     const stun = await stunEndpoint(this.#node, multiaddr(relayed))
     // The address ends with the peer's id, which the handshake then demands.
     const remoteAddr = multiaddr(relayed.replace('/p2p-circuit/', '/p2p-circuit/webrtc/'))

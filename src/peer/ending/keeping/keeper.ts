@@ -30,7 +30,7 @@ const COPYING = 0.05
 export interface HeldModel {
   parameters: LongSource
   step: number
-  /** The model's version; absent if it came from a site of an earlier release. */
+  /** The model's version; absent if the site that it came from did not answer the comparison. */
   version?: ModelVersion | undefined
   /** The run's report, which is present if the model is final. */
   report?: RunReport | undefined

@@ -113,12 +113,8 @@ async function askHosts(
   await Promise.all(Array.from(new Set(hosts), ask))
 }
 
-/** The final shards that a site has reported. A host of an earlier release has one hash for all that it holds. */
-function toldBy({ report, status }: Site): readonly FinalShard[] {
-  if (report?.finalShards || !report?.result || !status) return report?.finalShards ?? []
-  const { model: hash } = report.result
-  return status.shards.map(name => ({ name, version: 0, steps: status.step, hash }))
-}
+/** The final shards that a site has reported. */
+const toldBy = ({ report }: Site): readonly FinalShard[] => report?.finalShards ?? []
 
 function offersOf(peer: PeerId, shards: readonly FinalShard[]): Offer[] {
   const trunk = shards.find(({ name }) => name === TRUNK)?.hash

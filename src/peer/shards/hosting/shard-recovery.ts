@@ -184,10 +184,7 @@ export class ShardRecovery {
     const { parts, member, roster, telemetry } = this.#c
     const isHost = (peer: PeerId): boolean => member.membership.hosts(name).includes(peer)
     const holders = parts.holders(name).filter(held => !own || newestFirst(held, own) < 0)
-    // Earlier releases do not say what they hold.
-    const untold = roster.sites.filter(site => roster.isPresent(site) && site.report && !site.report.parts)
-    const unknown = own || parts.known(name).version > 0 ? [] : untold.map(({ peer }) => ({ peer, version: 0 }))
-    for (const { peer, version } of [...holders, ...unknown]) {
+    for (const { peer, version } of holders) {
       const detail = `${name} from ${isHost(peer) ? '' : 'the copy at '}${roster.named(peer).name}`
       telemetry.record({ type: 'state', state: 'fetching', detail })
       const steps = await this.#take(name, peer, signal)

@@ -5,6 +5,7 @@ import { splitShardNames } from '../../../core/split-layout.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { lastShardIndex } from '../../../run/checkpoint/checkpoint.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
+import { mayIgnoreData } from '../../../run/migrations/hosted-shard.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
 import { divisionOf } from '../../../run/specification/division.ts'
 import { runId } from '../../../run/specification/run-id.ts'
@@ -53,15 +54,14 @@ export async function chooseShard(
   const last = await lastShardIndex(directory.paths.checkpoints)
   const listener = { transport, clock: systemClock }
   const run = { run: runId(specification), heartbeat: specification.heartbeat.interval }
-  // An introducer of release 0.8.0 or earlier does not answer, and the peer then takes the first of its choices.
+  // If the introducer has gone, the peer takes the first of its choices.
   const choose = async (among: number[]): Promise<number> => {
     const asking = introducer && askForExpert(listener, introducer, names.length, signal, among)
     const told = asking ? await asking.catch(discard('asking which stage or slice to host')) : undefined
     signal.throwIfAborted()
     return told ?? among[0]!
   }
-  // Earlier releases let the host of a later stage or slice have data, and such a peer must still resume.
-  if (bringsData && !dividesCorpus(specification) && (specification.sites || !last)) {
+  if (bringsData && !dividesCorpus(specification) && !mayIgnoreData(specification, last)) {
     const part = wanted ? namedShard(wanted, names) : (last ?? 0)
     if (part > 0) throw unusedData(`${names[part]} reads no data`, names, 'to train on your data')
     if (wanted || isFirst || last === 0) return { part, movesTo: [] }

@@ -224,7 +224,7 @@ export class SiteComparison {
     return clock.now() < (this.#doubtedAt ?? -Infinity) + DOUBT_MS
   }
 
-  /** Returns the vitals of the other sites that count. A site of an earlier release reports none, and has no say. */
+  /** Returns the vitals of the other sites that count. One that reports none, such as a keeper, has no say. */
   #others(): Vitals[] {
     return this.#c.roster
       .followed()

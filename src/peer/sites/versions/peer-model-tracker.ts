@@ -368,31 +368,9 @@ export class PeerModelTracker {
       const report = await this.#c.reports.compare(peer, this.#signal)
       this.#asking.delete(peer)
       if (!report && !this.#isLevel(peer)) this.#note(peer, undefined)
-      if (report?.progress && !report.model) this.#judge(peer, this.#guess(peer, report.progress))
     }
     if (!this.#asking.has(peer)) this.#asking.set(peer, ask())
     return this.#asking.get(peer)!
-  }
-
-  /** Makes up a claim for a site of an earlier release, which tells only how far it is, and catches up by itself. */
-  #guess(peer: PeerId, { step = 0, done }: NonNullable<SiteReport['progress']>): Claim {
-    const own = this.claimFor(peer)
-    const sites = { ...own.version.sites, [peer]: { steps: step } }
-    const version = {
-      ...own.version,
-      sites,
-      rollbacks: 0,
-      done: (done && Math.max(done, this.#c.history.done)) || undefined,
-    }
-    return {
-      ...own,
-      version,
-      step,
-      lineage: peer.slice(-12),
-      refuses: [],
-      restored: 0,
-      hasRestarted: false,
-    }
   }
 
   /** Stores a site's claim, and decides whether its model is level with this one's. */

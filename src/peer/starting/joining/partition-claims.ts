@@ -25,10 +25,7 @@ const answerSchema = z.object({
   referrals: z.array(z.tuple([z.string().max(128), claimSchema])).max(MAX_CLAIMS),
 })
 
-/**
- * The protocol in which two peers swap claims, and the responder adds the others that it knows. Claims are not in the
- * heartbeat, because earlier releases reject a status with a new field.
- */
+/** The protocol in which two peers swap claims, and the responder adds the others that it knows. */
 const PROTOCOL = declareProtocol({
   id: '/murmuration/partitions/1.0.0',
   schemas: { question: askSchema, answer: answerSchema },
@@ -71,7 +68,7 @@ export class PartitionClaims {
       return await request(transport.open(peer, PROTOCOL.id, inner), channel =>
         askOn(channel, PROTOCOL, { run: this.#run, claim: this.#stated() }, inner),
       )
-    }).catch(() => undefined) // a bootstrap node, an observer, an earlier release, or gone
+    }).catch(() => undefined) // a bootstrap node, an observer, or gone
     if (!response) return false
     this.#note(peer, response.claim)
     for (const [other, claim] of response.referrals) {

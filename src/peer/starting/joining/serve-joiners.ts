@@ -21,7 +21,7 @@ interface JoinersInit {
 /** Answers what others ask before they join: the run's specification, its tokenizer, and its peers' resources. */
 export async function serveJoiners({ transport, specification, tokenizer, own }: JoinersInit): Promise<void> {
   if (tokenizer) await serveFile({ transport, clock: systemClock }, 'tokenizer', tokenizer)
-  await serveRun(transport, canonicalSpecification(specification), Boolean(specification.stages))
+  await serveRun(transport, canonicalSpecification(specification))
   // Peers are introduced to the subscribers of the run's topic. Subscribing early spares them the wait until a large
   // model is open.
   await transport.subscribe(statusTopic(runId(specification)), () => 'ignore')

@@ -4,7 +4,7 @@ import type { ExchangeEvent, Recorded } from '../../../../src/core/telemetry.ts'
 import { LiveSource } from '../../../../src/dashboard/sources/live-source.ts'
 import { CurveBuckets } from '../../../../src/dashboard/timeline/curve-buckets.ts'
 import { swarmState, viewContext } from '../../../../src/dashboard/view/swarm-state.ts'
-import { decodeStatus, encodeStatus, idWithPath } from '../../../../src/network/membership/status.ts'
+import { decodeStatus, encodeStatus } from '../../../../src/network/membership/status.ts'
 import { claim } from '../../../support/liar.ts'
 
 const time = 1_700_000_000_000
@@ -58,9 +58,9 @@ test("one peer's records give a consensus curve and the other's loss", t => {
   t.deepEqual(peers, [{ id: 'remote', loss: [2.5] }])
 })
 
-test('an observer learns the path from a status without a new field', t => {
+test('an observer learns the path from a status', t => {
   const source = newSource()
-  const status = claim({ exchanges: [{ ...report, id: idWithPath('x', 'relayed'), ago: 0 }] })
+  const status = claim({ exchanges: [{ ...report, id: 'x', path: 'relayed', ago: 0 }] })
   t.deepEqual(decodeStatus(encodeStatus(status)), status)
   source.receive('remote', claim())
   source.receive('own', status)

@@ -5,7 +5,6 @@ import type { ExchangeEvent } from '../../../../src/core/telemetry.ts'
 import { consensusDistance } from '../../../../src/core/vector.ts'
 import type { AveragerFactory, Contribution } from '../../../../src/exchange/averager.ts'
 import { fragments } from '../../../../src/exchange/averaging/fragments.ts'
-import { LINK_PROTOCOL } from '../../../../src/exchange/fragments/link.ts'
 import { cutOf, encodeFragment, fragmentTopic, publicationBytes } from '../../../../src/exchange/fragments/message.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { withReplaceableHandlers } from '../../../../src/network/replaceable-handlers.ts'
@@ -193,18 +192,6 @@ for (const staleness of [{ policy: 'polynomial' }, { policy: 'hinge', bound: 2 }
     t.deepEqual(weights(1), weights(0))
     t.true(Math.abs(mean - 1.5) < 1e-3, `${mean}`)
   })
-
-test('a neighbour of release 0.8.0, which does not agree on staleness, is averaged with and named', async t => {
-  // Without a policy, a peer sends the messages of that release.
-  const factory: AveragerFactory = components =>
-    whole(components.transport.id === 'peer-000' ? { staleness: { policy: 'polynomial' } } : {})(components)
-  const { weights, peers } = await fastAndSlow(factory)
-  t.true(weights(0).length > 3 && weights(1).length > 3)
-  t.like(
-    peers[0]!.events.filter(({ type }) => type === 'warning'),
-    [{ reason: 'protocol-mismatch' }, undefined],
-  )
-})
 
 test('sites of unequal weight and degree preserve their weighted sum', async t => {
   // The first site is the hub of four others, which have no other neighbour.
@@ -394,21 +381,6 @@ test('a neighbour that has restarted gets an answer from a peer that makes no st
   await swarm.clock.advance(100)
   t.is(restarted.counters.served, 1)
   await restarted.stop(AbortSignal.abort())
-  await swarm.stop()
-})
-
-test('a neighbour of an earlier release is named', async t => {
-  const wrap = (transport: Transport, peer: number) =>
-    deriveTransport(transport, {
-      handle: async (protocol, handler) => {
-        if (peer === 0 || protocol !== LINK_PROTOCOL.id) await transport.handle(protocol, handler)
-      },
-    })
-  const swarm = await swarmOf({ peers: 2, wrap, factory: whole() })
-  for (let i = 0; i < 4; i++) t.is(await swarm.exchange(0, 5000), 'unreachable')
-  const warnings = swarm.peers[0]!.events.filter(({ type }) => type === 'warning')
-  t.like(warnings, [{ reason: 'protocol-mismatch' }, undefined])
-  t.deepEqual(swarm.totals(0).exchanges, { tried: 4, ok: 0, failed: { mismatch: 4 } })
   await swarm.stop()
 })
 

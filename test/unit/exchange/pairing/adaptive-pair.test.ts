@@ -1,23 +1,19 @@
 import test from 'ava'
 import { random } from '../../../../src/core/random.ts'
 import { pairwiseGossip } from '../../../../src/exchange/averaging/pairwise-gossip.ts'
-import { deriveTransport } from '../../../../src/network/derived-transport.ts'
-import type { Transport } from '../../../../src/network/transport.ts'
 import { averagingSwarm } from '../../../support/averaging-pair.ts'
-import { deriveChannel } from '../../../support/derive-channel.ts'
 
 const LENGTH = 16_384
 const draws = random(1)
 const weights = Float32Array.from({ length: LENGTH }, () => 0.05 * draws.normal())
 
 /** Both peers move by `common`, and the first by `update` besides. Then they exchange twice. */
-async function carry(update: number, { common = 0, wrap = (transport: Transport) => transport } = {}) {
+async function carry(update: number, { common = 0 } = {}) {
   const swarm = await averagingSwarm({
     peers: 2,
     groups: [LENGTH],
     factory: pairwiseGossip({ every: 1 }),
     initial: () => weights,
-    wrap,
   })
   for (const [i, { host }] of swarm.peers.entries())
     host.values.set(weights.map(value => value + common + (i === 0 ? update : 0)))
@@ -41,17 +37,4 @@ for (const [update, codec, bytes] of [
 
 test('weights that training has moved far stay in int8', async t => {
   t.like(await carry(5e-4, { common: 0.02 }), { bytesPerValue: 2 })
-})
-
-test('a partner of an earlier release, which ignores the precision, gets int8', async t => {
-  const strip = (message: Uint8Array) =>
-    Buffer.from(JSON.stringify({ ...JSON.parse(Buffer.from(message).toString()), precision: undefined }))
-  const wrap = (transport: Transport) =>
-    deriveTransport(transport, {
-      handle: (protocol, handler) =>
-        transport.handle(protocol, (channel, signal) =>
-          handler(deriveChannel(channel, { receive: async inner => strip(await channel.receive(inner)) }), signal),
-        ),
-    })
-  t.like(await carry(5e-4, { wrap }), { outcomes: ['ok', 'ok'], bytesPerValue: 2 })
 })

@@ -189,13 +189,8 @@ test('a ticket that this peer cannot use is refused before anybody is asked', as
 })
 
 test('a public run admits everybody', async t => {
-  const { ask, heard, peers, settle, network } = await swarm(t, { a: undefined, b: undefined })
-  const older = network.transport('older')
-  await older.start()
-  await older.dial('/memory/a', signal)
-  await older.handle('/question/1', channel => channel.send(new Uint8Array([8]), signal))
+  const { ask, heard, peers, settle } = await swarm(t, { a: undefined, b: undefined })
   t.is(await ask('a', 'b'), 7)
-  t.is(await ask('a', 'older'), 8)
   await peers.a!.transport.publish('topic', new TextEncoder().encode('hello'))
   await settle()
   t.deepEqual(heard.b, ['a hello'])

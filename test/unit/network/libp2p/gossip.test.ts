@@ -115,7 +115,7 @@ test.serial('a heartbeat is relayed only to those that its author does not reach
   t.deepEqual(await nextForwards(author, relay, STATUS), idsOf(near, far))
 })
 
-test.serial('other messages, and the heartbeats of a released peer, are relayed to all', async t => {
+test.serial('other messages, and heartbeats that name no recipients, are relayed to all', async t => {
   for (const topic of ['murmuration/run/disputes', STATUS]) {
     const { author, relay, near, far } = await triangle(t, topic)
     if (topic === STATUS) Reflect.deleteProperty(author.services.pubsub, 'selectPeersToPublish')

@@ -16,7 +16,7 @@ import { until } from '../../../support/until.ts'
 
 const { signal } = new AbortController()
 const PAYLOAD = Buffer.from(Uint32Array.from({ length: 2 ** 19 }, (_, i) => i).buffer)
-const SIGNALLING = '/murmuration/webrtc/1.0.0'
+const SIGNALLING = '/murmuration/webrtc/2.0.0'
 const OFFER = `v=0
 m=application 9 UDP/DTLS/SCTP webrtc-datachannel
 a=mid:0

@@ -219,7 +219,7 @@ test.serial('the recorded bytes of a lane open no other', async t => {
 
 test.serial('bytes after the end reset their lane alone', async t => {
   const { near, far, connection, port } = await pair(t)
-  const stream = libp2pByteStream('far', await connection.newStream('/murmuration/lane/2.0.0'))
+  const stream = libp2pByteStream('far', await connection.newStream('/murmuration/lane/3.0.0'))
   const ticket = JSON.parse(Buffer.from(await new FramedChannel('far', '', stream).receive(signal)).toString())
   const psk = Buffer.from(ticket.key, 'base64')
   const pskCallback = () => ({ identity: ticket.identity, psk })

@@ -19,14 +19,14 @@ const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
 /** A second after it starts, a node pushes its identity, which would mend what these tests break. */
 const PUSHED_MS = 2000
 
-async function startNode(t: ExecutionContext, init: Partial<NodeInit> = {}, retries = true): Promise<MurmurNode> {
+async function startNode(t: ExecutionContext, init: Partial<NodeInit> = {}): Promise<MurmurNode> {
   const own = { privateKey: await temporaryIdentity(), listen: [multiaddr(LOOPBACK)], announce: [] }
   const node = await createNode({ ...own, mdns: false, relayClient: false, relayServer: undefined, ...init })
   const stopping = new AbortController()
   t.teardown(() => node.stop())
   t.teardown(() => stopping.abort())
   await node.start()
-  if (retries) retryIdentify(node, init.relayClient ?? false, stopping.signal)
+  retryIdentify(node, init.relayClient ?? false, stopping.signal)
   node.services.pubsub.subscribe('news')
   await systemClock.sleep(PUSHED_MS)
   return node
@@ -115,25 +115,11 @@ test('peers gossip again after a connection that came back has stalled for eight
 })
 
 test('a connection is identified again if that failed on both sides', async t => {
-  const [one, other] = [await startNode(t), await startNode(t, {}, false)]
+  const [one, other] = [await startNode(t), await startNode(t)]
   const failures = [one, other].map(node => failOnce(node, '/ipfs/id/1'))
   await one.dial(other.getMultiaddrs())
   await until(async () => hears(one, other) && hears(other, one))
   t.true(failures.every(hasFailed => hasFailed()))
-})
-
-test('a released peer that failed to open its gossip stream is made to try again', async t => {
-  const [one, released] = [await startNode(t), await startNode(t, {}, false)]
-  let isBroken = true
-  interceptStreams(released, protocols => {
-    if (isBroken && protocols.includes('/meshsub/')) throw new Error('Timed out')
-  })
-  await one.dial(released.getMultiaddrs())
-  await until(async () => hears(released, one))
-  await systemClock.sleep(1000)
-  t.false(hears(one, released))
-  isBroken = false
-  await until(async () => hears(one, released))
 })
 
 test('a reservation at a relay is asked for again if it failed', async t => {

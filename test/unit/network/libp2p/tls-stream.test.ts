@@ -7,7 +7,7 @@ import { TlsStream } from '../../../../src/network/libp2p/tls-stream.ts'
 test('a write lasts until nearly all of it has left: a stream that is released then has only seconds', async t => {
   const taken: (() => void)[] = []
   const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => void taken.push(done) })
-  const stream = new TlsStream('far', socket as TLSSocket)
+  const stream = new TlsStream('far', socket as TLSSocket, () => {})
   let isOver = false
   const chunks = Array.from({ length: 3 }, () => new Uint8Array(100_000))
   const written = stream.write(chunks, new AbortController().signal).then(() => {
@@ -29,7 +29,7 @@ test('a chunk may change as soon as it is taken, however long the socket holds i
       void turn().then(() => frames.push(Buffer.from(frame.subarray(8))) && done())
     },
   })
-  const stream = new TlsStream('far', socket as TLSSocket)
+  const stream = new TlsStream('far', socket as TLSSocket, () => {})
   const chunk = new Uint8Array(new SharedArrayBuffer(50_000))
   const numbers = Array.from({ length: 40 }, (_, i) => i)
   await stream.write(

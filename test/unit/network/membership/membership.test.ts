@@ -293,16 +293,6 @@ test('heartbeats of a large swarm are rare, while newcomers and new states are h
   t.false(swarm.seenBy('p0').includes('p24'))
 })
 
-test('a peer of an earlier release brings a large swarm back to the interval that it expects', async t => {
-  const { swarm } = await grownSwarm()
-  const old = await swarm.peer('old', ['p3'])
-  await swarm.clock.advance(2 * HEARTBEAT)
-  t.deepEqual(
-    old.peers().map(({ intervalMs }) => intervalMs),
-    Array(25).fill(HEARTBEAT),
-  )
-})
-
 test('a large swarm gives a newcomer whose statuses are held up as long as any member', async t => {
   const { swarm } = await grownSwarm()
   const late = await swarm.peer('late', ['p3'], { grows: true })

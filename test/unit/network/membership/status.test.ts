@@ -4,13 +4,14 @@ import { random } from '../../../../src/core/random.ts'
 import {
   decodeStatus,
   encodeStatus,
+  MAX_INTERVAL_MS,
   MAX_STATUS_ADDRESSES,
   MAX_STATUS_BYTES,
   type Status,
 } from '../../../../src/network/membership/status.ts'
 
 const status: Status = {
-  version: 1,
+  version: 2,
   sequence: 3,
   startedAt: 1_700_000_000_000,
   state: 'training',
@@ -34,7 +35,11 @@ test('a status survives the wire', t => {
     addresses: Array(MAX_STATUS_ADDRESSES).fill('a'.repeat(256)),
     backend: 'b'.repeat(64),
     region: 'é'.repeat(64),
-    name: 'é'.repeat(64),
+    name: 'दिल्ली 2'.padEnd(64, 'é'),
+    state: 'paused' as const,
+    intervalMs: MAX_INTERVAL_MS,
+    quorum: 3,
+    suspect: { peer: 'p'.repeat(128), sequence: 7 },
   }
   t.true(encodeStatus(fullest).byteLength <= MAX_STATUS_BYTES)
   t.deepEqual(decodeStatus(encodeStatus(fullest)), fullest)
@@ -53,8 +58,8 @@ test('each fault of a status has its reason', t => {
   t.is(decodeStatus(new Uint8Array(MAX_STATUS_BYTES + 1)), 'too-long')
   t.is(decodeStatus(Uint8Array.of(0xff, 0xfe)), 'not-json')
   t.is(decodeStatus(encode(null)), 'schema')
-  t.is(decodeStatus(encode({ ...status, version: 2 })), 'version')
-  t.is(decodeStatus(encode({ version: 2, anything: 'else' })), 'version')
+  t.is(decodeStatus(encode({ ...status, version: 1 })), 'version')
+  t.is(decodeStatus(encode({ version: 3, anything: 'else' })), 'version')
   t.is(decodeStatus(encode({ ...status, version: 'one' })), 'schema')
   for (const wrong of [
     { step: -1 },
@@ -73,6 +78,9 @@ test('each fault of a status has its reason', t => {
     { region: '' },
     { region: 'a b' },
     { region: 'r'.repeat(65) },
+    { intervalMs: MAX_INTERVAL_MS + 1 },
+    { quorum: 0 },
+    { suspect: { peer: 'a\nb', sequence: 1 } },
     { surprise: true },
   ]) {
     t.is(decodeStatus(encode({ ...status, ...wrong })), 'schema', JSON.stringify(wrong).slice(0, 80))
@@ -87,12 +95,4 @@ test('no bytes make it throw', t => {
     for (let k = 0; k < 5; k++) data[source.integer(Math.max(1, data.length))] = source.integer(256)
     t.notThrows(() => decodeStatus(data))
   }
-})
-
-test('a name with combining marks arrives whole, and without them at a peer of 0.8.0', t => {
-  const named = { ...status, name: 'दिल्ली 2', intervalMs: 5000, quorum: 3 }
-  t.deepEqual(decodeStatus(encodeStatus(named)), named)
-  const wire = JSON.parse(new TextDecoder().decode(encodeStatus(named)))
-  t.like(wire, { name: 'दलल 2', addresses: [...status.addresses, '/name/दिल्ली 2', '/quorum/3', '/interval/5000'] })
-  t.like(decodeStatus(encode({ ...status, name: 'a', addresses: ['/name/a (b)'] })), { name: 'a' })
 })

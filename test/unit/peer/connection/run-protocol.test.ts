@@ -35,7 +35,7 @@ for (const [what, text] of Object.entries({
   test(`${what}: MESSAGE_INVALID`, async t => {
     const { server, components } = await pair()
     if (text !== undefined) await serveRun(server, text)
-    else await server.handle('/murmuration/run/1.0.0', channel => channel.send(new Uint8Array([0xff, 0xfe]), signal))
+    else await server.handle('/murmuration/run/3.0.0', channel => channel.send(new Uint8Array([0xff, 0xfe]), signal))
     await t.throwsAsync(fetchRun(components, 'server', undefined, signal), { code: 'MESSAGE_INVALID' })
   })
 }
@@ -43,7 +43,7 @@ for (const [what, text] of Object.entries({
 test('a peer that serves no run, one that is silent, and a specification that is too long', async t => {
   const { server, components } = await pair()
   await t.throwsAsync(fetchRun(components, 'server', undefined, signal), { code: 'PROTOCOL_MISMATCH' })
-  await server.handle('/murmuration/run/1.0.0', () => new Promise(() => {}))
+  await server.handle('/murmuration/run/3.0.0', () => new Promise(() => {}))
   const silent = t.throwsAsync(fetchRun(components, 'server', undefined, signal), { code: 'TIMED_OUT' })
   await components.clock.advance(20_000)
   await silent

@@ -9,22 +9,23 @@ const key = new SigningKey()
 const specification = '{"name":"weekly","version":5}'
 const round = { number: 1, run: '1'.repeat(32), specification, addresses: [], deadline: 0, minimum: 1, isOver: false }
 
-test('sites of 0.6.0 and 0.7.0 find a format that is too new for them in every announced round', async t => {
+test('a round is signed with its specification, also when a later announcement repeats it', async t => {
   const paths = runPaths(folderWith({}))
   for (const changes of [{ round }, {}]) {
     await announce(paths, key, changes)
-    const announcement = (await readAnnouncement(paths))!
-    t.is(announcement.round?.specification, specification)
-    // Release 0.6.0 reads the first field, and 0.7.0 the second. Neither reads formats above 6.
-    const signed = JSON.parse(announcement.text).round
-    t.deepEqual([signed.specification, signed.settings], ['{"version":7}', '{"version":7}'])
+    t.deepEqual(JSON.parse((await readAnnouncement(paths))!.text).round, round)
   }
 })
 
-test('the rounds that 0.6.0 and 0.7.0 announced keep their specification', t => {
-  for (const fields of [{}, { specification: '{"version":6}', settings: specification }]) {
+test('the rounds that 0.6.0 to 0.9.0 announced keep their specification and their text', t => {
+  const decoy = '{"version":7}'
+  for (const fields of [
+    {},
+    { specification: decoy, settings: specification },
+    { specification: decoy, settings: decoy, canonical: specification },
+  ]) {
     const text = JSON.stringify({ sequence: 1, round: { ...round, ...fields }, removed: [] })
     const signature = encodeBase64(key.sign(`murmuration announcement 1\n${text}`))
-    t.is(verified({ text, signature }, key.publicKey)?.round?.specification, specification)
+    t.like(verified({ text, signature }, key.publicKey), { text, round })
   }
 })

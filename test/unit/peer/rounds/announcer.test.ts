@@ -133,12 +133,3 @@ test('a site that can store nothing still answers, and says that it has failed',
   await until(async () => (await readEnrolledSites(a.paths))[0]?.state?.kind === 'failed')
   t.deepEqual((await readEnrolledSites(a.paths))[0]?.state, { kind: 'failed', code: 'STORAGE_FAILED' })
 })
-
-test('a site of release 0.6.0, which reads specifications up to version 5, finds a newer one in every round', async t => {
-  const paths = runPaths(folderWith({}))
-  await announce(paths, key, { round: { ...roundOf('1').round, specification: '{"steps":5}' } })
-  await announce(paths, key, {})
-  const { text, round } = (await readAnnouncement(paths))!
-  t.true(JSON.parse(JSON.parse(text).round.specification).version > 5)
-  t.is(round?.specification, '{"steps":5}')
-})

@@ -42,8 +42,8 @@ const cases: [title: string, state: SiteState, init: Partial<AttendanceInit>, qu
   ['fails while a new one is expected', failed('DATA_INVALID', 5), { waitFor: 4 }, 3, /DATA_INVALID/],
   ['refuses', refusing([UNMASKED], 5), {}, 2, /^c stays out.*weaker protection \(averaging.secure\)/],
   ['is yet to accept another base', refusing([UNMASKED], 5), { awaitsConsent: true }, 3, /stays out/],
-  ['cannot read the round', failed('FORMAT_TOO_NEW', 5), {}, 2, /^c runs an earlier release, and must upgrade/],
-  ['has not upgraded', { kind: 'outdated' }, {}, 2, /must upgrade/],
+  ['cannot read the round', failed('FORMAT_TOO_NEW', 5), {}, 2, /^c cannot read the round, and must upgrade/],
+  ['has not upgraded', failed('PROTOCOL_MISMATCH', 5), {}, 2, /upgrade the older one/],
 ]
 
 for (const [title, state, init, expected, warning] of cases)

@@ -35,10 +35,10 @@ async function twoSites(t: ExecutionContext) {
   return { publishAll, transport: b, clock, run: 'run', own: () => at(0) }
 }
 
-async function onTheWire(t: ExecutionContext, asked: object): Promise<unknown[]> {
+async function onTheWire(t: ExecutionContext): Promise<unknown[]> {
   const { transport, publishAll } = await twoSites(t)
   const channel = await transport.open('a', SITE_PROTOCOL.id, signal)
-  await sendMessage(channel, { run: 'run', follow: true, report: at(0), ...asked }, signal)
+  await sendMessage(channel, { run: 'run', follow: true, report: at(0) }, signal)
   const messages = Array.fromAsync(REPORTS, () => receiveMessage(channel, z.unknown(), signal))
   await publishAll()
   return await messages
@@ -54,7 +54,6 @@ test('a follower rebuilds each report, also when fields come and go', async t =>
   t.deepEqual(heard, REPORTS)
 })
 
-test('unchanged fields are only named, but a released peer gets whole reports', async t => {
-  t.deepEqual((await onTheWire(t, { deltas: true }))[1], { ...at(2), dropped: ['y'], same: ['vitals'] })
-  t.deepEqual(await onTheWire(t, {}), REPORTS)
+test('unchanged fields are only named', async t => {
+  t.deepEqual((await onTheWire(t))[1], { ...at(2), dropped: ['y'], same: ['vitals'] })
 })

@@ -21,7 +21,7 @@ test('a site finds the ordered model by its hash, and otherwise by the share of 
   t.is(nearestTo(undefined, own), undefined)
 })
 
-test('the longest order fits into the list that earlier releases read', t => {
+test('the longest order fits into the list of revocations', t => {
   const [run, target] = ['0'.repeat(32), targetOf(kept(1e12, undefined, 999, 'abcdef'))]
   const list = revocationsSchema.parse({ revoked: [rollbackOf(run, 1000, target)], signature: '' })
   t.is(rollbackTargetIn(list, run), target)

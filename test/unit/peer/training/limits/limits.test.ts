@@ -1,8 +1,6 @@
 import test from 'ava'
 import { PeerHealth } from '../../../../../src/cli/peer-health.ts'
 import { VirtualTime } from '../../../../../src/core/virtual-time.ts'
-import { OwnStatus } from '../../../../../src/network/membership/own-status.ts'
-import { decodeStatus, encodeStatus } from '../../../../../src/network/membership/status.ts'
 import { cpuThrottle } from '../../../../../src/peer/training/limits/cpu-throttle.ts'
 import { parseHours } from '../../../../../src/peer/training/limits/hours.ts'
 import { openLimits } from '../../../../../src/peer/training/limits/open-limits.ts'
@@ -62,15 +60,6 @@ test('the throttle counts background work, which cannot stop training', async t 
     return Math.round(starts.at(-1)! - starts.at(-2)!)
   }
   t.deepEqual([await period(0), await period(0.5), await period(2)], [400, 800, 60_400])
-})
-
-test('a paused heartbeat has only the fields and states that released peers accept', t => {
-  const own = new OwnStatus(new VirtualTime())
-  own.update({ state: 'paused', backend: 'onnx-cpu' })
-  const status = own.next({ startedAt: 1, addresses: [] })
-  const wire = encodeStatus(status)
-  t.deepEqual(JSON.parse(new TextDecoder().decode(wire)), { ...status, state: 'joining', backend: 'onnx-cpu (paused)' })
-  t.deepEqual(decodeStatus(wire), status)
 })
 
 test('a day of pause is no stall', t => {
