@@ -70,7 +70,7 @@ function whatTravels(specification: RunSpecification): string[] {
   const { secure, gradientAveraging, stages, slices, experts, mixture } = runFeatures(specification)
   const what = gradientAveraging ? 'gradients' : 'parameters and optimizer moments'
   return [
-    secure ? `sums of masked ${what} of at least four sites` : `this site's own ${what}, unmasked`,
+    secure ? 'sums of masked gradients of at least four sites' : `this site's own ${what}, unmasked`,
     ...(stages || slices || mixture ? ["activations and target tokens of this site's examples"] : []),
     ...(experts ? ['the expert that this site trains'] : []),
     'its losses and metrics, unless it passes --no-share-metrics',

@@ -36,10 +36,7 @@ export class StepScaler {
   readonly #c: StepScalerComponents
   readonly #run: RunSpecification
   readonly #isNeeded: boolean
-  /**
-   * Whether sites share their gradient norms. They do not under secure aggregation, nor where they do not follow each
-   * other's reports.
-   */
+  /** Whether sites share their gradient norms. They do not where they do not follow each other's reports. */
   readonly #swapsNorms: boolean
   readonly #recent: number[] = []
   #told = JSON.stringify(ALONE)
@@ -49,7 +46,7 @@ export class StepScaler {
     this.#c = components
     this.#run = run
     this.#isNeeded = hasSites(pace) && !rulesOf(run).needsGradients
-    this.#swapsNorms = !rulesOf(run).isMasked && (pace.mode !== 'free' || isOwnLoop)
+    this.#swapsNorms = pace.mode !== 'free' || isOwnLoop
   }
 
   /** This site's usual norm, for its report: null if it withholds that, undefined if it has none. */

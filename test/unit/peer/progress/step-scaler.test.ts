@@ -17,7 +17,13 @@ const MASKED = 'averaging: {algorithm: all-reduce, secure: true}'
 function site(
   own: number,
   claims: (number | null)[],
-  { yaml = 'averaging: {secondMoment: pooled}', isPrivate = false, weight = 1, proven = Infinity } = {},
+  {
+    yaml = 'averaging: {secondMoment: pooled}',
+    isPrivate = false,
+    shareMetrics = true,
+    weight = 1,
+    proven = Infinity,
+  } = {},
 ) {
   const sites = claims.map((gradientNorm, peer) => ({ peer, report: { gradientNorm, plan: { weight: 1 } } }))
   let scaling = ALONE
@@ -31,7 +37,7 @@ function site(
       plan: { pace: { mode: 'paced', sites: 'needed' }, weight, isOwnLoop: false },
       roster: { sites, followed: () => sites, isPresent: () => true, isApart: () => false } as never,
       disclosure: new Disclosure({ trainer: { description: {}, notes: { isPrivate } } } as never, {
-        shareMetrics: true,
+        shareMetrics,
       }),
       reputation: { isProven: peer => Number(peer) < proven },
     },
@@ -66,7 +72,7 @@ test('false norms change nothing as a minority, and at most tenfold as a majorit
 test('no norm leaves a masked or private site', t => {
   t.deepEqual(
     [{}, { yaml: MASKED }, { isPrivate: true }].map(init => site(12, [4], init).claim),
-    [12, null, null],
+    [12, undefined, null],
   )
   const readings = (['gradient', 'rate'] as const).map(measure => ({ measure, of: '', value: 1, ceiling: 1 }))
   const masked = new Disclosure({ trainer: { description: {} } } as never, {}, true)
@@ -74,7 +80,7 @@ test('no norm leaves a masked or private site', t => {
 })
 
 test('without a common norm only spikes are cut off, unless SGD or noise needs the limit', t => {
-  const cases = [{ yaml: MASKED }, { yaml: `${MASKED}\noptimizer: {kind: sgd}` }, { isPrivate: true }]
+  const cases = [{ shareMetrics: false }, { shareMetrics: false, yaml: 'optimizer: {kind: sgd}' }, { isPrivate: true }]
   t.deepEqual(
     cases.map(init => site(12, [null], init).clipped(100)),
     [24, 1, 1],
