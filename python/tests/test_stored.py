@@ -9,8 +9,10 @@ from pathlib import Path
 
 import pytest
 import torch
-from support import HANG_SECONDS
+from support import HANG_SECONDS, LOCAL
+from torch import nn
 
+import murmur_mesh
 from murmur_mesh._batches import Batches
 
 STORED = Path(__file__).parents[2] / "test/fixtures/stored/d663b0e6"
@@ -26,14 +28,26 @@ def test_a_site_of_d663b0e6_resumes_with_its_optimizer_and_local_tensors():
     assert numbers(printed) == pytest.approx(numbers((STORED / "torch.expected.txt").read_text()), abs=2e-3)
 
 
-def resumed(release):
+def resumed(release, edit=lambda script: script):
     shutil.copytree(STORED.with_name(release), ".", dirs_exist_ok=True)
+    Path("loop.py").write_text(edit(Path("loop.py").read_text()))
     environment = os.environ | {"MURMUR_RUN_KEY": b64encode(32 * b"0").decode()}
     return subprocess.check_output([sys.executable, "loop.py"], text=True, env=environment, timeout=3 * HANG_SECONDS)
 
 
 def test_sparse_and_secure_sites_of_a14b76ab_resume_and_end_with_one_model():
-    assert resumed("a14b76ab") == Path("torch.expected.txt").read_text()
+    printed = resumed("a14b76ab", lambda script: script.replace("linger=10,", 'linger=10, migrate=kind == "secure",'))
+    sparse, secure = Path("torch.expected.txt").read_text().splitlines()
+    # Masked local-sgd goes on as masked all-reduce, whose joiners must not get a site's own moments.
+    assert printed.splitlines() == [sparse, secure.replace("moments True", "moments False")]
+
+
+def test_a_secure_site_of_a14b76ab_asks_before_it_changes_its_algorithm():
+    shutil.copytree(STORED.with_name("a14b76ab") / "secure-a", "site")
+    model = nn.Sequential(nn.Linear(4, 32, bias=False), nn.BatchNorm1d(32), nn.Tanh(), nn.Linear(32, 2))
+    optimizer, settings = torch.optim.Adam(model.parameters()), {"averaging.secure": True, "checkpoint.keep": 1}
+    with pytest.raises(murmur_mesh.AnswerNeeded, match=r"masked all-reduce\? If so, pass migrate=True$"):
+        murmur_mesh.start(model, optimizer, settings=settings, directory="site", **LOCAL)
 
 
 def test_sites_of_205f1de3_load_their_kept_models_and_follow_a_stored_rollback():
