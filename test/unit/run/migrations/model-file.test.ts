@@ -23,8 +23,7 @@ test.serial('a model file of 0.1 trains, with its tensors in the order and shard
   await writeFile(join(folder, 'model.mjs'), MODEL)
   const { specification, model } = await loadSpecification(yaml)
   const config = trainerConfig({ specification, partition: 0 }, { model, compute: { backend: 'cpu', threads: 1 } })
-  // Without the defaults of its other settings, this optimizer would make every parameter NaN.
-  const trainer = await buildTrainer({ ...config, optimizer: { kind: 'adamw', learningRate: 0.01 } })
+  const trainer = await buildTrainer(config)
   t.teardown(() => trainer.close())
   t.deepEqual(
     trainer.layout.tensors.map(({ name, part }) => `${name} ${part}`),

@@ -62,11 +62,12 @@ test.serial('a run whose list has no version resumes under its id, and passes th
     onListening: async (where: Listening) => resumed.resolve(where),
   }
   const founding = startPeer(today, founder, second.signal)
-  const { run, invitations } = await resumed.promise
+  const { run, invitations } = await Promise.race([resumed.promise, founding.then(() => resumed.promise)])
+  t.teardown(() => second.abort())
+  t.is(run, (await begun.promise).run)
   // With its tensors in another order, the joiner has to fetch the list.
   const reversed = idleLoop(['b', 'a'], () => second.abort())
   await Promise.all([founding, joinPeer(parseInvitation(invitations[0]!), site('joiner', reversed), second.signal)])
-  t.is(run, (await begun.promise).run)
   for (const name of ['founder', 'joiner'])
     t.is(await readFile(join(root, name, `tensors-${run}.json`), 'utf8'), UNVERSIONED)
 })
