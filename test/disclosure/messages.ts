@@ -85,7 +85,7 @@ export const FIELDS: Record<string, Classified> = {
   'peer/rounds/announcement': {
     protocol:
       'sequence round round.number round.run round.addresses round.deadline round.minimum round.isOver round.isFinished adopted removed',
-    setup: 'round.specification round.settings round.canonical adopted.specification',
+    setup: 'round.specification adopted.specification',
     model: 'adopted.parameters unsigned',
   },
   'peer/rounds/announcer': {
@@ -108,7 +108,7 @@ export const FIELDS: Record<string, Classified> = {
   'network/libp2p/tls-listener': { protocol: 'identity key' },
   'network/membership/status': {
     protocol: `version sequence startedAt state shards step addresses name region exchanges id partner shard calls
-      ok failed intervalMs quorum suspect peer path`,
+      ok failed intervalMs quorum suspect suspect.peer suspect.sequence path`,
     amount: 'tokens',
     training: 'loss',
     timing: 'staleness tokensPerSecond backend ago ms bytesSent bytesReceived',

@@ -62,7 +62,7 @@ const fileOf = ({ root }: RunPaths): string => join(root, 'announcement.json')
 const statement = (text: string): string => `murmuration announcement 1\n${text}`
 
 const contentOf = (text: string): Announcement | undefined =>
-  announcementSchema.safeParse(migrateAnnouncement(parseJson(new TextEncoder().encode(text)))).data
+  z.preprocess(migrateAnnouncement, announcementSchema).safeParse(parseJson(new TextEncoder().encode(text))).data
 
 export type KnownAnnouncement = Announcement & SignedAnnouncement
 

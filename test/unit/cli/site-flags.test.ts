@@ -209,7 +209,8 @@ test("with --stay, a flag reaches the process of each round or is refused, and t
 })
 
 test("with --run, a flag reaches the script's peer or is refused", async t => {
-  for (const flag of flagsOf('join').filter(each => !OF_COMMAND.includes(each))) {
+  // `join --stay` migrates the directory itself, before the script runs.
+  for (const flag of flagsOf('join').filter(each => ![...OF_COMMAND, '--migrate'].includes(each))) {
     const paths = newPaths()
     if (await isRefused(t, paths, flag, '--run=x'))
       t.true(!OF_SITE[flag] || /^--(privacy|(no-)?redact)/.test(flag), flag)

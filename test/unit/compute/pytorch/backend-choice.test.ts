@@ -62,8 +62,8 @@ test('without Python, the error has the install line', async t => {
     code: 'CHECKPOINT_INVALID',
     message: /lacks the architecture "granite".*pip install/,
   })
-  scriptPython({ hello: { protocol: 0 } })
-  await t.throwsAsync(train('--backend', 'pytorch'), { message: /of another release/ })
+  scriptPython({ hello: { protocol: 1 } })
+  await t.throwsAsync(train('--backend', 'pytorch'), { message: /not the version that this murmur needs.*pip install/ })
 })
 
 test('auto tries PyTorch only with a GPU, and goes on without it if it fails', async t => {
@@ -129,13 +129,6 @@ test('the rehearsal has the length of the longest example', async t => {
     [longest + 1],
   )
   t.true(asked.includes('"float16":true'))
-})
-
-test('a worker of another version is refused, with the command that installs the right one', async t => {
-  scriptPython({ hello: { protocol: 1, versions: {} } })
-  await t.throwsAsync(train('--base', await tinyModelFolder(t), '--backend', 'pytorch'), {
-    message: /not the version that this murmur needs.*pip install/,
-  })
 })
 
 test('the closing check for personal details uses the backend that trained', async t => {

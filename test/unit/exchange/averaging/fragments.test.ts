@@ -109,8 +109,7 @@ for (const [settings, moved] of [
   [{ every: 5, sliced: false }, 1000],
   [{ every: 'auto' }, 1000],
   [{ every: 'auto', sliced: true }, 100],
-  // The released runs with a fixed period.
-  [{ every: 5 }, 100],
+  [{ every: 5 }, 1000],
 ] as const)
   test(`with ${JSON.stringify(settings)}, an exchange moves ${moved} values by \`weight\`, and says so`, async t => {
     const factory = fragments({ ...settings, length: 100, aggregation: 'mean' })
