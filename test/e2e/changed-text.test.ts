@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import test from 'ava'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
@@ -30,6 +30,8 @@ test.serial('a run whose records were read by other rules asks once, and keeps i
   const { train, id, record } = await begun(fileWith('a.jsonl', jsonl(LINES.map(text => ({ text })))))
   for (const start of ['first', 'second'])
     await t.throwsAsync(interrupted(...train), { code: 'ANSWER_NEEDED', message: /murmur data .*--migrate$/ }, start)
+  const { stderr } = await murmurInProcess('evaluate', dirname(record), '--backend', 'cpu').ended
+  t.regex(stderr, /may have trained on what is now held out/)
   t.is(await interrupted(...train, '--migrate'), id)
   t.is(await interrupted(...train), id)
   t.like(JSON.parse(readFileSync(record, 'utf8')), { reading: { redaction: { replace: true } } })

@@ -179,6 +179,9 @@ async function evaluateCheckpoint(context: CommandContext, options: EvaluateOpti
   const use = { ...options, audience: 'home' } as const
   const held = await openForUse(path, ({ message }) => output.warn(message), use)
   const { specification } = held
+  const { heldOutWarning } = await import('../../run/own-data/confirm-text.ts')
+  const leak = await heldOutWarning(held, options)
+  if (leak) output.warn(leak)
   const { streamLanguageModel } = await import('../../run/model/open-language-model.ts')
   if (
     await reportExamples(context, options, held, () =>

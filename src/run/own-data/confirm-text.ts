@@ -1,5 +1,6 @@
+import { dirname, resolve } from 'node:path'
 import { withoutEscapes } from '../../compute/data/files/invalid-data.ts'
-import { findTrainingFiles } from '../../compute/data/text-input.ts'
+import { findTextFiles } from '../../compute/data/text-input.ts'
 import { answerNeeded } from '../../core/question.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
@@ -8,8 +9,9 @@ import { mayReadOtherText } from '../migrations/changed-text.ts'
 import { type TextChange, textChangeOf } from '../migrations/own-data.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import type { DataRecord } from './data-record.ts'
+import { type DataRecord, readDataRecord } from './data-record.ts'
 import { type SiteData, withReading } from './site-data.ts'
+import { checkpointData } from './stored-data.ts'
 
 export interface TextStart {
   /** Whether murmur's own trainer is about to read the files. */
@@ -27,23 +29,47 @@ export interface TextStart {
 export async function confirmText(
   { checkpoints, specification: file }: RunPaths,
   specification: RunSpecification,
-  [record, { data: paths, validation, reading }]: [before: DataRecord | undefined, now: SiteData],
+  [record, own]: [before: DataRecord | undefined, now: SiteData],
   { trains, isAgreed, isFinished }: TextStart,
 ): Promise<TextChange | undefined> {
-  const { data } = specification
   const change = textChangeOf(record, canonicalSpecification(specification))
-  if (!change || isAgreed || data.kind !== 'text') return undefined
+  if (!change || isAgreed) return undefined
   const { state } = (await latestPaged(checkpoints, { runId: runId(specification) })) ?? {}
-  if (!trains || !paths || (state && isFinished(state, specification))) return change
-  if (!state?.step) return undefined
-  const places = { paths, validationPaths: validation, directory: process.cwd() }
-  const found = await findTrainingFiles(places, withReading(data, reading))
-  const isInPlace = data.tokenizer.kind === 'bytes' && !reading?.redaction?.replace
-  if (!(await mayReadOtherText(change, found, isInPlace))) return undefined
-  const preview = `murmur data ${withoutEscapes(paths.join(' '))} --run ${file}`
+  if (!trains || !own.data || (state && isFinished(state, specification))) return change
+  if (!state?.step || !(await readsOtherText(specification, own, change))) return undefined
+  const preview = `murmur data ${withoutEscapes(own.data.join(' '))} --run ${file}`
   throw answerNeeded({
-    situation: `This run began under other rules for reading files. Its data may now give other text, and other parts may be held out, so its validation loss may jump. Preview the text with \`${preview}\`.`,
+    situation: `This run began under other rules for reading files. Its data may now give other text, and the model may have trained on what is now held out. Preview the text with \`${preview}\`.`,
     question: 'Train on with the text as it is read now?',
     flag: '--migrate',
   })
+}
+
+/**
+ * Returns a warning if a checkpoint may have trained on the part of its files that is held out today.
+ * @param given the files that the user names; data among them is the user's own choice
+ * @throws MurmurError `CORPUS_MISSING`, `DATA_INVALID`
+ */
+export async function heldOutWarning(
+  checkpoint: Parameters<typeof checkpointData>[0],
+  given: SiteData,
+): Promise<string | undefined> {
+  if (given.data || given.validation) return undefined
+  const { path, specification } = checkpoint
+  const record = await readDataRecord(dirname(dirname(resolve(path))), runId(specification))
+  const change = textChangeOf(record, canonicalSpecification(specification))
+  if (!change || !(await readsOtherText(specification, await checkpointData(checkpoint, given), change)))
+    return undefined
+  return 'This run read its files by other rules, so it may have trained on what is now held out. For a fair score, pass unseen data with --validation'
+}
+
+async function readsOtherText(
+  { data }: RunSpecification,
+  { data: paths, validation, reading }: SiteData,
+  change: TextChange,
+): Promise<boolean> {
+  if (data.kind !== 'text' || !paths) return false
+  const places = { paths, validationPaths: validation, directory: process.cwd() }
+  const found = await findTextFiles(places, withReading(data, reading))
+  return await mayReadOtherText(change, found, data.tokenizer.kind === 'bytes' && !reading?.redaction?.replace)
 }
