@@ -11,10 +11,12 @@ import type { PeerId, Transport } from '../network/transport.ts'
 import { type Invitation, introducersOf } from '../run/access/invitation.ts'
 import { openRunKey, readRevocations, shownTicket } from '../run/access/run-key.ts'
 import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
+import { lineageOf } from '../run/checkpoint/descent.ts'
 import { type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
 import { readRound } from '../run/checkpoint/stored-rounds.ts'
 import { markMaskedRun, migrateMaskedRuns } from '../run/migrations/masked-run.ts'
 import { storeRouter } from '../run/model/run-router.ts'
+import { confirmExtension } from '../run/own-data/confirm-text.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
@@ -274,13 +276,16 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   await checkOwnData(specification, files, init.reading?.fields)
   const fingerprint = shared?.part ? undefined : await dataFingerprint(directory.paths, specification, files, signal)
   const terms = { privacy: init.privacy, key: ticket?.runKey, isEnrolled: announcer() !== undefined }
+  const reads = { trains: !shared?.part && !init.external, isAgreed: Boolean(init.migrate) }
+  const present = await readRound(directory.paths.root)
+  if (present && specification.round === present.specification.round && lineageOf(specification).includes(present.run))
+    await confirmExtension(present, files, reads)
   const continues = await followRun(directory.paths, specification, terms)
   const { round } = (await readAnnouncement(directory.paths)) ?? {}
   const minSites = round?.run === runId(specification) ? round.minimum : undefined
   await directory.claim(specification)
   await markMaskedRun(path, specification)
   await site.save()
-  const reads = { trains: !shared?.part && !init.external, isAgreed: init.migrate || continues !== undefined }
   const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint }, reads)
   await joinMachine(resources)
   const { partition } = init

@@ -30,11 +30,19 @@ test.serial('a run whose records were read by other rules asks once, and keeps i
   const { train, id, record } = await begun(fileWith('a.jsonl', jsonl(LINES.map(text => ({ text })))))
   for (const start of ['first', 'second'])
     await t.throwsAsync(interrupted(...train), { code: 'ANSWER_NEEDED', message: /murmur data .*--migrate$/ }, start)
+  await t.throwsAsync(interrupted(...train, '--steps', '2000000'), { code: 'ANSWER_NEEDED' })
   const { stderr } = await murmurInProcess('evaluate', dirname(record), '--backend', 'cpu').ended
   t.regex(stderr, /may have trained on what is now held out/)
   t.is(await interrupted(...train, '--migrate'), id)
   t.is(await interrupted(...train), id)
   t.like(JSON.parse(readFileSync(record, 'utf8')), { reading: { redaction: { replace: true } } })
+})
+
+test.serial('an extension that the user has agreed to is not asked about again', async t => {
+  const { train, id } = await begun(fileWith('a.jsonl', jsonl(LINES.map(text => ({ text })))))
+  const extension = await interrupted(...train, '--steps', '2000000', '--migrate')
+  t.not(extension, id)
+  t.is(await interrupted(...train, '--steps', '2000000'), extension)
 })
 
 test.serial('a run on plain text goes on without a question', async t => {

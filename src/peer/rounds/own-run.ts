@@ -4,12 +4,13 @@ import { isLoraTensor } from '../../core/layout.ts'
 import { registerPeer } from '../../core/machine-share.ts'
 import { withSetting } from '../../core/settings/merge.ts'
 import { type ModelUse, withholdsExpert } from '../../run/checkpoint/model-audience.ts'
-import { newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
+import { changesOf, newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunDirectory, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { recordRequest } from '../../run/checkpoint/stored-request.ts'
 import { identifyRouter, storeRouter } from '../../run/model/run-router.ts'
 import { storeTokenizer } from '../../run/model/run-tokenizer.ts'
+import { confirmExtension } from '../../run/own-data/confirm-text.ts'
 import { dataFingerprint } from '../../run/own-data/data-fingerprint.ts'
 import { type FounderInit, founderData } from '../../run/own-data/founder-data.ts'
 import { sharedSpecification } from '../../run/own-data/shared-specification.ts'
@@ -76,7 +77,7 @@ export async function openOwnRun(
 ): Promise<OwnRun> {
   const here = init.tokenizerFolder ?? process.cwd()
   await completeReplacement(init.directory)
-  const { own, named, history } = await founderData(given, init)
+  const { own, named, history, sameDataRun } = await founderData(given, init)
   const files = { ...own, model: own.model ?? withModelFile(given, undefined, '.').model }
   const place = { paths: runPaths(init.directory), data: files.data, redaction: files.reading?.redaction }
   const stored = await storedRuns(init.directory)
@@ -142,15 +143,14 @@ export async function openOwnRun(
   // A first run from given weights gets another id than one with the same settings from random weights.
   const branches = isUnique && weights !== undefined && last === undefined
   const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked
+  // `murmur invite` has nothing to compute on, and trains nothing.
+  const reads = { trains: init.compute !== undefined && !init.external, isAgreed: Boolean(init.migrate) }
+  const extended = !begun && !resumed && sameDataRun
+  if (extended && changesOf(extended.specification, asked).length > 0) await confirmExtension(extended, files, reads)
   const { continues, continuedBy, ...placed } = begun ?? (await placeRun(init.directory, first, isUnique))
   const specification = init.audience === 'home' ? await withExpertMark(placed, weights) : placed.specification
   const directory = await openDirectory(placed.directory, resources)
   await directory.claim(specification)
-  // `murmur invite` has nothing to compute on, and trains nothing.
-  const reads = {
-    trains: init.compute !== undefined && !init.external,
-    isAgreed: init.migrate || continues !== undefined,
-  }
   const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint }, reads)
   await recordRequest({ directory: placed.directory, specification }, contents)
   await storeTokenizer(directory.paths, contents, { directory: here })

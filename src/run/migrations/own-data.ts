@@ -31,8 +31,9 @@ export function migrateDataRecord(record: unknown, version: unknown = 1): unknow
  * @param canonical the run's stored specification, before any migration
  */
 export function textChangeOf(record: Recorded | undefined, canonical: string): TextChange | undefined {
-  const { paths = [], reader }: { paths?: string[]; reader?: number } = JSON.parse(canonical).data
-  if (!record) return paths.length > 0 && !placeholderContent(paths) ? 'any' : undefined
+  const { version = 1, data } = JSON.parse(canonical)
+  const { paths = [], reader }: { paths?: string[]; reader?: number } = data
+  if (!record) return version === 1 && paths.length > 0 && !placeholderContent(paths) ? 'any' : undefined
   return record.unconfirmed && reader ? 'any' : record.unconfirmed
 }
 

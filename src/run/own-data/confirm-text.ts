@@ -4,7 +4,7 @@ import { findTextFiles } from '../../compute/data/text-input.ts'
 import { answerNeeded } from '../../core/question.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
-import type { RunPaths } from '../checkpoint/run-directory.ts'
+import { type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
 import { mayReadOtherText } from '../migrations/changed-text.ts'
 import { type TextChange, textChangeOf } from '../migrations/own-data.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
@@ -16,7 +16,7 @@ import { checkpointData } from './stored-data.ts'
 export interface TextStart {
   /** Whether murmur's own trainer is about to read the files. */
   trains: boolean
-  /** Whether the user has agreed to other text, or has asked for another run than the stored one. */
+  /** Whether the user has agreed to other text. */
   isAgreed: boolean
   isFinished(state: PagedCheckpoint, specification: RunSpecification): boolean
 }
@@ -43,6 +43,19 @@ export async function confirmText(
     question: 'Train on with the text as it is read now?',
     flag: '--migrate',
   })
+}
+
+/**
+ * Asks as `confirmText` does, before a run goes on within its round under other settings, such as more steps.
+ * @throws MurmurError see `confirmText`
+ */
+export async function confirmExtension(
+  { directory, specification }: { directory: string; specification: RunSpecification },
+  own: SiteData,
+  start: Omit<TextStart, 'isFinished'>,
+): Promise<void> {
+  const record = await readDataRecord(directory, runId(specification))
+  await confirmText(runPaths(directory), specification, [record, own], { ...start, isFinished: () => false })
 }
 
 /**

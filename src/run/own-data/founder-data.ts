@@ -22,6 +22,8 @@ export interface FounderInit extends SiteData {
 export interface FounderData extends Pick<DataRecord, 'named'> {
   own: SiteData
   history: RunHistory
+  /** The last run in the directory that trained on the same files. */
+  sameDataRun: Pick<EarlierRun, 'directory' | 'specification'> | undefined
 }
 
 interface EarlierRun {
@@ -49,7 +51,7 @@ export async function founderData(given: RunSpecification, init: FounderInit): P
   requireRealPaths(own.data ?? dataFiles(origin?.specification ?? given))
   const runs = [...earlier.map(run => run.specification), ...(init.isStored ? [given] : [])]
   const sameData = init.isStored || !written ? given : same?.specification
-  return { own, named: same?.record?.named ?? written, history: { runs, sameData } }
+  return { own, named: same?.record?.named ?? written, history: { runs, sameData }, sameDataRun: same }
 }
 
 async function earlierRuns(path: string): Promise<EarlierRun[]> {
