@@ -14,30 +14,47 @@ export function terminalOf({ stdin, stderr }: NodeJS.Process): Terminal | undefi
 }
 
 /**
- * Runs a command. If it stops with a question to which the user says yes, runs it again with the question's flag.
- * @throws MurmurError `CANCELLED` after any other answer; without a terminal, `ANSWER_NEEDED`
+ * Runs a command. If it stops with a question, runs it again with the flag that the user's answer stands for.
+ * @throws MurmurError `CANCELLED` if the answer stands for no flag; without a terminal, `ANSWER_NEEDED`
  */
 export async function withAnswers(
   command: (args: readonly string[]) => Promise<unknown>,
   args: readonly string[],
   terminal: Terminal | undefined,
 ): Promise<void> {
-  try {
-    await command(args)
-  } catch (error) {
-    const asked = questionOf(error)
-    if (!asked || !terminal || args.includes(asked.flag)) throw error
-    if (!(await agrees(asked, terminal))) throw new MurmurError({ code: 'CANCELLED', message: 'Nothing was trained' })
-    // What follows `--` is no flag.
-    const end = args.includes('--') ? args.indexOf('--') : args.length
-    await withAnswers(command, args.toSpliced(end, 0, asked.flag), terminal)
+  const answered = new Set<string>()
+  for (let given = args; ; ) {
+    try {
+      await command(given)
+      return
+    } catch (error) {
+      const asked = questionOf(error)
+      // A question that its own flag does not settle would be asked for ever.
+      if (!asked || !terminal || answered.has(asked.flag)) throw error
+      answered.add(asked.flag)
+      const flag = await chosenFlag(asked, terminal)
+      if (!flag) throw new MurmurError({ code: 'CANCELLED', message: 'Nothing was trained' })
+      // What follows `--` is no flag.
+      given = given.toSpliced(given.includes('--') ? given.indexOf('--') : given.length, 0, ...wordsOf(flag))
+    }
   }
 }
 
-async function agrees({ situation, question }: Question, terminal: Terminal): Promise<boolean> {
+function wordsOf(flag: string): string[] {
+  const space = flag.indexOf(' ')
+  return space < 0 ? [flag] : [flag.slice(0, space), flag.slice(space + 1)]
+}
+
+/** Of two ways on, either may be the risky one. So only a typed "yes" or "no" chooses, and nothing is a default. */
+async function chosenFlag(asked: Question, terminal: Terminal): Promise<string | undefined> {
+  const { situation, question, flag, otherwise } = asked
   // The terminal's own line editing suffices, and leaves Ctrl-C its usual effect.
   using lines = createInterface({ input: terminal.input, terminal: false })
-  terminal.output.write(withoutControls(`${situation}\n${question} [y/N] `))
-  for await (const line of lines) return /^y(es)?$/i.test(line.trim())
-  return false
+  terminal.output.write(withoutControls(`${situation}\n${question} ${otherwise ? '[y/n]' : '[y/N]'} `))
+  for await (const line of lines) {
+    if (/^y(es)?$/i.test(line.trim())) return flag
+    if (!otherwise || /^no?$/i.test(line.trim())) return otherwise
+    terminal.output.write('Type y or n, or press Ctrl-C to stop. ')
+  }
+  return undefined
 }

@@ -1,16 +1,17 @@
 import { PassThrough, Readable } from 'node:stream'
 import test from 'ava'
 import { withAnswers } from '../../../src/cli/ask.ts'
-import { answerNeeded } from '../../../src/core/question.ts'
+import { answerNeeded, type Question } from '../../../src/core/question.ts'
 
 const question = { situation: 'The text has changed.', question: 'Train on?', flag: '--migrate' }
 
-function scene(typed: string) {
+const choice = { ...question, flag: '--round 2', otherwise: '--directory my runs' }
+
+function scene(typed: string, asked: Question = question) {
   const calls: string[] = []
   const output = new PassThrough({ encoding: 'utf8' })
   const command = async (args: readonly string[]) => {
-    calls.push(args.join(' '))
-    if (!args.includes('--migrate')) throw answerNeeded(question)
+    if (calls.push(args.join('|')) === 1) throw answerNeeded(asked)
   }
   return { calls, command, output, terminal: { input: Readable.from([typed]), output } }
 }
@@ -18,7 +19,7 @@ function scene(typed: string) {
 test('yes repeats the command with the flag, in front of the operands', async t => {
   const { calls, command, output, terminal } = scene('Yes\r\n')
   await withAnswers(command, ['start', '--', 'run.yaml'], terminal)
-  t.deepEqual(calls, ['start -- run.yaml', 'start --migrate -- run.yaml'])
+  t.deepEqual(calls, ['start|--|run.yaml', 'start|--migrate|--|run.yaml'])
   t.is(output.read(), 'The text has changed.\nTrain on? [y/N] ')
 })
 
@@ -35,4 +36,20 @@ test('without a terminal, one line names the flag', async t => {
     code: 'ANSWER_NEEDED',
     message: 'The text has changed. Train on? If so, add --migrate',
   })
+})
+
+test('of two ways on, only a typed yes or no chooses one, whose value is an argument of its own', async t => {
+  for (const [typed, repeated] of [
+    ['y\n', 'start|--round|2'],
+    ['\nnever\nNo\n', 'start|--directory|my runs'],
+  ] as const) {
+    const { calls, command, terminal } = scene(typed, choice)
+    await withAnswers(command, ['start'], terminal)
+    t.deepEqual(calls, ['start', repeated])
+  }
+  for (const typed of ['', '\n']) {
+    const { command, terminal } = scene(typed, choice)
+    await t.throwsAsync(withAnswers(command, ['start'], terminal), { code: 'CANCELLED' })
+  }
+  t.regex(answerNeeded(choice).message, /\? If so, add --round 2; if not, add --directory my runs$/)
 })
