@@ -6,6 +6,7 @@ import { type Change, listChanges } from '../../core/settings/changes.ts'
 import { readStored, writeStored } from '../../core/stored-json.ts'
 import { changesOf } from '../../run/checkpoint/place-run.ts'
 import { readRound } from '../../run/checkpoint/stored-rounds.ts'
+import { formerTerms } from '../../run/migrations/terms.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
@@ -20,8 +21,8 @@ const contents = z.object({ accepted: offer, refused: offer.optional() })
 
 export interface Terms {
   specification: RunSpecification
-  /** The run's public key, or null if it is public. Undefined where an earlier release joined, which stored none. */
-  key?: string | null
+  /** The run's public key, or null if it is public. */
+  key: string | null
 }
 
 export const OBJECTIONS = {
@@ -45,10 +46,7 @@ const within = (key: string, sections: string): boolean =>
 /** The keys of `data` that may change freely, since they only say how a site's own files are named and split. */
 const NEUTRAL_DATA = 'data.paths data.images data.labels data.partitions data.validation'
 const DATA_USE = 'data teacher stages slices'
-/**
- * The keys that an enrolled site lets the organizer change. Any other needs its operator, also one that a later release
- * adds.
- */
+/** The keys that an enrolled site lets the organizer change. Any other needs its operator. */
 const WEEKLY =
   'optimizer.learningRate schedule evaluation checkpoint heartbeat steps tokens time sites.epochs sites.leastSteps batch'
 /**
@@ -89,23 +87,26 @@ export const objectionText = ({ kind, changes }: Objection): string => `${OBJECT
 
 /**
  * Returns what a site has accepted, and what it last refused.
+ * @param offeredKey the key of the run that the site is about to join
  * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
  */
-export async function readTerms(root: string): Promise<{ accepted?: Terms; refused?: Terms }> {
+export async function readTerms(
+  root: string,
+  offeredKey: Terms['key'] = null,
+): Promise<{ accepted?: Terms; refused?: Terms }> {
   const stored = await readStored('terms', fileOf(root), contents)
   const parsed = ({ specification, key }: z.output<typeof offer>): Terms => ({
     specification: parseCanonical(specification, `the settings in ${fileOf(root)}`),
     key,
   })
   if (stored) return { accepted: parsed(stored.accepted), refused: stored.refused && parsed(stored.refused) }
-  const present = await readRound(root)
-  return present?.checkpoint ? { accepted: { specification: present.specification } } : {}
+  return formerTerms(await readRound(root), offeredKey)
 }
 
 function writeTerms(root: string, accepted: Terms, refused?: Terms): Promise<void> {
   const stored = ({ specification, key }: Terms): z.output<typeof offer> => ({
     specification: canonicalSpecification(specification),
-    key: key === undefined ? (refused?.key ?? null) : key,
+    key,
   })
   return writeStored('terms', fileOf(root), { accepted: stored(accepted), refused: refused && stored(refused) })
 }
@@ -121,7 +122,7 @@ interface TermsInit {
  * @throws MurmurError `TERMS_REFUSED`, whose `details.objections` say why; see `readTerms`
  */
 export async function requireTerms(root: string, asked: Terms, { isEnrolled, isTrained }: TermsInit): Promise<void> {
-  const { accepted = asked } = await readTerms(root)
+  const { accepted = asked } = await readTerms(root, asked.key)
   const objections = objectionsTo(accepted, asked, isEnrolled).filter(({ kind }) => isTrained || kind !== 'restart')
   if (objections.length === 0) {
     // The larger batch stays stored: the bound refers to what the operator saw, so it cannot be moved week by week.
