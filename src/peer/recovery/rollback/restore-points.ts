@@ -135,8 +135,7 @@ export class RestorePoints implements SiteService {
       ...(loss !== null && latest ? { loss, finalLoss: latest.loss } : { loss: null, finalLoss: null }),
       ...(accuracy !== undefined && finalAccuracy !== undefined && { accuracy, finalAccuracy }),
       weight: weightOf(this.#run, plan.examples),
-      // A user's loop ends with the final model in its own memory.
-      isOffered: !isAbandoned && this.#run.model.kind !== 'external' && !checkpoints.kept?.isFinalSigned,
+      isOffered: !isAbandoned && !checkpoints.kept?.isFinalSigned,
     }
   }
 
