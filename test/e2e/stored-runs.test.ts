@@ -66,14 +66,30 @@ for (const release of ['46fdce2', '54f69a79', 'd400c9fe', 'd663b0e6']) {
     t.like(await response.json(), { choices: [{ text: expected.slice('The '.length, -1) }] })
   })
 
-  test.serial(`a run of ${release} resumes by its stored file, and is extended by the user's own`, async t => {
+  test.serial(`a run of ${release} resumes by either file, and is extended by its stored one`, async t => {
     await enter(t, release)
     const run = await storedId('run')
-    const resumed = await objects('train', 'run/run.yaml', '-d', 'run', ...CPU)
-    t.like([resumed[0], resumed.at(-1)], [{ run }, { step: 400 }])
-    const longer = await objects('train', 'run.yaml', '-d', 'run', '--steps', '402', ...CPU)
-    t.deepEqual(longer[0]?.continues, { run, step: 400, changes: [{ key: 'steps', from: 400, to: 402 }] })
+    const stored = await text('run/run.yaml')
+    for (const file of ['run/run.yaml', 'run.yaml']) {
+      const resumed = await objects('train', file, '-d', 'run', ...CPU)
+      t.like([resumed[0], resumed.at(-1)], [{ run }, { step: 400 }], file)
+    }
+    t.is(await text('run/run.yaml'), stored)
+    const longer = await objects('train', 'run/run.yaml', '-d', 'run', '--steps', '402', ...CPU)
+    const { changes, ...continues } = longer[0]!.continues as { changes: { key: string }[] }
+    t.deepEqual(continues, { run, step: 400 })
+    // A file without `sites` leaves that key to today's default.
+    t.deepEqual(
+      changes.filter(({ key }) => key !== 'sites'),
+      [{ key: 'steps', from: 400, to: 402 }],
+    )
     t.like(longer.at(-1), { step: 402 })
+  })
+
+  test.serial(`a run of ${release} is extended by the user's own file`, async t => {
+    await enter(t, release)
+    const longer = await objects('train', 'run.yaml', '-d', 'run', '--steps', '402', ...CPU)
+    t.like([longer[0], longer.at(-1)], [{ continues: { run: await storedId('run'), step: 400 } }, { step: 402 }])
   })
 }
 
@@ -130,25 +146,29 @@ test.serial('a private run of 54f69a79 keeps its ticket, its audit log and its s
   await t.notThrowsAsync(murmur('audit', 'verify', 'private'))
 })
 
-test.serial('a run of 54f69a79 that took a CSV file for raw text resumes so, under its id', async t => {
-  await enter(t, '54f69a79')
-  const run = await storedId('table')
-  for (const more of [[], [], ['--steps', '5']]) {
-    const printed = await objects('train', 'table.yaml', '-d', 'table', ...more, ...CPU)
-    t.like(printed[0], more.length > 0 ? { continues: { run } } : { run })
-    t.regex(JSON.stringify(printed), /text: 1 document, 1082 bytes/)
-  }
-})
+test.serial(
+  'a run of 54f69a79 that took a CSV file for raw text keeps its id, and asks before it trains on',
+  async t => {
+    await enter(t, '54f69a79')
+    const run = await storedId('table')
+    const train = (...more: string[]) => objects('train', 'table.yaml', '-d', 'table', ...more, ...CPU)
+    t.like([(await train())[0], (await train())[0]], [{ run }, { run }])
+    await t.throwsAsync(train('--steps', '5'), { code: 'ANSWER_NEEDED' })
+    const longer = await train('--steps', '5', '--migrate')
+    t.like([longer[0], longer.at(-1)], [{ continues: { run } }, { step: 5 }])
+  },
+)
 
 for (const [run, loss] of Object.entries({ lora: 1.24394, prompt: 5.54113 })) {
-  test.serial(`${run} of d400c9fe generates, evaluates and resumes as it did, with its validation set`, async t => {
+  test.serial(`${run} of d400c9fe generates, evaluates and resumes as it did`, async t => {
     await enter(t, 'd400c9fe')
     const generated = await murmur('generate', run, ...GREEDY, '--prompt', 'Which shelf', '--tokens', '12')
     t.is(generated, await text(`${run}.expected.txt`))
-    const validated = (await text(`${run}/events.jsonl`)).split('\n').findLast(line => line.includes('"evaluation"'))!
     t.like(await objects('train', `${run}.yaml`, '-d', run, ...CPU), [{ run: await storedId(run) }])
-    for (const [expected, ...data] of [[JSON.parse(validated).loss], [loss, '--data', 'chats.jsonl']])
-      t.true(Math.abs(Number((await objects('evaluate', run, ...data, ...CPU))[0]?.validationLoss) - expected) < 1e-3)
+    const [evaluated] = await objects('evaluate', run, '--data', 'chats.jsonl', ...CPU)
+    t.true(Math.abs(Number(evaluated?.validationLoss) - loss) < 1e-3)
+    // That release held out other examples.
+    t.regex((await murmurInProcess('evaluate', run, ...CPU).ended).stderr, /may have trained on what is now held out/)
   })
 }
 
