@@ -6,6 +6,7 @@ import { withOperandLast } from './arguments.ts'
 import { terminalOf, withAnswers } from './ask.ts'
 import { runner } from './command.ts'
 import { exitCodeOf, SUCCESS, UNEXPECTED } from './exit-codes.ts'
+import { takeArguments } from './hidden-arguments.ts'
 import { Interrupt } from './interrupt.ts'
 import { Output } from './output.ts'
 import { createProgram } from './program.ts'
@@ -28,7 +29,7 @@ const SHOW_CURSOR = '\u001b[?25h'
 /** Runs the command that this process was started with and sets its exit code. */
 export async function main(): Promise<void> {
   setTimeout(countBuffersAsMemory, LOADED_MS).unref()
-  const args = process.argv.slice(2)
+  const args = takeArguments()
   const output = new Output(
     { stdout: process.stdout, stderr: process.stderr, env: process.env },
     { json: hasFlag(args, '--json'), quiet: hasFlag(args, '--quiet') },

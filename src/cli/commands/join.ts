@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
 import { type Command, Option } from 'commander'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
@@ -5,6 +6,8 @@ import { MurmurError } from '../../core/errors.ts'
 import { splitShardName } from '../../core/split-layout.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
 import type { JoinInit } from '../../peer/launch.ts'
+import { terminalOf } from '../ask.ts'
+import { askInvitation } from '../ask-invitation.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addEnergyOptions } from '../energy-options.ts'
@@ -25,6 +28,8 @@ type JoinOptions = PeerOptions &
   Pick<SettingOptions, 'set' | 'secure'>
 
 type FoundRun = Parameters<NonNullable<JoinInit['onFound']>>[0]
+
+const USUAL_DIRECTORY = joinPath('runs', 'murmuration')
 
 export function addJoin(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -49,7 +54,7 @@ export function addJoin(program: Command, run: Runner): void {
     ],
   }).argument(
     '[invitation]',
-    'What `murmur start` printed (default: MURMUR_INVITATION, or the file that MURMUR_INVITATION_FILE names)',
+    'What `murmur start` printed (default: MURMUR_INVITATION, the file that MURMUR_INVITATION_FILE names, or what you paste when asked)',
   )
   command.option('--secure', 'Refuse a run without secure aggregation')
   command.addOption(
@@ -74,13 +79,16 @@ async function join(
   program: Command,
 ): Promise<void> {
   const round = options.stay ? process.env[ROUND_VARIABLE] : undefined
-  const text = round ?? argument ?? invitationFromEnvironment()
   if (!options.stay && (options.run ?? options.keepRounds) !== undefined)
     throw new MurmurError({ code: 'USAGE', message: '--run and --keep-rounds need --stay' })
+  const given = round ?? argument ?? invitationFromEnvironment()
+  const pasted =
+    given === undefined && (await mayAsk(context, options)) ? await askInvitation(terminalOf(process)) : undefined
+  const text = given ?? pasted
   const { parseInvitation } = await import('../../run/access/invitation.ts')
   if (options.stay && round === undefined) {
     const invitation = text === undefined ? undefined : parseInvitation(text)
-    const directory = options.directory ?? joinPath('runs', invitation?.run ?? 'murmuration')
+    const directory = options.directory ?? (invitation?.run ? joinPath('runs', invitation.run) : USUAL_DIRECTORY)
     const globals = ['json', 'quiet'].filter(flag => program.getOptionValue(flag)).map(flag => `--${flag}`)
     const args = [...globals, ...program.args]
     return await (await import('../rounds/stay.ts')).stay(context, options, { invitation, directory, args })
@@ -106,7 +114,8 @@ async function join(
   }
   const onWaiting = (message: string): void => context.output.line(message)
   const usual = joinPath('runs', invitation.run ?? `joined-${invitation.address.slice(-12)}`)
-  const directory = (round && process.env.MURMUR_DIRECTORY) || (argument === undefined ? directoryOfHost(usual) : usual)
+  const directory =
+    (round && process.env.MURMUR_DIRECTORY) || ((argument ?? pasted) === undefined ? directoryOfHost(usual) : usual)
   const admission = await openGate(options, context.signal)
   await showPeer(
     context,
@@ -116,6 +125,17 @@ async function join(
     },
     options,
   )
+}
+
+/** Whether to ask for a missing invitation. A directory that is enrolled, or has the run's key, needs none to stay. */
+async function mayAsk(
+  { output }: CommandContext,
+  { stay, directory = USUAL_DIRECTORY }: JoinOptions,
+): Promise<boolean> {
+  if (output.json || !stay) return !output.json
+  const { isEnrolled } = await import('../../peer/rounds/enrolment.ts')
+  const paths = (await import('../../run/checkpoint/run-directory.ts')).runPaths(directory)
+  return !isEnrolled(paths) && !existsSync(paths.runKey)
 }
 
 /** Says what the user must bring to a run and what it costs, before training starts. */

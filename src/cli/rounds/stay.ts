@@ -17,6 +17,7 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { CommandContext } from '../command.ts'
 import { errorCodeOf } from '../exit-codes.ts'
 import { formatDuration } from '../format.ts'
+import { hideArguments } from '../hidden-arguments.ts'
 import { MURMUR } from '../swarm/child.ts'
 import { type EnrolOptions, enrolSite } from './enrol-site.ts'
 import { ROUND_VARIABLE } from './round-options.ts'
@@ -145,8 +146,9 @@ async function untilStale(
 }
 
 function startJoin(args: readonly string[], variables: NodeJS.ProcessEnv): ReturnType<typeof startCommand> {
-  const child = spawn(process.execPath, [MURMUR, ...args], {
-    env: { ...process.env, ...variables },
+  const hidden = hideArguments(args)
+  const child = spawn(process.execPath, [MURMUR, ...hidden.shown], {
+    env: { ...process.env, ...variables, ...hidden.variables },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     windowsHide: true,
     detached: true, // a Ctrl-C reaches it once, through this process

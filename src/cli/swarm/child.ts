@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../core/errors.ts'
+import { hideArguments } from '../hidden-arguments.ts'
 
 export const MURMUR = fileURLToPath(new URL('../../../bin/murmur.js', import.meta.url))
 
@@ -53,11 +54,12 @@ export function spawnMurmur(
   { companion, debug, launcher = [] }: SpawnInit = {},
 ): Child {
   const loading = companion ? ['--import', companion.url.href] : []
-  const [program, ...rest] = [...launcher, process.execPath, ...loading, MURMUR, ...args, '--json']
+  const { shown, variables } = hideArguments([...args, '--json'])
+  const [program, ...rest] = [...launcher, process.execPath, ...loading, MURMUR, ...shown]
   const child = spawn(program!, rest, {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     windowsHide: true,
-    ...(debug && { env: { ...process.env, DEBUG: debug.area, DEBUG_COLORS: 'no' } }),
+    env: { ...process.env, ...variables, ...(debug && { DEBUG: debug.area, DEBUG_COLORS: 'no' }) },
     // The child gets its own process group, so that a Ctrl-C reaches it once, through its parent. If the parent dies,
     // the child's stdout closes.
     detached: true,
