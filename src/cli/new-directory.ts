@@ -2,15 +2,17 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MurmurError } from '../core/errors.ts'
+import { makeRunFolder } from '../core/run-folder.ts'
 
 /**
- * Creates a directory for the records of a command.
+ * Creates a private directory for the records of a command.
  * @throws MurmurError `USAGE` if it is there already, `STORAGE_FAILED`
  */
 export async function newDirectory(path: string): Promise<string> {
   try {
     await mkdir(join(path, '..'), { recursive: true })
     await mkdir(path)
+    await makeRunFolder(path)
     return path
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException

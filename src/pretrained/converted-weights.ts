@@ -5,7 +5,7 @@ import { placeWeights, type WeightsFile } from '../compute/decoder/file-weights.
 import type { Network } from '../compute/decoder/network.ts'
 import { type CodeBits, quantize } from '../compute/decoder/weight-blocks.ts'
 import { Scratch } from '../compute/weights/scratch.ts'
-import { cacheDirectory } from '../core/cache-directory.ts'
+import { privateCache } from '../core/cache-directory.ts'
 import { systemClock } from '../core/clock.ts'
 import { fileCrc } from '../core/file-crc.ts'
 import { freeBytes } from '../core/free-bytes.ts'
@@ -35,7 +35,7 @@ export async function convertedWeights(
   bits: CodeBits,
   { signal, onProgress, onWarning }: FetchInit,
 ): Promise<WeightsFile> {
-  const folder = join(cacheDirectory(process.env), 'weights')
+  const folder = privateCache('weights')
   const file = { folder, name: `${await keyOf(model)}.int${bits}`, layout: model.memory.layout }
   const path = join(folder, file.name)
   const { bytes: total } = placeWeights(network, bits)

@@ -2,7 +2,8 @@ import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
-import { makeDirectory, readIfPresent, storageError } from '../../core/storage.ts'
+import { makeRunFolder } from '../../core/run-folder.ts'
+import { readIfPresent, storageError } from '../../core/storage.ts'
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { loadIdentity, peerIdOf } from '../../network/libp2p/identity.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -17,7 +18,7 @@ export async function orderIdentities(directories: readonly string[]): Promise<v
   const keys = await Promise.all(paths.map(async path => ({ path, id: peerIdOf(await loadIdentity(path)) })))
   for (const [site, { path }] of keys.sort((a, b) => (a.id < b.id ? -1 : 1)).entries()) {
     const directory = directories[site]!
-    await makeDirectory(directory)
+    await makeRunFolder(directory)
       .then(() => rename(path, runPaths(directory).identity))
       .catch((error: unknown) => {
         throw storageError('prepare the run in', directory, error)

@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { statSync } from 'node:fs'
-import { chmod, type FileHandle, open, readdir, rm, stat, utimes } from 'node:fs/promises'
+import { type FileHandle, open, readdir, rm, stat, utimes } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
+import { closeToOthers } from '../../core/private-folder.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { startSha256 } from '../../core/sha256.ts'
 import { storageError } from '../../core/storage.ts'
@@ -73,8 +74,8 @@ class TokenCache {
         onProgress?.({ done: 0, total: this.#source.files.reduce((sum, { bytes }) => sum + bytes, 0), process }),
     }
     const tokens = await madeOnce(this.#clock, file, signal)
-    // The tokens can be read back as text, so the folder is its owner's alone. Some file systems have no modes.
-    await chmod(this.#init.directory, 0o700).catch(() => {})
+    // The tokens can be read back as text, so the folder is its owner's alone.
+    closeToOthers(this.#init.directory)
     const now = new Date(this.#clock.date())
     // If the time cannot be set, the file is only removed earlier, and made again.
     await utimes(this.#path, now, now).catch(() => {})

@@ -7,6 +7,7 @@ import { describeHolder, type FileLock, isLocked, lockHolder, tryLock } from '..
 import { refuseNewer } from '../../core/refuse-newer.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { replaceFile } from '../../core/replace-file.ts'
+import { makeRunFolder } from '../../core/run-folder.ts'
 import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
@@ -75,13 +76,14 @@ export function runPaths(path: string): RunPaths {
 }
 
 /**
- * Makes the directory if need be and locks it against other processes.
+ * Makes the directory if need be, private to this account, and locks it against other processes.
  * @throws MurmurError `STORAGE_FAILED` when it cannot be written or another process is at work in it; `FORMAT_TOO_NEW`
  */
 export async function openRunDirectory(path: string): Promise<RunDirectory> {
   const paths = runPaths(path)
   await refuseNewerFiles(paths)
   try {
+    await makeRunFolder(paths.root)
     await makeDirectory(paths.checkpoints)
   } catch (error) {
     throw storageError('create the run directory', paths.root, error)

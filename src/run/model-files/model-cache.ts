@@ -1,6 +1,6 @@
 import { constants, copyFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { cacheDirectory } from '../../core/cache-directory.ts'
+import { privateCache } from '../../core/cache-directory.ts'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { hashFile } from '../../core/hash-file.ts'
 import { madeOnce } from '../../core/made-once.ts'
@@ -30,11 +30,7 @@ export class ModelCache {
   readonly #clock: Clock
   readonly #extension: string
 
-  constructor(
-    directory = join(cacheDirectory(process.env), 'models'),
-    clock: Clock = systemClock,
-    extension = '.gguf',
-  ) {
+  constructor(directory = privateCache('models'), clock: Clock = systemClock, extension = '.gguf') {
     this.#directory = directory
     this.#clock = clock
     this.#extension = extension

@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { isErrorCode, MurmurError } from '../../../../src/core/errors.ts'
 import { thisProcess } from '../../../../src/core/lock-owner.ts'
+import { RUN_MARK } from '../../../../src/core/run-folder.ts'
 import { openRunDirectory, readRunSpecification, runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
@@ -30,13 +31,27 @@ test('a run directory is made, claimed and found again', async t => {
   t.teardown(() => again.close())
   await again.claim(run)
   t.is(canonicalSpecification((await readRunSpecification(runPaths(path)))!), canonicalSpecification(run))
-  t.deepEqual(readdirSync(path).toSorted(), ['checkpoints', 'lock', 'run.yaml'])
+  t.deepEqual(readdirSync(path).toSorted(), [RUN_MARK, 'checkpoints', 'lock', 'run.yaml'])
   t.is(again.paths.identity, join(path, 'identity.key'))
   t.is(again.paths.events, join(path, 'events.jsonl'))
 })
 
 const moduleRun = (sha256: string) =>
   parseSpecification(`name: own\nmodel: {module: ./my-model.ts, sha256: ${sha256.repeat(64)}}`)
+
+const withModes = process.platform === 'win32' ? test.skip : test
+withModes('a run directory is closed to other accounts once, so that its owner can open it again', async t => {
+  const path = folder(t)
+  const modeAfterStart = async (mode?: number): Promise<number> => {
+    if (mode) chmodSync(path, mode)
+    await (await openRunDirectory(path)).close()
+    return statSync(path).mode & 0o777
+  }
+  t.is(await modeAfterStart(), 0o700)
+  t.is(await modeAfterStart(0o750), 0o750)
+  rmSync(join(path, RUN_MARK))
+  t.is(await modeAfterStart(0o755), 0o700)
+})
 
 test('a run that left no checkpoint makes room for another; its records stay', async t => {
   const directory = await openRunDirectory(folder(t))
@@ -84,7 +99,7 @@ test('one process at a time opens a directory', async t => {
   await first.close() // must not let a third one in
   t.true(isErrorCode(await t.throwsAsync(() => openRunDirectory(path)), 'STORAGE_FAILED'))
   await second.close()
-  t.deepEqual(readdirSync(path), ['checkpoints'])
+  t.deepEqual(readdirSync(path).toSorted(), [RUN_MARK, 'checkpoints'])
 })
 
 test('one of many concurrent openers succeeds, also over the lock of a dead process', async t => {
@@ -96,7 +111,7 @@ test('one of many concurrent openers succeeds, also over the lock of a dead proc
     const opened = tries.filter(tried => tried.status === 'fulfilled')
     t.is(opened.length, 1)
     await opened[0]!.value.close()
-    t.deepEqual(readdirSync(path), ['checkpoints'])
+    t.deepEqual(readdirSync(path).toSorted(), [RUN_MARK, 'checkpoints'])
   }
 })
 
@@ -139,7 +154,7 @@ test('a lock that is no lock, or of a process id that is used again, is taken ov
     writeFileSync(runPaths(path).lock, lock)
     await (await openRunDirectory(path)).close()
   }
-  t.deepEqual(readdirSync(path), ['checkpoints'])
+  t.deepEqual(readdirSync(path).toSorted(), [RUN_MARK, 'checkpoints'])
 })
 
 test('a directory that cannot be made is one clear line', async t => {
