@@ -4,6 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
 import type { CorpusDocument, SkippedFile } from './corpus-document.ts'
 import { requireRealPaths } from './own-placeholder.ts'
+import { notData, RunFiles } from './run-files.ts'
 import { shippedTextFolder } from './shipped-files.ts'
 import { shippedText } from './shipped-text.ts'
 
@@ -11,14 +12,17 @@ import { shippedText } from './shipped-text.ts'
 const GLOB = /[*?[\]{}()!+@]/
 
 type OnSkip = (file: SkippedFile) => void
+type IsData = (path: string) => boolean
 
 /**
  * Finds the documents for files, folders and globs, in the order of `paths` and sorted by name within each. Machines
  * with the same files in different folders therefore see the same corpus. A folder includes all files below it except
- * hidden ones and those in `node_modules`. Links are followed, and a file that several paths lead to counts once.
+ * hidden ones and those in `node_modules` or in run directories. Links are followed, and a file that several paths lead
+ * to counts once.
  * @param directory base of relative paths
  * @param onSkip called for each file or folder that is empty, unreadable or reached twice
- * @throws MurmurError `CORPUS_MISSING` for a path that names no file with text in it
+ * @throws MurmurError `CORPUS_MISSING` for a path that names no file with text in it; `USAGE` for one that names a
+ * run's files
  */
 export function findDocuments(
   paths: readonly string[],
@@ -34,43 +38,69 @@ export function findDocuments(
     else if (first !== path) onSkip({ path, reason: 'reached twice through links' })
     return first === undefined
   }
-  return paths.flatMap(path => {
-    const documents = documentsAt(expandHome(path), directory, onSkip)
-    if (documents.length === 0) throw missing(path, directory)
+  const found = paths.flatMap(path => {
+    const start = startOf(path, directory)
+    const runs = new RunFiles(start)
+    if (runs.has(start)) throw notData(path)
+    let hasRuns = false
+    const isData = (each: string): boolean => {
+      const isOfRun = runs.has(each)
+      hasRuns ||= isOfRun
+      return !isOfRun
+    }
+    const documents = documentsAt(expandHome(path), directory, isData, onSkip)
+    // After the first start, a shell expands `--data *` to the folder of runs too.
+    if (documents.length === 0 && !hasRuns) throw missing(path, directory)
     return documents.filter(isNew)
   })
+  if (found.length === 0 && paths[0] !== undefined) throw notData(paths[0])
+  return found
 }
 
-function documentsAt(path: string, directory: string, onSkip: OnSkip): CorpusDocument[] {
+/**
+ * Refuses data paths that name the folder which is about to become the run directory.
+ * @throws MurmurError `USAGE`
+ */
+export function requireApart(paths: readonly string[], runDirectory: string): void {
+  const same = paths.find(path => !path.startsWith('hf://') && startOf(path, '.') === resolve(runDirectory))
+  if (same !== undefined) throw notData(same)
+}
+
+/** Returns the file or folder that a path names, or else the fixed folders of the glob that it may be. */
+function startOf(given: string, directory: string): string {
+  if (given === shippedText) return shippedTextFolder
+  const path = expandHome(given)
+  const absolute = resolve(directory, path)
+  return existsSync(absolute) || !GLOB.test(path) ? absolute : resolve(directory, fixedFolders(path))
+}
+
+function documentsAt(path: string, directory: string, isData: IsData, onSkip: OnSkip): CorpusDocument[] {
   const absolute = path === shippedText ? shippedTextFolder : resolve(directory, path)
   // A path that names no file may still be a glob.
   const stats = attempt(absolute, statOf, () => {})
   if (stats?.isFile())
     return stats.size > 0 ? [{ path: absolute, name: basename(absolute), bytes: stats.size, isNamed: true }] : []
-  if (stats?.isDirectory()) return described([...filesBelow(absolute, new Set(), onSkip)], absolute, onSkip)
+  if (stats?.isDirectory()) return described([...filesBelow(absolute, new Set(), isData, onSkip)], absolute, onSkip)
   const fixed = fixedFolders(path)
   const base = resolve(directory, fixed)
   const found = globSync(path.slice(fixed.length), { cwd: base, exclude: each => basename(each) === 'node_modules' })
-  return described(
-    found.map(match => join(base, match)),
-    base,
-    onSkip,
-  )
+  return described(found.map(match => join(base, match)).filter(isData), base, onSkip)
 }
 
 /**
  * Yields the files below a folder. @param visited the real paths of the folders seen so far, to which links may lead
  * back
  */
-function* filesBelow(folder: string, visited: Set<string>, onSkip: OnSkip): Generator<string> {
+function* filesBelow(folder: string, visited: Set<string>, isData: IsData, onSkip: OnSkip): Generator<string> {
   const real = realpathSync.native(folder)
   if (visited.has(real)) return onSkip({ path: folder, reason: 'reached twice through links' })
   visited.add(real)
   for (const name of attempt(folder, each => readdirSync(each).sort(), onSkip) ?? []) {
     if (name.startsWith('.') || name === 'node_modules') continue
     const path = join(folder, name)
+    if (!isData(path)) continue
     // `described` reports an unreadable path later.
-    if (attempt(path, statOf, () => {})?.isDirectory()) yield* filesBelow(path, visited, onSkip)
+    if (attempt(path, statOf, () => {})?.isDirectory()) yield* filesBelow(path, visited, isData, onSkip)
     else yield path
   }
 }
