@@ -84,6 +84,11 @@ const failures: Record<ErrorCode, ExitCode> = {
     exit: 38,
     meaning: 'Only you can decide how to go on, and there is no terminal to ask at. The message names the flag.',
   },
+  SITE_MISSING: {
+    exit: 39,
+    meaning:
+      'The run has ended and its model is saved, but may lack the data of a site that neither left nor was removed. `--allow-missing` accepts that.',
+  },
   BACKEND_UNAVAILABLE: {
     exit: 40,
     meaning: 'The compute backend does not work on this machine; `murmur doctor` says why.',
@@ -92,7 +97,11 @@ const failures: Record<ErrorCode, ExitCode> = {
   VALUES_INVALID: { exit: 42, meaning: 'Parameters became NaN or infinite.' },
   TRAINER_FAILED: { exit: 43, meaning: 'The trainer crashed.' },
   CANCELLED: { exit: 50, meaning: 'Interrupted by Ctrl-C before there was a result.' },
-  TIMED_OUT: { exit: 51, meaning: 'A deadline passed, or fewer than `--min-sites` joined or finished a round.' },
+  TIMED_OUT: {
+    exit: 51,
+    meaning:
+      'A deadline passed, too few sites joined within `--wait-timeout`, or fewer than `--min-sites` finished a round.',
+  },
   STALLED: { exit: 52, meaning: 'A simulation is deadlocked. This is a bug in murmur.' },
   NOT_SURVIVED: {
     exit: 53,

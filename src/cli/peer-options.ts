@@ -37,7 +37,8 @@ export interface PeerOptions extends TrainingOptions, NetworkOptions {
   moments?: StartInit['moments']
   finalMean: boolean
   collect?: boolean
-  waitFor: number
+  waitFor?: number
+  allowMissing?: boolean
   waitTimeout?: number
   failOnInterrupt?: boolean
   region?: string
@@ -101,10 +102,10 @@ export function addSwarmOptions(command: Command): Command {
   return addNetworkOptions(command)
     .option(
       '--wait-for <n>',
-      'Peers to wait for before the first step, this one included; see --wait-timeout',
+      'Peers to wait for before the first step, this one included; 1 begins alone (default: a founder with its own data waits for a second site)',
       integer(1),
-      1,
     )
+    .option('--allow-missing', 'Exit with 0 instead of 39 if the final model lacks a site')
     .option(
       '--linger <seconds>',
       'How long to wait for a site that is away, slow, stalled or unfinished (default: 600; on a shared corpus 30)',
@@ -120,7 +121,7 @@ export function addSwarmOptions(command: Command): Command {
     .option('--region <name>', 'Region of this peer, for the `regions` topology', label)
     .addOption(
       waitTimeoutOption(
-        "How long to wait for the invitation's run (default: 20s) and for --wait-for (default: 1m, or 30m with a base or PyTorch)",
+        "How long to wait for the invitation's run (default: 20s) and for other sites (default: no limit; in a round 30m) before failing",
       ),
     )
     .addOption(healthOption())
@@ -149,7 +150,7 @@ export function trainingInit<Options extends TrainingOptions>(
  * @param webSockets the gate through which browsers connect, with --web
  */
 export function peerInit(
-  options: PeerOptions,
+  options: PeerOptions & { shareText?: boolean },
   defaultDirectory: string,
   webSockets?: NetworkInit['webSockets'],
 ): Omit<StartInit & JoinInit, 'sinks' | 'onListening'> {
@@ -157,6 +158,8 @@ export function peerInit(
     ...trainingInit(options, defaultDirectory),
     network: { ...networkInit(options), webSockets },
     quorum: options.waitFor,
+    // Browsers that are given this site's text are volunteers, which come and go.
+    allowMissing: options.allowMissing ?? options.shareText,
     experts: options.host,
     runKey: readSecret('MURMUR_RUN_KEY'),
   }

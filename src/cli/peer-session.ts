@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { dataUnit } from '../core/data-unit.ts'
-import { MurmurError } from '../core/errors.ts'
+import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { isExpert } from '../core/expert-layout.ts'
 import { refuseExposure } from '../peer/connection/boundary.ts'
 import type { LaunchInit } from '../peer/launch.ts'
@@ -74,6 +74,7 @@ export async function showPeer(
   let summary: PeerSummary | undefined
   let where: Listening | undefined
   let backend: string | undefined
+  let incomplete: MurmurError | undefined
   const time = new TimeSpent()
   const health = new PeerHealth(context.clock)
   context.probes?.add(health)
@@ -144,8 +145,10 @@ export async function showPeer(
     }
     await launch(hooks, page?.gate)
   } catch (error) {
+    // A run that has lost a site still has a model, so its summary and checks come first.
+    if (isErrorCode(error, 'SITE_MISSING')) incomplete = error
     // An interrupt during startup is no failure.
-    if (!signal.aborted || error !== signal.reason) throw error
+    else if (!signal.aborted || error !== signal.reason) throw error
   } finally {
     view.stop()
   }
@@ -165,6 +168,7 @@ export async function showPeer(
     const message = `This site's privacy budget ran out after ${stepsDone(summary)} steps of this round. A larger epsilon allows more; \`rounds\` in --privacy spreads it`
     throw new MurmurError({ code: 'PRIVACY_SPENT', message })
   }
+  if (incomplete) throw incomplete
 }
 
 async function requireUnredacted({ directory }: Listening): Promise<void> {

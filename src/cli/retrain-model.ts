@@ -7,6 +7,7 @@ import type { Listening } from '../peer/starting/setup/run-role.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
 import { latestCheckpoint } from '../run/checkpoint/checkpoint.ts'
 import { runPaths } from '../run/checkpoint/run-directory.ts'
+import { isLost, missingText } from '../run/records/result-text.ts'
 import { parseSpecification } from '../run/specification/parse.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 
@@ -37,8 +38,6 @@ export interface TrainInPlaceInit extends Pick<LaunchInit, 'admission' | 'quorum
 const [CONTEXT, BATCH] = [128, 4]
 /** The learning rate times the model's width. It is a tenth of what suits random parameters. */
 const RATE_BY_WIDTH = 0.1
-/** The seconds to wait for other peers. It is long, because joiners have to fetch the teacher first. */
-const QUORUM_SECONDS = 1800
 
 /**
  * Trains a model further, by distillation: its parameters change in place when all steps are done.
@@ -59,6 +58,8 @@ export async function trainInPlace(
   const write = (event: Recorded) => {
     if (event.type === 'step') init.onProgress(event.step, event.loss)
     if (event.type === 'warning' && event.reason !== 'weights-ignored') init.onWarning?.(event.message)
+    if (event.type === 'result' && event.missing.some(isLost))
+      init.onWarning?.(`The model may lack the data of ${missingText(event.missing.filter(isLost))}`)
   }
   const launch: Omit<LaunchInit, 'network'> = {
     directory: init.directory,
@@ -66,9 +67,10 @@ export async function trainInPlace(
     weights: weightsOf(model),
     sinks: [{ write }],
     admission: init.admission,
-    quorum: init.quorum,
+    // Those who join only speed the training up, and the caller still has to write the model.
+    quorum: init.quorum ?? 1,
+    allowMissing: true,
     reading: init.reading,
-    waitTimeout: QUORUM_SECONDS,
     onReady: async ({ resumedStep }) => {
       if (resumedStep !== undefined) init.onResume?.(resumedStep)
     },

@@ -24,6 +24,7 @@ export type ErrorCode =
   | 'TERMS_REFUSED' // the run's settings are not those that this site agreed to
   | 'PRIVACY_SPENT' // earlier rounds left too little of the privacy budget for this one
   | 'ANSWER_NEEDED' // only the user can decide how to go on; `details.flag` says yes to `details.question`
+  | 'SITE_MISSING' // the run has ended and its model is saved, but lacks the sites of `details.missing`
   | 'PROTOCOL_MISMATCH' // the other peer uses another protocol version
   | 'STATE_UNAVAILABLE' // no live peer could transfer its parameters
   | 'CHECKPOINT_INVALID' // truncated, modified or of another model

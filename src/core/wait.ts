@@ -17,6 +17,6 @@ export interface Wait {
 export function awaitedText({ reason, sites, more = 1 }: Wait): string {
   const [names, verb] = [sites.map(({ name }) => name).join(', '), sites.length === 1 ? 'is' : 'are']
   if (reason === 'away' || reason === 'behind') return `${names}, which ${verb} ${reason}`
-  const why = reason === 'quorum' ? '--wait-for asks' : 'secure aggregation needs'
-  return `${more} more ${more === 1 ? 'site' : 'sites'}, as ${why}${names && ` (${names} ${verb} away)`}`
+  const why = reason === 'quorum' ? ' to join (see --wait-for)' : ', as secure aggregation needs'
+  return `${more} more ${more === 1 ? 'site' : 'sites'}${why}${names && ` (${names} ${verb} away)`}`
 }

@@ -106,7 +106,6 @@ export const WARNINGS = {
     ],
   },
   'Sites and pace': {
-    'quorum-missed': ['Fewer peers than `--wait-for` came in time.', 'Start the others, or raise `--wait-timeout`.'],
     'site-away': [
       'The run waits for a site that has gone silent.',
       'Restart that site, or end the wait with `murmur remove`.',
@@ -304,7 +303,6 @@ export const WARNINGS = {
       'This site took a newer model, and saved its own in `own-model/`.',
       'Nothing. If it happens often, raise `--linger`.',
     ],
-    'site-missing': ["The final model may lack a site's data.", "Follow the result's remedy."],
     'final-mean-failed': ['The final mean could not be completed.', 'Run the same command again at every site.'],
     'final-mean-missed': [
       'Sites have ended with different models.',

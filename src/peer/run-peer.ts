@@ -10,7 +10,7 @@ import { memoryLimit } from '../core/free-memory.ts'
 import { processorTime } from '../core/processor-time.ts'
 import { random } from '../core/random.ts'
 import { splitShardName } from '../core/split-layout.ts'
-import { type Telemetry, warn } from '../core/telemetry.ts'
+import { type Recorded, type RunResult, type Telemetry, warn } from '../core/telemetry.ts'
 import type { Status } from '../network/membership/status.ts'
 import { countServed } from '../network/protocol-bytes.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
@@ -27,15 +27,18 @@ import { namedExperts } from '../run/specification/named-experts.ts'
 import { runFeatures } from '../run/specification/run-features.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
+import { paceOf, poolsOwnData } from '../run/specification/sites.ts'
 import { confined } from './connection/boundary.ts'
 import { ownInvitations } from './connection/own-invitations.ts'
 import { type GuaranteeSources, guaranteeOf } from './disclosure/guarantee.ts'
 import { PrivacyBudget } from './disclosure/privacy-budget.ts'
 import { keepRun } from './ending/keeping/keep-run.ts'
+import { requireAllSites } from './ending/require-all-sites.ts'
 import { spareTime } from './external/spare-time.ts'
 import { rulesOf } from './member/rules.ts'
 import { withPaths } from './member/with-paths.ts'
 import { createPeer, type Peer } from './peer.ts'
+import { isBeginning } from './progress/start-rule.ts'
 import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
 import { isEnrolled } from './rounds/enrolment.ts'
 import { adviseForm } from './shards/placement/advise-form.ts'
@@ -59,13 +62,21 @@ import { MODEL_PROTOCOL } from './transfer/models/model-protocol.ts'
 /**
  * Runs a peer on a started transport. If another stage or slice of the model needs the peer more than its own does, it
  * continues there: as the same peer, in the same run directory, with the parameters of the hosts there.
+ * @throws MurmurError `SITE_MISSING` once the final model is saved, if it lacks a site; see `createPeer`
  */
-export async function runPeer(peer: RunRole, init: RunPeerInit, signal: AbortSignal): Promise<void> {
+export async function runPeer(peer: RunRole, given: RunPeerInit, signal: AbortSignal): Promise<void> {
+  let result: RunResult | undefined
+  const write = (event: Recorded): void => {
+    if (event.type === 'result') result = event
+  }
+  const init = { ...given, sinks: [...given.sinks, { write }] }
   const role = { ...peer, transport: withReplaceableHandlers(confined(peer.transport, peer.specification)) }
   let part = await runOnce(role, init, signal)
   const { weights: _, ...moved } = role
   const quiet = { ...init, onListening: undefined, onReady: undefined }
   while (part !== undefined && !signal.aborted) part = await runOnce({ ...moved, part }, quiet, signal)
+  if (result && !init.allowMissing && !peer.alone && !peer.isKeeper)
+    requireAllSites(result, peer.specification, peer.directory.paths.root)
 }
 
 /**
@@ -258,6 +269,10 @@ async function buildPeer(
   const observed = init.external
     ? telemetry
     : withTrainingCost(adviseForm({ telemetry, trainer }, specification, memory), cost, resumed?.tokens)
+  // `resumed` lists no hosts if it comes from a snapshot of a swarm or from a loop's own checkpoint.
+  const isFounding = !joins && !reportStore.baseline && (peer.continues !== undefined || !resumed?.hosts)
+  const wantsPartner = Boolean(init.awaitsPartner) && !peer.part && poolsOwnData(specification)
+  const hasSteps = !init.external || trainer.description.totalSteps !== undefined
   return createPeer(
     {
       transport, // the peer audits its own transfers
@@ -280,8 +295,8 @@ async function buildPeer(
       specification,
       resumed,
       averager: peer.averager,
-      // `resumed` lists no hosts if it comes from a snapshot of a swarm or from a loop's own checkpoint.
-      isFounding: !joins && !reportStore.baseline && (peer.continues !== undefined || !resumed?.hosts),
+      isFounding,
+      awaitsPartner: wantsPartner && isBeginning({ resumed, isFounding }, paceOf(specification, hasSteps)),
       introducer,
       alone,
       joins,

@@ -44,7 +44,17 @@ export function inExperiment({ hello, options }: Asked): Asked {
   })
   return {
     hello: { ...hello, invitation: MURMUR_INVITATION || undefined, settings: { ...Object.fromEntries(own), ...arm } },
-    options: { ...options, ...place, rule, bootstrap: [], mdns: false, relay: false, dashboard: undefined },
+    // An experiment measures what a lost site costs, so that is no failure.
+    options: {
+      ...options,
+      ...place,
+      rule,
+      bootstrap: [],
+      mdns: false,
+      relay: false,
+      dashboard: undefined,
+      allowMissing: true,
+    },
   }
 }
 

@@ -108,7 +108,7 @@ export class ChaosSwarm {
 
   /** Starts a new process for a peer. Call it only after the last one has ended. */
   async restart(peer: ChaosPeer): Promise<void> {
-    peer.process = await this.#spawn(peer, peer.command)
+    peer.process = await this.#spawn(peer, [...peer.command, '--wait-for', '1'])
   }
 
   /** Creates a new peer for a place, with an invitation from one of the others. */
@@ -157,7 +157,12 @@ export class ChaosSwarm {
     const command = [
       ...role,
       ...['--name', name, '--bootstrap', ...(await this.#introducers())],
-      ...['--no-mdns', '--no-relay', ...(this.#init.finish ? [] : ['--no-final-mean', '--linger', '0'])],
+      ...[
+        '--no-mdns',
+        '--no-relay',
+        '--allow-missing',
+        ...(this.#init.finish ? [] : ['--no-final-mean', '--linger', '0']),
+      ],
       ...trainingArguments(this.#init, place % this.#init.partitions, directory),
     ]
     const process = await this.#spawn({ name, proxy }, [...command, ...more])

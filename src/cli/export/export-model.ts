@@ -18,6 +18,8 @@ import { holdsExpert, openForUse } from '../../run/checkpoint/model-use.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runLanguageModel } from '../../run/model/run-language-model.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
+import { lostSitesOf } from '../../run/records/lost-sites.ts'
+import { missingText } from '../../run/records/result-text.ts'
 import type { CommandContext } from '../command.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import { announceExpert } from '../written-expert.ts'
@@ -66,6 +68,8 @@ async function stageExport(context: ExportContext, path: string, options: Export
     return { checkpoint: path, ...mark, ...(await writeLanguageModel(context, await streamModel(pretrained), options)) }
   }
   const opened = await wholeCheckpoint(context, path, options)
+  const lost = await lostSitesOf(opened)
+  if (lost.length > 0) context.output.warn(`This model may lack the data of ${missingText(lost)}`)
   const { model } = opened.specification
   const merged = (['onnx', 'huggingface', 'gguf'] as const).find(name => options[name] !== undefined)
   if (merged && model.kind === 'adapter' && model.virtualTokens) throw softPromptRefusal(`--${merged}`)

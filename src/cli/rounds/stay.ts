@@ -13,6 +13,7 @@ import { siteName } from '../../peer/starting/setup/run-role.ts'
 import type { Invitation } from '../../run/access/invitation.ts'
 import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readRound } from '../../run/checkpoint/stored-rounds.ts'
+import { readLostSites } from '../../run/records/lost-sites.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { CommandContext } from '../command.ts'
 import { errorCodeOf } from '../exit-codes.ts'
@@ -97,6 +98,8 @@ export async function stay(context: CommandContext, options: EnrolOptions, init:
 async function failureOf({ root }: RunPaths, { run }: DueRound, exit: number | null): Promise<ErrorCode | undefined> {
   const [{ refused }, present] = [await readTerms(root), await readRound(root)]
   if (refused && runId(refused.specification) === run) return 'TERMS_REFUSED'
+  // A round that has lost another site is over all the same, and trying again would change nothing.
+  if (present?.run === run && present.model && (await readLostSites(root, run)).length > 0) return undefined
   if (exit !== 0) return errorCodeOf(exit) ?? 'TRAINER_FAILED'
   return present?.run === run && present.model ? undefined : 'CANCELLED'
 }

@@ -21,6 +21,9 @@ import { abortableClock, outlived } from './abortable-clock.ts'
 import type { PeerSample } from './sample-swarm.ts'
 import { timedGraph } from './timed-graph.ts'
 
+/** The milliseconds for which a peer waits for the others after it last saw one join. */
+const GATHERING_MS = 60_000
+
 export interface VirtualPeerComponents {
   time: VirtualTime
   network: SimulatedNetwork
@@ -141,6 +144,7 @@ export class VirtualPeer {
     const { trainer } = opened
     if (this.#checkpoint) await trainer.restore(parts ? await fittedState(this.#checkpoint, trainer) : this.#checkpoint)
     this.#trainer = opened
+    let joinedAt = time.now()
     const peer = createPeer(
       {
         transport: disguise?.transport(transport) ?? transport,
@@ -151,6 +155,9 @@ export class VirtualPeer {
         },
         clock,
         random: random.fork(id).fork(life),
+        onStatus(_, { state }) {
+          if (state === 'joining') joinedAt = time.now()
+        },
         telemetry: {
           record: event => {
             if (!dead.aborted) this.#onEvent(event)
@@ -164,6 +171,8 @@ export class VirtualPeer {
         resumed: this.#checkpoint,
         introducer,
         quorum: life === 0 ? quorum : 1,
+        // An experiment goes on without peers that its churn or its network keeps away.
+        currentQuorum: () => (life === 0 && time.now() - joinedAt < GATHERING_MS ? quorum : 1),
         hosts: trains && trainedShards(pool.layout, trains),
         moves: parts && (() => true),
       },

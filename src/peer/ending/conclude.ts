@@ -1,7 +1,7 @@
 import type { ReportedSite, RunReport, ShardResult, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
-import { missingText, namesText, shardNotes } from '../../run/records/result-text.ts'
+import { isLost, namesText, shardNotes } from '../../run/records/result-text.ts'
 import { hasSites } from '../../run/specification/sites.ts'
 import { shareable } from '../disclosure/disclosure.ts'
 import { hashOf } from '../member/common-model.ts'
@@ -10,6 +10,7 @@ import { MOST_LISTED } from '../member/site-report.ts'
 import type { SwarmMember, SwarmMemberComponents, SwarmMemberInit } from '../member/swarm-member.ts'
 import { isLeftOut } from '../member/vitals.ts'
 import type { RunProgress } from '../progress/run-progress.ts'
+import { leastQuorum } from '../progress/start-rule.ts'
 import { assembledHash } from '../shards/hosting/assemble.ts'
 import type { Site } from '../sites/roster.ts'
 import { concludeRefusals, type Refusals } from './refusals.ts'
@@ -51,7 +52,8 @@ interface ConcludeInit
       | 'outcome'
     > {
   ending: Ending
-  quorum?: number
+  quorum?: number | undefined
+  awaitsPartner?: boolean | undefined
   scores: SiteScores
   /** The report that came with the model, if this site got it from a keeper. */
   kept: RunReport | undefined
@@ -136,10 +138,9 @@ export async function conclude(
     ...(shards && { shards }),
   }
   const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
-  // What people have decided needs no warning.
-  const lost = found.missing.filter(({ reason }) => reason !== 'left' && reason !== 'removed')
+  const lost = found.missing.filter(isLost)
   const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
-  const alone = init.kept || earlier ? undefined : aloneText(found, roster, init.quorum)
+  const alone = init.kept || earlier ? undefined : aloneText(found, roster, leastQuorum(init))
   const isDivided = found.notSharedWith.length > 0
   const paths = ending.expectsMean
     ? missingPathsText({ self: transport.id, roster, membership: member.membership }, isDivided)
@@ -148,13 +149,11 @@ export async function conclude(
     comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
   const remedy = advice && partitionText(views, init) + advice
   const result = { ...found, remedy }
-  if (alone && lost.length === 0) warn(telemetry, 'site-missing', remedy)
   if (ending.expectsMean && isDivided) {
     const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
     warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
   }
   if (shards?.some(({ hash }) => hash === null)) warn(telemetry, 'parts-missing', `${shardNotes(shards)[0]} ${remedy}`)
-  if (lost.length > 0) warn(telemetry, 'site-missing', `The model may lack the data of ${missingText(lost)}. ${remedy}`)
   const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
   if (isDistinct && !member.isLeftOut && roster.withData.length > 0 && last - first > (WORSE - 1) * Math.abs(first)) {
     const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
@@ -181,12 +180,9 @@ function resultOfReport({ model, sites }: RunReport, self: string, init: Conclud
   return { model, finalMean: sharedWith.length > 1, sharedWith, notSharedWith, missing }
 }
 
-function missingOthers(
-  member: SwarmMember,
-  { roster, history, quorum }: ConcludeInit,
-  refusals: Refusals,
-): MissingSite[] {
-  const failed = failedJoiners(roster, quorum)
+function missingOthers(member: SwarmMember, init: ConcludeInit, refusals: Refusals): MissingSite[] {
+  const { roster, history } = init
+  const failed = failedJoiners(roster, leastQuorum(init))
   return roster.withData.flatMap(site => {
     const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)

@@ -4,7 +4,7 @@ import { warnIfRelayed } from '../connection/relay-warning.ts'
 import { warnIfAlone } from '../connection/warn-if-alone.ts'
 import type { ServiceStart } from '../member/services.ts'
 import { awaitQuorum } from '../progress/await-start.ts'
-import { quorumWaiver } from '../progress/start-rule.ts'
+import { leastQuorum, quorumWaiver } from '../progress/start-rule.ts'
 import type { LocalSite } from './local-site.ts'
 import { pauseUntilAllowed } from './steps.ts'
 
@@ -20,7 +20,7 @@ export function restartOf({ init: { resumed }, progress }: LocalSite): Omit<Serv
 export function watchSwarm({ components, init, member, common, hosting }: LocalSite, signal: AbortSignal): void {
   const { joins, quorum = 1, specification } = init
   const tasks = [warnIfRelayed(components, signal), ...hosting.watch(signal)]
-  if (joins && quorum === 1 && !common.isMasked)
+  if (joins && quorum === 1 && !init.awaitsPartner && !common.isMasked)
     tasks.push(warnIfAlone({ ...components, membership: member.membership }, specification.heartbeat.timeout, signal))
   for (const task of tasks) task.catch(discard('watching the training'))
 }
@@ -35,7 +35,7 @@ export async function awaitFirstStep(site: LocalSite, signal: AbortSignal): Prom
   const measured = hosting.form === 'cut' ? undefined : scorecard.measureBefore(signal)
   // A joiner completes the quorum only when it can train, but a founder must hold back joiners from the start.
   if (init.introducer) await measured
-  const { quorum = 1 } = init
+  const quorum = leastQuorum(init)
   member.membership.update({ quorum: quorum > 1 ? quorum : undefined })
   life.enter('waiting')
   await measured

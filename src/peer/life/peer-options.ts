@@ -21,18 +21,19 @@ export interface PeerComponents extends CollectionComponents, ScorecardComponent
 /** The settings of a peer that `createPeer` builds. */
 export interface PeerInit extends ScorecardInit, FinishInit {
   /**
-   * The number of peers, this one included, that must hold the swarm's parameters before the first step. The wait ends
-   * after one minute, or after 30 minutes in a run with a base or a user's loop. Must be >= 1.
-   * @default 1
+   * The number of peers, this one included, that must hold the swarm's parameters before the first step. Must be >= 1.
+   * @default 1; but `startPeer` waits for a second site with data if sites bring their own
    */
-  quorum?: number
+  quorum?: number | undefined
   /** Returns the number that replaces `quorum` during the wait, since an organizer may learn that sites cannot come. */
-  currentQuorum?: (() => number) | undefined
+  currentQuorum?: ((waitedMs: number) => number) | undefined
+  /** Whether the first step also needs a second site with data. Keepers and hosts of later stages have none. @default false */
+  awaitsPartner?: boolean | undefined
   /** The optimizer moments that the peer sends to partners, where sites train together. @default 'both' */
   moments?: SharedMoments | undefined
   /** The least number of peers that begin the run. Fewer fail with `TIMED_OUT`. @default 1 */
   minSites?: number | undefined
-  /** The seconds to wait for the quorum, instead of the limits that `quorum` describes. */
+  /** The seconds to wait for the quorum. Then the peer fails with `TIMED_OUT`. @default it goes on waiting */
   waitTimeout?: number | undefined
   /** Whether the peer expects others to be there already. It then warns if it finds none. @default false */
   joins?: boolean | undefined

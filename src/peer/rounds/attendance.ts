@@ -24,8 +24,8 @@ const PASSING: readonly string[] = [
 export interface AttendanceInit {
   /** The sequence number of the round's announcement. A failure in an earlier round says nothing about this one. */
   sequence: number
-  /** The value of `--wait-for`, where 1 stands for all enrolled sites. */
-  waitFor: number
+  /** The value of `--wait-for`. @default all enrolled sites that can come */
+  waitFor?: number | undefined
   minSites: number
   /**
    * Whether refusing sites are awaited. Every site refuses another base at first, so such a round must give their
@@ -79,17 +79,15 @@ export class Attendance {
 
   #quorumOf(enrolled: number, excused: number): number {
     const { waitFor, minSites } = this.#init
-    // `--wait-for` may count on sites that have not enrolled yet.
-    const possible = Math.max(waitFor, 1 + enrolled) - excused
-    return Math.max(minSites, waitFor > 1 ? Math.min(waitFor, possible) : possible)
+    return Math.max(minSites, waitFor ?? 1 + enrolled - excused)
   }
 
   #absenceOf({ peer, state, seenAt }: EnrolledSite): Absence | undefined {
-    const { sequence, waitFor, awaitsConsent } = this.#init
+    const { sequence, awaitsConsent } = this.#init
     if (!this.#heard.has(peer)) {
       if (this.#clock.now() - this.#began < SILENCE_MS) return undefined
       const text = `does not answer. It was last seen on ${new Date(seenAt).toISOString().slice(0, 10)}`
-      return { reason: 'site-not-ready', text, isAwaited: waitFor > 1 }
+      return { reason: 'site-not-ready', text, isAwaited: false }
     }
     if (!state || state.kind === 'ready' || state.kind === 'training') return undefined
     if ('sequence' in state && (state.sequence ?? sequence) < sequence) return undefined

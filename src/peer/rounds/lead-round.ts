@@ -59,7 +59,7 @@ type Lead = Pick<RunPeerInit, 'quorum' | 'currentQuorum' | 'minSites' | 'waitTim
  * Announces the founder's round once it can be joined, waits for the enrolled sites that can train, and announces the end.
  * @param init `unreadable` has the messages of `pruneRounds`
  * @param train runs the founder's peer with these settings
- * @throws MurmurError `RUN_MISMATCH` if another holder of the key announces a later round; `TIMED_OUT` if too few sites finish; see `train`
+ * @throws MurmurError `RUN_MISMATCH` if another holder of the key announces a later round; `TIMED_OUT` if too few sites join or finish; see `train`
  */
 export async function leadRound(
   organizer: Organizer,
@@ -68,7 +68,7 @@ export async function leadRound(
   signal: AbortSignal,
 ): Promise<void> {
   const { announcer, paths, key } = organizer
-  const { minSites = 1, waitTimeout = JOINING_S, quorum: waitFor = 1, lastEnd } = init
+  const { minSites = 1, waitTimeout = JOINING_S, quorum: waitFor, lastEnd } = init
   const { run, specification, round: number } = (await readRound(paths.root))!
   const awaitsConsent = hasOtherBase((await currentRound(paths.root))?.specification ?? specification, specification)
   const sequence = 1 + ((await readAnnouncement(paths))?.sequence ?? 0)
@@ -101,20 +101,34 @@ export async function leadRound(
     // A look that fails to read the directory is repeated at the next tick.
     looking = setInterval(() => void look().catch(() => {}), LOOK_MS)
   }
+  let incomplete: MurmurError | undefined
   try {
-    const currentQuorum = (): number => attendance.quorum
-    const lead = { quorum: currentQuorum(), currentQuorum, minSites, waitTimeout, onListening, onRecording }
+    // Once the time is up, the round goes without the enrolled sites that it does not need.
+    const needed = Math.max(minSites, waitFor ?? 1)
+    const currentQuorum = (waitedMs: number): number => (waitedMs < 1000 * waitTimeout ? attendance.quorum : needed)
+    const lead = { quorum: currentQuorum(0), currentQuorum, minSites, waitTimeout, onListening, onRecording }
     await train(lead, AbortSignal.any([signal, replaced.signal])).finally(() => clearInterval(looking))
   } catch (error) {
-    if (isErrorCode(error, 'TIMED_OUT') && error.details.minSites) await callOff(organizer, run, signal)
-    throw error
+    if (isErrorCode(error, 'TIMED_OUT') && error.details.quorum) await callOff(organizer, run, signal)
+    if (!isErrorCode(error, 'SITE_MISSING')) throw error
+    // The round has a model all the same, and the sites must hear that it is over.
+    incomplete = error
   }
   if (!(await readRound(paths.root))?.model) return replaced.signal.throwIfAborted()
-  if ((await readAnnouncement(paths))?.round?.run !== run) return
+  if ((await readAnnouncement(paths))?.round?.run === run) await closeRound(organizer, { number, minSites }, signal)
+  if (incomplete) throw incomplete
+}
+
+/** @throws MurmurError `TIMED_OUT` if too few sites have finished */
+async function closeRound(
+  organizer: Organizer,
+  { number, minSites }: { number: number; minSites: number },
+  signal: AbortSignal,
+): Promise<void> {
   const end = await endRound(organizer, 'trained', signal)
   await tellSites(organizer, signal)
   if (end?.isSigned === false) {
-    const message = `${end.text}. To use it all the same, run \`murmur adopt ${number} -d ${paths.root}\``
+    const message = `${end.text}. To use it all the same, run \`murmur adopt ${number} -d ${organizer.paths.root}\``
     throw new MurmurError({ code: 'TIMED_OUT', message, details: { minSites } })
   }
 }

@@ -15,6 +15,9 @@ export const REASONS: Record<MissingSite['reason'], string> = {
   removed: 'was removed',
 }
 
+/** Whether a site is missing from the model although nobody decided so. */
+export const isLost = ({ reason }: Pick<MissingSite, 'reason'>): boolean => reason !== 'left' && reason !== 'removed'
+
 /** Lists names, as in "a, b and 3 more". */
 export function namesText(sites: readonly Pick<NamedSite, 'name'>[], most = MOST_NAMED): string {
   const names = sites.slice(0, most).map(({ name }) => name)

@@ -58,6 +58,9 @@ export function obstacleToWholeModel(run: Run): string | undefined {
 export const trainsTogether = (run: Run): boolean =>
   run.sites !== undefined && run.sites.pace !== 'free' && obstacleToPacing(run) === undefined
 
+/** Whether each site brings data of its own to one model, so that the run needs a second site and misses a lost one. */
+export const poolsOwnData = (run: Run): boolean => run.sites !== undefined && obstacleToPacing(run) === undefined
+
 /** How a site's speed is tied to the others'. It is resolved once, when the site's trainer is known. */
 export interface Pace {
   /** `free`: at its own speed. `paced`: it waits for sites that are behind. `deadline`: all end at one moment. */

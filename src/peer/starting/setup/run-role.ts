@@ -74,6 +74,7 @@ export interface RunPeerInit
       | 'collect'
       | 'quorum'
       | 'currentQuorum'
+      | 'awaitsPartner'
       | 'minSites'
       | 'waitTimeout'
       | 'moments'
@@ -88,6 +89,8 @@ export interface RunPeerInit
   external?: ExternalTrainer | undefined
   /** Whether the user agrees to go on with a stored run that cannot train exactly as it began. @default false: it is asked */
   migrate?: boolean | undefined
+  /** Whether a run that has lost a site ends like any other. @default false: it saves its model, and then fails with `SITE_MISSING` */
+  allowMissing?: boolean | undefined
   /** A folder for TensorBoard's event file. @default none is written */
   tensorboard?: string | undefined
   /** Sinks that get every event, as the event log does. */

@@ -10,11 +10,7 @@ const failed = (code: string, sequence?: number): SiteState => ({ kind: 'failed'
 function organizer(init: Partial<AttendanceInit> = {}) {
   let now = 0
   const warnings: string[] = []
-  const attendance = new Attendance(
-    { now: () => now },
-    { sequence: 5, waitFor: 1, minSites: 1, awaitsConsent: false, ...init },
-    2,
-  )
+  const attendance = new Attendance({ now: () => now }, { sequence: 5, minSites: 1, awaitsConsent: false, ...init }, 2)
   const quorum = (ofC: SiteState, { heard = 'bc', minutes = 0 } = {}): number => {
     now = minutes * 60_000
     const sites = Object.entries({ b: READY, c: ofC }).map(([name, state]) => ({
@@ -39,7 +35,7 @@ const cases: [title: string, state: SiteState, init: Partial<AttendanceInit>, qu
   ['cannot store the announcement', failed('STORAGE_FAILED'), {}, 2, /STORAGE_FAILED/],
   ['lost its connection', failed('PEER_UNREACHABLE', 5), {}, 3, /PEER_UNREACHABLE/],
   ['is needed for the minimum', failed('DATA_INVALID', 5), { minSites: 3 }, 3, /DATA_INVALID/],
-  ['fails while a new one is expected', failed('DATA_INVALID', 5), { waitFor: 4 }, 3, /DATA_INVALID/],
+  ['fails while a new one is expected', failed('DATA_INVALID', 5), { waitFor: 4 }, 4, /DATA_INVALID/],
   ['refuses', refusing([UNMASKED], 5), {}, 2, /^c stays out.*weaker protection \(averaging.secure\)/],
   ['is yet to accept another base', refusing([UNMASKED], 5), { awaitsConsent: true }, 3, /stays out/],
   ['cannot read the round', failed('FORMAT_TOO_NEW', 5), {}, 2, /^c cannot read the round, and must upgrade/],
