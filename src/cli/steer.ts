@@ -5,6 +5,7 @@ import { distinctName, PEER_ID } from '../core/peer-name.ts'
 import { endEnrolment, leaveRun, orderEnd, orderRevocation, type Told } from '../peer/orders/give-order.ts'
 import { orderReset } from '../peer/orders/order-reset.ts'
 import { orderRollback } from '../peer/orders/order-rollback.ts'
+import { type NewInvitations, removalEntries, renewInvitations } from '../peer/orders/remove-site.ts'
 import { readEnrolledSites } from '../peer/rounds/enrolled-sites.ts'
 import { readEnrolment } from '../peer/rounds/enrolment.ts'
 import { ownRun } from '../peer/rounds/invite.ts'
@@ -56,17 +57,33 @@ export async function revoke(
   directory: string,
   text: string,
   signal: AbortSignal,
-): Promise<{ revoked: string; told: Told; lines: string[] }> {
+): Promise<{ revoked: string; told: Told; lines: string[] } & Partial<NewInvitations>> {
   await ownRun(runPaths(directory))
   const isName = !isInvitation(text) && !PEER_ID.test(text)
   const named = isName ? await siteNamed(directory, text) : undefined
   const who = named ?? parseRevocable(text)
-  const inRun = await orderRevocation(directory, who, signal)
+  const isSite = PEER_ID.test(who)
+  let inRun: Told = null
+  // The enrolled sites are heard first, so that those which have enrolled in the organizer's absence stay members.
+  const order = async () => {
+    inRun = await orderRevocation(
+      directory,
+      isSite ? heard => removalEntries(runPaths(directory), who, heard) : who,
+      signal,
+    )
+    return {}
+  }
   // Between rounds, only the sites that wait for the next one answer.
-  const told = (await announceNow(runPaths(directory), async () => ({}), signal)) || inRun
+  const told = (await announceNow(runPaths(directory), order, signal)) || inRun
   const lines = [named ? `Removed ${text} (${who})` : `Revoked ${who}`, toldText(told)]
-  if (PEER_ID.test(who)) lines.push('Whoever has an invitation for anyone can still join as a new site.')
-  return { revoked: who, told, lines }
+  if (!isSite) return { revoked: who, told, lines }
+  const { invitation, standing } = await renewInvitations(runPaths(directory))
+  lines.push(
+    'The invitations so far now admit only the other members, apart from those made with --for.',
+    `Newcomers, and commands such as \`murmur status\`, need ${invitation ? `this one:\n  '${invitation}'` : 'a new one from `murmur invite`.'}`,
+    ...(standing ? [`To enrol for all rounds, with \`murmur join --stay\`:\n  '${standing}'`] : []),
+  )
+  return { revoked: who, told, invitation, standing, lines }
 }
 
 /** Runs `murmur leave`: withdraws this site from its run for good, and an enrolled site from all later rounds. */

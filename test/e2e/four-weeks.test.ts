@@ -97,9 +97,11 @@ async function fourWeeks(
   t.is((await e.ask(promptOf(knows, week))).answer, partOf(knows, week))
 
   // Week 3: d is removed, f enrols, and the organizer is killed. After its reboot, its service signs the sites' model.
-  await plants.expect(0, plants.at('a', 'remove', 'd', '-d', 'a/run'))
+  const removal = plants.at('a', 'remove', 'd', '-d', 'a/run')
+  await plants.expect(0, removal)
+  t.not((await plants.at('d', 'inspect', invitation).ended).code, 0, 'the members refuse a new identity')
   plants.deliver('abcdef', 3)
-  sites.f = plants.stay('f', invitation, ...LINGER)
+  sites.f = plants.stay('f', String((await removal.ended).last.standing), ...LINGER)
   const third = plants.announce('a', ...PATIENT, '--wait-for', '5')
   await third.event('step', ({ step }) => step >= 5)
   third.kill('SIGKILL')

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { spawnMurmur } from '../support/murmur-process.ts'
@@ -41,6 +42,8 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
   t.regex((await murmur('remove', 'nobody', '-d', at('x'))).err, /^murmur: .*this directory knows .*lost.*\n$/)
   t.regex((await murmur('stop', at('y'))).err, /lacks the key/)
   t.like(await murmur('remove', 'lost', '-d', at('x')), { code: 0, last: { revoked: (await lost.listening()).peer } })
+  t.regex((await murmur('snapshot', invitation!, '-d', at('taken'))).err, /closed to newcomers/)
+  t.is((await murmur('status', readFileSync(at('x/invitations.txt'), 'utf8').split('\n')[0]!)).code, 0)
   await tired.ended
   const stood = x.latest('step')!.step
   t.true(Number((await murmur('leave', at('tired'))).last.told) > 0)

@@ -51,7 +51,7 @@ export async function serveJoiners(
   await serveFile({ transport, clock }, 'tokenizer', await tokenizerJson({ kind: 'bytes' }, '/'))
   await new ExpertAssignments(clock, { id: transport.id, own: [0], experts: EXPERTS, timeout: 1000 }).serve(transport)
   // Its transport is not used: it would keep strangers from everything else.
-  await new RunAccess({ clock }).guard(transport, ticketForAll(KEY, RUN, 0, SECRET))
+  await new RunAccess({ clock }).guard(transport, ticketForAll(KEY, RUN, 0, 0, SECRET))
   await serveModels({ transport, clock, find: () => smallModel })
   if (isWhole(specification)) await serveSmallLoans({ transport, clock })
   const own = () => ({ memory: 2 ** 30, tokensPerSecond: null })

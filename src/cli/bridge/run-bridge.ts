@@ -2,14 +2,12 @@ import * as z from 'zod'
 import { openShared } from '../../compute/pytorch/shared-memory.ts'
 import { abortable } from '../../core/abortable.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { findRun } from '../../peer/connection/find-run.ts'
 import { openGate } from '../../peer/connection/open-gate.ts'
 import { externalSpecification } from '../../peer/external/external-specification.ts'
 import { asFounded } from '../../peer/external/founded-model.ts'
 import { templatesDiffer } from '../../peer/external/match-tensors.ts'
 import { OTHER_TEMPLATE } from '../../peer/external/open-external.ts'
 import { joinPeer, type LaunchInit, startPeer } from '../../peer/launch.ts'
-import { visit } from '../../peer/observe.ts'
 import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { markLeft } from '../../peer/sites/left-file.ts'
 import { type Invitation, parseInvitation } from '../../run/access/invitation.ts'
@@ -24,6 +22,7 @@ import { showPeer } from '../peer-session.ts'
 import type { LeadOptions } from '../rounds/round-options.ts'
 import { chosenOptions } from '../rounds/site-flags.ts'
 import { SECURE_SETTINGS } from '../setting-options.ts'
+import { describeRun } from './describe-run.ts'
 import { inExperiment } from './experiment-site.ts'
 import { Frames, parseMessage } from './frames.ts'
 import { inheritedSocket } from './inherited-socket.ts'
@@ -135,11 +134,5 @@ function statusSink(frames: Frames): RecordSink & { send(): void } {
 }
 
 async function describe(frames: Frames, invitation: Invitation, signal: AbortSignal): Promise<void> {
-  const transport = await visit(invitation)
-  try {
-    const { specification } = await findRun(transport, invitation, signal)
-    frames.send({ type: 'specification', specification })
-  } finally {
-    await transport.stop()
-  }
+  frames.send({ type: 'specification', specification: await describeRun(invitation, signal) })
 }

@@ -43,7 +43,8 @@ export function addSteering(program: Command, run: Runner): void {
   addCommand(program, {
     name: 'remove',
     summary: 'Remove a site from a run',
-    description: "Revokes a site with the run's key, also for later rounds. The others stop waiting for it at once.",
+    description:
+      "Revokes a site with the run's key, also for later rounds. The others stop waiting for it at once. Since the site could return under a new identity, the invitations so far are closed to newcomers, and a new one is printed.",
     examples: [['murmur remove laptop -d runs/mine', 'Remove the site that `murmur status` calls laptop']],
   })
     .argument('<site>', 'Name or peer id of the site to remove')

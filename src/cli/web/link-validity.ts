@@ -1,13 +1,14 @@
 import { followFile } from '../../core/follow-file.ts'
-import { isRevoked } from '../../network/access/revocations.ts'
-import { isExpired, serialOf } from '../../network/access/ticket.ts'
+import { admittedBy } from '../../network/access/credential.ts'
+import { exclusionOf } from '../../network/access/revocations.ts'
+import { isExpired } from '../../network/access/ticket.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
 import { readRevocations } from '../../run/access/run-key.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
 
 /**
- * Watches what `murmur invite` revokes, until `resources` are disposed of.
+ * Watches what `murmur invite` and `murmur remove` revoke, until `resources` are disposed of.
  * @param directory the run directory
  * @returns a function that tells whether the invitation still holds, and with it the link with which browsers join
  */
@@ -27,5 +28,5 @@ export async function followInvitation(
   const stopped = new AbortController()
   resources.defer(() => stopped.abort())
   void followFile(clock, paths.revocations, read, stopped.signal)
-  return () => !isRevoked(revocations, '', serialOf(ticket)) && !isExpired(ticket, clock.date())
+  return () => !exclusionOf(revocations?.revoked, '', admittedBy(ticket)) && !isExpired(ticket, clock.date())
 }

@@ -13,18 +13,19 @@ import { receiveMessage, sendMessage } from '../messages.ts'
 import { askOn, inTime } from '../request.ts'
 import { requireAtMost } from '../topics.ts'
 import { type Channel, MAX_PUBLISH_BYTES, type PeerId, type TopicValidator, type Transport } from '../transport.ts'
-import { type Admitted, checkCredential, credentialLength, makeCredential } from './credential.ts'
+import { type Admitted, admittedBy, checkCredential, credentialLength, makeCredential } from './credential.ts'
 import {
+  type Exclusion,
   endOf,
+  exclusionOf,
   isGenuine,
-  isRevoked,
   type Revocations,
   resetsIn,
   revocationsSchema,
   rollbacksIn,
   rollbackTargetIn,
 } from './revocations.ts'
-import { isExpired, notAdmitted, requireUsable, serialOf, type Ticket } from './ticket.ts'
+import { isExpired, notAdmitted, requireUsable, type Ticket } from './ticket.ts'
 
 /** The largest number of peers remembered as members. One that is forgotten must show its credential again. */
 const MAX_MEMBERS = 4096
@@ -36,7 +37,7 @@ const introduction = z.object({
   credential: z.base64().max(256).optional(),
   revocations: revocationsSchema.optional(),
 })
-const refusals = z.enum(['private', 'invalid', 'expired', 'revoked'])
+const refusals = z.enum(['private', 'invalid', 'expired', 'revoked', 'closed'])
 const answer = introduction.extend({ refused: refusals.optional() })
 
 /**
@@ -58,6 +59,7 @@ const REASONS: Record<Refusal, string> = {
   invalid: 'the invitation is not valid for this run, which may have been started anew: ask for another one',
   expired: 'the invitation has expired: ask for another one',
   revoked: 'the invitation was revoked',
+  closed: 'the invitation was closed to newcomers when a site was removed: ask the organizer for the new one',
 }
 
 export interface RunAccessInit {
@@ -77,7 +79,7 @@ export class RunAccess {
   #ticket: Ticket | undefined
   readonly #onRevocations: (list: Revocations) => void
   readonly #onExcluded: (error: MurmurError) => void
-  #isExcluded = () => false
+  #ownExclusion = (): Exclusion | undefined => undefined
   readonly #members = new Map<PeerId, Admitted & { credential: string }>()
   /** The peers to which this one has shown its credential, or is showing it. */
   readonly #introduced = new Map<PeerId, Promise<void>>()
@@ -109,7 +111,8 @@ export class RunAccess {
     if (!list || !this.#ticket || list.revoked.length <= known || !isGenuine(list, this.#ticket)) return
     this.#revocations = list
     this.#onRevocations(list)
-    if (this.#isExcluded()) this.#onExcluded(excluded())
+    const exclusion = this.#ownExclusion()
+    if (exclusion) this.#onExcluded(excluded(exclusion))
     this.#introduced.clear()
     this.#introduceAll()
     for (const listener of this.#listeners) listener()
@@ -130,8 +133,9 @@ export class RunAccess {
     if (ticket) requireUsable(ticket, transport.id, this.#clock.date())
     this.#ticket = ticket
     if (ticket && this.#revocations && !isGenuine(this.#revocations, ticket)) this.#revocations = undefined
-    this.#isExcluded = () => ticket !== undefined && isRevoked(this.#revocations, transport.id, serialOf(ticket))
-    if (this.#isExcluded()) throw excluded()
+    this.#ownExclusion = () => ticket && exclusionOf(this.#revocations?.revoked, transport.id, admittedBy(ticket))
+    const exclusion = this.#ownExclusion()
+    if (exclusion) throw excluded(exclusion)
     const own = ticket && makeCredential(ticket, transport.id)
     await transport.handle(ACCESS_PROTOCOL.id, (channel, signal) => this.#answer(own, channel, signal))
     const introduce = (peer: PeerId) => this.#introduce(transport, own, peer)
@@ -158,7 +162,8 @@ export class RunAccess {
         rollbackTarget: () => rollbackTargetIn(this.#revocations, ticket.run),
         rollbacks: () => rollbacksIn(this.#revocations, ticket.run),
         resets: part => resetsIn(this.#revocations, ticket.run, part),
-        isRemoved: peer => isRevoked(this.#revocations, peer, this.#members.get(peer)?.serial ?? peer),
+        isRemoved: peer =>
+          exclusionOf(this.#revocations?.revoked, peer, this.#members.get(peer) ?? { serial: peer }) === 'revoked',
         watch: listener => {
           this.#listeners.add(listener)
           return () => this.#listeners.delete(listener)
@@ -214,9 +219,9 @@ export class RunAccess {
     return refusal
   }
 
-  #refusalOf(peer: PeerId, { expires, serial }: Admitted): Refusal | undefined {
-    if (isRevoked(this.#revocations, peer, serial)) return 'revoked'
-    return isExpired({ expires }, this.#clock.date()) ? 'expired' : undefined
+  #refusalOf(peer: PeerId, ticket: Admitted): Refusal | undefined {
+    const exclusion = exclusionOf(this.#revocations?.revoked, peer, ticket)
+    return exclusion ?? (isExpired(ticket, this.#clock.date()) ? 'expired' : undefined)
   }
 
   /** Shows this peer's credential to another one, once for each connection. */
@@ -283,7 +288,8 @@ export class RunAccess {
   }
 }
 
-function excluded(): MurmurError {
+function excluded(why: Exclusion): MurmurError {
+  if (why === 'closed') return notAdmitted(`This peer is not admitted: ${REASONS.closed}`)
   return notAdmitted('The run has revoked this peer or its invitation')
 }
 

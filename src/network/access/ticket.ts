@@ -19,6 +19,8 @@ export interface Ticket {
   expires: number
   /** The secret that the ticket's holders share; undefined if the ticket is for one peer. */
   secret?: Uint8Array
+  /** For a ticket with a secret: how many sites had been removed when it was issued. The next removal closes it. @default 0 */
+  generation?: number
   signature: Uint8Array
 }
 
@@ -36,11 +38,20 @@ export function expiryIn({ buffer, byteOffset }: Uint8Array): number {
   return new DataView(buffer, byteOffset).getUint32(1)
 }
 
-const KINDS = { forOne: 1, forAll: 2 }
+export const GENERATION_BYTES = 2
+
+/** Encodes a generation, with which a ticket or credential ends. The first one takes no bytes. */
+export const tailOf = (generation = 0): Uint8Array =>
+  new Uint8Array(generation > 0 ? [generation >> 8, generation] : [])
+
+export const generationIn = ([high = 0, low = 0]: Uint8Array): number => (high << 8) | low
+
+const KINDS = { forOne: 1, forAll: 2, afterRemoval: 3 }
 const SECRET_BYTES = 16
 const LENGTHS = {
   [KINDS.forOne]: HEAD_BYTES + KEY_BYTES + SIGNATURE_BYTES,
   [KINDS.forAll]: HEAD_BYTES + KEY_BYTES + SIGNATURE_BYTES + SECRET_BYTES,
+  [KINDS.afterRemoval]: HEAD_BYTES + KEY_BYTES + SIGNATURE_BYTES + SECRET_BYTES + GENERATION_BYTES,
 }
 
 /** Issues a ticket that admits everybody who knows its secret. The same secret makes the same ticket. */
@@ -48,10 +59,12 @@ export function ticketForAll(
   key: SigningKey,
   run: string,
   expires = 0,
+  generation = 0,
   secret: Uint8Array = randomBytes(SECRET_BYTES),
 ): Ticket {
-  const holder = holderOf(holderKey(secret).publicKey)
-  return { run, runKey: key.publicKey, expires, secret, signature: key.sign(statement(run, expires, holder)) }
+  const holder = holderOf(holderKey(secret).publicKey, generation)
+  const signature = key.sign(statement(run, expires, holder))
+  return { run, runKey: key.publicKey, expires, secret, ...(generation > 0 && { generation }), signature }
 }
 
 /** Issues a ticket that admits only one peer. */
@@ -64,8 +77,8 @@ export function holderKey(secret: Uint8Array): SigningKey {
   return new SigningKey(deriveKey(secret, 'murmuration ticket', KEY_BYTES))
 }
 
-export function holderOf(publicKey: Uint8Array): string {
-  return `key ${encodeBase64Url(publicKey)}`
+export function holderOf(publicKey: Uint8Array, generation = 0): string {
+  return `key ${encodeBase64Url(publicKey)}${generation > 0 ? ` ${generation}` : ''}`
 }
 
 /** What the run's key signs. */
@@ -78,10 +91,10 @@ export function serialOf({ signature }: Pick<Ticket, 'signature'>): string {
   return sha256Of(signature).slice(0, 12)
 }
 
-/** Encodes a ticket as the text that follows the run's id in an invitation: 156 characters, or 135 for one peer. */
-export function encodeTicket({ runKey, expires, secret, signature }: Ticket): string {
-  const head = headOf(secret ? KINDS.forAll : KINDS.forOne, expires)
-  return encodeBase64Url(concatBytes(head, runKey, signature, secret ?? new Uint8Array()))
+/** Encodes a ticket as the text that follows the run's id in an invitation: 156 or 159 characters, or 135 for one peer. */
+export function encodeTicket({ runKey, expires, secret, generation, signature }: Ticket): string {
+  const head = headOf(generation ? KINDS.afterRemoval : secret ? KINDS.forAll : KINDS.forOne, expires)
+  return encodeBase64Url(concatBytes(head, runKey, signature, secret ?? new Uint8Array(), tailOf(generation)))
 }
 
 /** @throws MurmurError `INVITATION_MALFORMED` if a character is missing or wrong */
@@ -97,15 +110,17 @@ export function decodeTicket(text: string, run: string): Ticket {
   }
   const bytes = decodeBase64Url(text)
   const at = HEAD_BYTES + KEY_BYTES
+  const end = at + SIGNATURE_BYTES + SECRET_BYTES
   const ticket = {
     run,
     expires: expiryIn(bytes),
     runKey: bytes.subarray(HEAD_BYTES, at),
     signature: bytes.subarray(at, at + SIGNATURE_BYTES),
-    ...(kind === KINDS.forAll && { secret: bytes.subarray(at + SIGNATURE_BYTES) }),
+    ...(kind !== KINDS.forOne && { secret: bytes.subarray(at + SIGNATURE_BYTES, end) }),
+    ...(kind === KINDS.afterRemoval && { generation: generationIn(bytes.subarray(end)) }),
   }
   // The signature of a ticket for one peer is checked once it is known who this peer is.
-  if (ticket.secret && !isFor(ticket, holderOf(holderKey(ticket.secret).publicKey))) {
+  if (ticket.secret && !isFor(ticket, holderOf(holderKey(ticket.secret).publicKey, ticket.generation))) {
     throw malformed('has a wrong character, or belongs to another run id')
   }
   return ticket

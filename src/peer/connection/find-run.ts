@@ -174,7 +174,8 @@ const isGone = (error: unknown): boolean =>
 
 const isRefusal = (error: unknown): boolean => isErrorCode(error, 'NOT_ADMITTED') || isVersionConflict(error)
 
-const knowsTicket = ({ details: { reason } }: MurmurError): boolean => reason === 'expired' || reason === 'revoked'
+const knowsTicket = ({ details: { reason } }: MurmurError): boolean =>
+  reason === 'expired' || reason === 'revoked' || reason === 'closed'
 
 /** Whether an error says that the peer serves no run: it is a bootstrap node, or still starting. */
 const hasNoRun = (error: unknown): error is MurmurError =>

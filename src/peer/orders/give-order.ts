@@ -29,8 +29,8 @@ import { markLeft } from '../sites/left-file.ts'
 /** The number of members that were told; null if the directory's own peer runs, and tells them. */
 export type Told = number | null
 
-/** The milliseconds for the known addresses to answer, and for a relay to introduce members. */
-const MS = { dial: 10_000, introductions: 3000 }
+/** The milliseconds for the known addresses to answer, and for a relay to introduce members and each to send a heartbeat. */
+const MS = { dial: 10_000, introductions: 4000 }
 
 /** Ends the run at all sites. @throws MurmurError `USAGE` without the run's key */
 export async function orderEnd(directory: string, signal: AbortSignal): Promise<Told> {
@@ -40,18 +40,20 @@ export async function orderEnd(directory: string, signal: AbortSignal): Promise<
 
 /**
  * Signs an entry into the run's list of revocations, and tells the members.
- * @param entry a peer's id, an invitation's serial or an order. A function is called when the directory has the
- * members' newest list.
+ * @param entry an invitation's serial or an order. A function is called when the directory has the members' newest
+ * list, with the members whose heartbeats a visit has heard.
  * @throws MurmurError `USAGE` without the run's key
  */
 export async function orderRevocation(
   directory: string,
-  entry: string | (() => Promise<string>),
+  entry: string | ((heard: readonly PeerId[]) => Promise<string | string[]>),
   signal: AbortSignal,
 ): Promise<Told> {
   const paths = runPaths(directory)
   const { key, run } = await ownRun(paths)
-  const sign = async (): Promise<void> => excludeFromRun(directory, typeof entry === 'string' ? entry : await entry())
+  const heard = new Set<PeerId>()
+  const sign = async (): Promise<void> =>
+    excludeFromRun(directory, [typeof entry === 'string' ? entry : await entry([...heard])].flat())
   if (await isLocked(paths.lock)) return await sign().then(() => null)
   await using resources = new AsyncDisposableStack()
   // Another holder of the key may have signed a longer list, which this one has to extend.
@@ -60,7 +62,7 @@ export async function orderRevocation(
     known = list
   }
   const access = new RunAccess({ clock }, { revocations: known, onRevocations })
-  await visitMembers({ paths, run, access, ticketOf: peer => ticketForOne(key, run, peer) }, resources, signal)
+  await visitMembers({ paths, run, access, heard, ticketOf: peer => ticketForOne(key, run, peer) }, resources, signal)
   if (known) await saveRevocations(paths, known)
   await sign()
   access.adopt(await readRevocations(paths))
@@ -114,6 +116,8 @@ interface VisitInit {
   ticketOf(peer: PeerId): Ticket | undefined
   invitation?: Invitation
   identityPath?: string
+  /** Gets the members whose heartbeats arrive. */
+  heard?: Set<PeerId>
 }
 
 async function visitMembers(init: VisitInit, resources: AsyncDisposableStack, signal: AbortSignal): Promise<Transport> {
@@ -134,7 +138,10 @@ async function visitMembers(init: VisitInit, resources: AsyncDisposableStack, si
   ]
   const addresses = new Set(known.flatMap(address => [address, address.split('/p2p-circuit')[0]!]))
   const transport = await memberTransport(access, ticketOf, { listen: [], identityPath, admission }, resources)
-  await transport.subscribe(statusTopic(run), () => 'ignore')
+  await transport.subscribe(statusTopic(run), peer => {
+    init.heard?.add(peer)
+    return 'ignore'
+  })
   const soon = AbortSignal.any([signal, AbortSignal.timeout(MS.dial)])
   await Promise.allSettled([...addresses].map(address => transport.dial(address, soon)))
   if (transport.connected().length > 0) await clock.sleep(MS.introductions, signal)

@@ -8,6 +8,7 @@ import { PEER_NAME } from '../../core/peer-name.ts'
 import { declareProtocol } from '../../core/protocols.ts'
 import { Semaphore } from '../../core/semaphore.ts'
 import { checkCredential, makeCredential } from '../../network/access/credential.ts'
+import { exclusionOf } from '../../network/access/revocations.ts'
 import { isSignedBy } from '../../network/access/signatures.ts'
 import {
   decodeTicket,
@@ -207,9 +208,9 @@ export class Announcer implements AsyncDisposable {
       peer,
     )
     if (!ticket || isExpired(ticket, this.#clock.date())) return undefined
-    const removed = await readRemoved(paths)
+    const exclusion = exclusionOf([...(await readRemoved(paths))], peer, ticket)
     const isGone = (await readMetSites(paths)).some(site => site.peer === peer && hasDeparted(site))
-    return isGone || removed.has(peer) || removed.has(ticket.serial) ? null : ticket.serial
+    return isGone || exclusion ? null : ticket.serial
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -350,7 +351,7 @@ export class Announcer implements AsyncDisposable {
       this.answered.add(peer)
       if ('refused' in got) {
         if (isSignedBy(enrolment.publicKey, removal(this.transport.id), decodeBase64(got.refused)))
-          this.removed = notAdmitted('The organizer has removed this site, or revoked its invitation')
+          this.removed = notAdmitted('The organizer has removed this site, or revoked or closed its invitation')
         return
       }
       if (!(await this.#meet(peer, got))) return

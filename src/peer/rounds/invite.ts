@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { MurmurError } from '../../core/errors.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
-import { revoke } from '../../network/access/revocations.ts'
+import { generationOf, revoke } from '../../network/access/revocations.ts'
 import type { SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, ticketForAll, ticketForOne } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -18,6 +18,7 @@ import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpo
 import { runId } from '../../run/specification/run-id.ts'
 import { readKnownMembers } from '../connection/known-members.ts'
 import { withAlternates } from '../connection/own-invitations.ts'
+import { readRemoved } from './enrolled-sites.ts'
 import { enrol } from './enrolment.ts'
 
 export interface InviteInit {
@@ -55,7 +56,9 @@ export async function invite(
   const { key, run: present } = await ownRun(paths)
   const run = stay ? groupId(key.publicKey) : present
   if (stay) await enrol(paths)
-  const ticket = peer === undefined ? ticketForAll(key, run, expires) : ticketForOne(key, run, peer, expires)
+  const generation = generationOf(stay ? [...(await readRemoved(paths))] : (await readRevocations(paths))?.revoked)
+  const ticket =
+    peer === undefined ? ticketForAll(key, run, expires, generation) : ticketForOne(key, run, peer, expires)
   return {
     invitation: formatInvitation(addresses ?? (await knownAddresses(paths)), run, ticket),
     serial: serialOf(ticket),
@@ -63,14 +66,13 @@ export async function invite(
 }
 
 /**
- * Excludes a peer, or all who came with an invitation. A running peer notices and tells the others.
- * @param who a peer's id or an invitation's serial
+ * Signs entries into the run's list of revocations. A running peer notices and tells the others.
  * @throws MurmurError as `invite` does
  */
-export async function excludeFromRun(directory: string, who: string): Promise<void> {
+export async function excludeFromRun(directory: string, entries: readonly string[]): Promise<void> {
   const paths = runPaths(directory)
   const { key, run } = await ownRun(paths)
-  await saveRevocations(paths, revoke(key, run, (await readRevocations(paths))?.revoked ?? [], who))
+  await saveRevocations(paths, revoke(key, run, (await readRevocations(paths))?.revoked ?? [], ...entries))
 }
 
 /**
@@ -87,7 +89,8 @@ export async function ownRun(paths: RunPaths): Promise<{ key: SigningKey; run: s
   throw new MurmurError({ code: 'USAGE', message, details: { path: paths.root } })
 }
 
-async function knownAddresses(paths: RunPaths): Promise<string[]> {
+/** Returns the addresses for a new invitation: this peer's last ones, and those of some members. */
+export async function knownAddresses(paths: RunPaths): Promise<string[]> {
   const own = await lastInvitation(paths)
   const members = await readKnownMembers(paths)
   return withAlternates(own.address, [...members.slice(0, 1), ...addressesOf(own), ...members])

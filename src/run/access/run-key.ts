@@ -6,7 +6,13 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { isErrno, readIfPresent, storageError } from '../../core/storage.ts'
 import { checkTag, parseStored } from '../../core/stored-formats.ts'
-import { excludedBy, type Revocations, revocationsSchema, revoke } from '../../network/access/revocations.ts'
+import {
+  excludedBy,
+  generationOf,
+  type Revocations,
+  revocationsSchema,
+  revoke,
+} from '../../network/access/revocations.ts'
 import { KEY_BYTES, SigningKey } from '../../network/access/signatures.ts'
 import { serialOf, type Ticket, ticketForAll } from '../../network/access/ticket.ts'
 import type { RunPaths } from '../checkpoint/run-directory.ts'
@@ -70,11 +76,14 @@ export function groupId(publicKey: Uint8Array): string {
   return sha256Of('murmuration rounds', publicKey).slice(0, 32)
 }
 
-/** Returns the ticket of the invitation that a run shows. It is the same after every start, until it is revoked. */
+/** Returns the ticket of the invitation that a run shows. It is the same after every start, until it is revoked or closed. */
 export function shownTicket(key: SigningKey, run: string, revoked: readonly string[] = []): Ticket {
+  const generation = generationOf(revoked)
+  // Credentials show a ticket's signature, so a removed site must not know the next ticket's secret.
+  const label = generation > 0 ? `invitation after ${generation}` : 'invitation'
   for (let number = 1; ; number++) {
-    const secret = deriveKey(key.seed, `invitation ${number}`, 16, run)
-    const ticket = ticketForAll(key, run, 0, secret)
+    const secret = deriveKey(key.seed, `${label} ${number}`, 16, run)
+    const ticket = ticketForAll(key, run, 0, generation, secret)
     if (!revoked.includes(serialOf(ticket))) return ticket
   }
 }

@@ -1,5 +1,6 @@
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import { isMapping } from '../../core/settings/merge.ts'
+import { sha256Of } from '../../core/sha256.ts'
 
 /**
  * How the text that a run has trained on may differ from what its files give today. Releases up to 0.5.0 read records
@@ -22,7 +23,10 @@ interface Recorded {
 export function migrateDataRecord(record: unknown, version: unknown = 1): unknown {
   if (!isMapping(record) || Number(version) >= 5) return record
   const hasReader = version !== 4 || (isMapping(record.reading) && record.reading.reader !== undefined)
-  return { ...record, unconfirmed: hasReader ? 'any' : 'line-ends' }
+  // Files that lay in the run directory were left out of the fingerprint, and one of no files says nothing.
+  const { fingerprint, ...rest } = record
+  const isEmpty = isMapping(fingerprint) && fingerprint.content === sha256Of('')
+  return { ...(isEmpty ? rest : record), unconfirmed: hasReader ? 'any' : 'line-ends' }
 }
 
 /**

@@ -1,6 +1,5 @@
 import { statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { sep } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { CorpusDocument } from '../../compute/data/corpus-document.ts'
 import { findDocuments } from '../../compute/data/find-documents.ts'
@@ -45,7 +44,7 @@ export async function dataFingerprint(
   signal: AbortSignal,
 ): Promise<DataRecord['fingerprint']> {
   if (!own.data) return undefined
-  const files = (await trainingFiles(data, own.data, own)).filter(({ path }) => !path.startsWith(directory.root + sep))
+  const files = await trainingFiles(data, own.data, own)
   const stamp = sha256Of(JSON.stringify(files.map(({ path, bytes }) => [path, bytes, statSync(path).ctimeMs])))
   const stored = await readRunSpecification(directory)
   const known = stored && (await readDataRecord(directory.root, runId(stored)))?.fingerprint

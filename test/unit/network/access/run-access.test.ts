@@ -1,11 +1,18 @@
 import test, { type ExecutionContext } from 'ava'
-import { revoke } from '../../../../src/network/access/revocations.ts'
+import { removalOf, revoke } from '../../../../src/network/access/revocations.ts'
 import { RunAccess } from '../../../../src/network/access/run-access.ts'
 import { SigningKey } from '../../../../src/network/access/signatures.ts'
-import { type Ticket, ticketForAll, ticketForOne } from '../../../../src/network/access/ticket.ts'
+import {
+  decodeTicket,
+  encodeTicket,
+  type Ticket,
+  ticketForAll,
+  ticketForOne,
+} from '../../../../src/network/access/ticket.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { memoryNetwork } from '../../../../src/network/memory.ts'
 import { MAX_PUBLISH_BYTES, type Transport } from '../../../../src/network/transport.ts'
+import { shownTicket } from '../../../../src/run/access/run-key.ts'
 import { virtualClock } from '../../../support/virtual-clock.ts'
 
 const { signal } = new AbortController()
@@ -160,6 +167,26 @@ test('whoever is revoked is out, everywhere and at once; a shorter or forged lis
   peers.a!.access.adopt({ revoked: [], signature: '' })
   t.false(peers.a!.access.admits('d'))
   t.is(await ask('b', 'c'), 7)
+})
+
+test('a removal closes all shared tickets to new identities, until the next removal closes the new one', async t => {
+  const [old, other] = [shownTicket(key, run), ticketForAll(key, run)]
+  const first = revoke(key, run, [], ...removalOf(undefined, 'gone', ['a', 'b', 'gone']))
+  const renewed = decodeTicket(encodeTicket(shownTicket(key, run, first.revoked)), run)
+  t.notDeepEqual(Buffer.from(renewed.secret!), Buffer.from(old.secret!))
+  const outside = { gone: renewed, again: old, second: other, forged: { ...old, generation: 1 } }
+  const inside = { a: old, b: other, fresh: renewed, alone: ticketForOne(key, run, 'alone') }
+  const { ask, peers, heard, settle } = await swarm(t, { ...inside, ...outside })
+  peers.a!.access.adopt(first)
+  await settle()
+  for (const id of ['a', 'fresh', 'alone']) t.is(await ask(id, 'b'), 7)
+  for (const id of Object.keys(outside)) await t.throwsAsync(ask(id, 'b'), { code: 'NOT_ADMITTED' }, id)
+  t.regex(heard.again!.join(), /closed to newcomers/)
+  t.deepEqual(revoke(key, run, first.revoked, ...removalOf(first, 'gone', ['again'])), first)
+  peers.a!.access.adopt(revoke(key, run, first.revoked, ...removalOf(first, 'alone', [])))
+  await settle()
+  await t.throwsAsync(ask('fresh', 'b'), { message: /closed to newcomers/ })
+  t.is(await ask('a', 'b'), 7)
 })
 
 test('a member is out when its ticket expires', async t => {

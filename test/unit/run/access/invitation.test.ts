@@ -59,8 +59,8 @@ test('the error for an endless text is short', t => {
 })
 
 const key = new SigningKey(new Uint8Array(32))
-const ticket = Array.from({ length: 256 }, (_, i) => ticketForAll(key, run, 0, new Uint8Array(16).fill(i))).find(each =>
-  /--.*_/.test(encodeTicket(each)),
+const ticket = Array.from({ length: 256 }, (_, i) => ticketForAll(key, run, 0, 0, new Uint8Array(16).fill(i))).find(
+  each => /--.*_/.test(encodeTicket(each)),
 )!
 
 test('a signed invitation with several addresses survives mail and chats', t => {
