@@ -23,6 +23,8 @@ export async function murmur(args: readonly string[], onInvitation?: (invitation
 /** Trains on loopback, with one thread a site. @param sites each one's own flags */
 export async function trainTogether(run: readonly string[], sites: readonly string[][]): Promise<void> {
   const local = ['--wait-for', `${sites.length}`, '--threads', '1', '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
+  // The data sets are public, and their phone numbers are part of the task.
+  local.push('--no-redact')
   const invitation = Promise.withResolvers<string>()
   await Promise.all([
     murmur(['start', ...run, ...sites[0]!, ...local], invitation.resolve),

@@ -58,7 +58,7 @@ const run = ['--base', 'distilbert/distilgpt2', '--set', 'heartbeat.timeout=30',
 if (stages > 1) run.push('--set', `stages=${stages}`)
 const joiners: string[][] = []
 for (let site = 1; site < sites; site++)
-  joiners.push([...(await siteFlags(site)), ...(stages > 1 ? ['--host', 'stage-0'] : [])])
+  joiners.push([...(await siteFlags(site)), ...(stages > 1 ? ['--host', 'stage-0', '--accept-exposure'] : [])])
 for (let stage = 1; stage < stages; stage++)
   joiners.push([...(await place(`host-${stage}`)), '--host', `stage-${stage}`])
 const invitation = Promise.withResolvers<string>()

@@ -95,7 +95,7 @@ async def in_stages(base: str, backends: list[str], prompt: str, rate: float) ->
     Path("run.yaml").write_text(json.dumps(run))
     data, later = ["--data", "train.jsonl", "--validation", "validation.jsonl"], range(1, len(backends))
     try:
-        site = on(0, "start", "run.yaml", *data, "-d", "runs/0", *NETWORK)
+        site = on(0, "start", "run.yaml", *data, "--no-redact", "-d", "runs/0", *NETWORK)
         join = ["join", await site.invitation("listening"), "--wait-timeout", "10m", *NETWORK]
         peers = [site, *(on(i, *join, "--host", f"stage-{i}", "-d", f"runs/{i}") for i in later)]
         await asyncio.gather(*(peer.result() for peer in peers))

@@ -22,10 +22,7 @@ export function addRedactionOptions(command: Command): Command {
       '--redact',
       'Replace e-mail addresses, long numbers and secret keys in your data by placeholders; a run directory remembers this',
     )
-    .option(
-      '--no-redact',
-      'Leave personal details in your data as they are, and only count them; undoes an earlier --redact',
-    )
+    .option('--no-redact', 'Train on the personal details in your data as they are; a run directory remembers this too')
   return addRuleOptions(command)
 }
 

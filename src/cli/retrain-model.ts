@@ -82,8 +82,9 @@ export async function trainInPlace(
   const { network } = init
   // A model with a site's expert gets here with a network only if its user has agreed: see `openToRewrite`.
   const { siteExpert: shareExpert } = model
+  // The user has named the model that is to be shared, so an earlier attempt without peers needs no question.
   await (network
-    ? startPeer(specification, { ...launch, network, shareExpert }, signal)
+    ? startPeer(specification, { ...launch, network, shareExpert, shareModel: true }, signal)
     : trainAlone(specification, launch, signal))
   signal.throwIfAborted()
   await takeParameters(model, listening!)

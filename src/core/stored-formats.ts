@@ -32,6 +32,7 @@ export const FORMAT_VERSIONS = {
   revocations: 1,
   router: 1,
   service: 1,
+  sharing: 1,
   site: 1,
   source: 1,
   specification: 9,

@@ -71,8 +71,8 @@ export const WARNINGS = {
     ],
     'data-skipped': ['Some files or examples are not trained on, or only in part.', 'Look at them with `murmur data`.'],
     'personal-details': [
-      'The data holds contact details, account numbers or secret keys, which the model can learn and repeat at other sites.',
-      'List them with `murmur data`, and start a new run with `--redact`.',
+      'Redaction misses some details: they stand in `data.system`, earlier steps trained on them, or the list of names is empty.',
+      'Correct the setting or list, and start a new run with `--redact`.',
     ],
     'system-messages-differ': [
       'The examples have different system messages, so the model has no default one.',

@@ -1,6 +1,7 @@
 import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { shippedText } from '../compute/data/shipped-text.ts'
 import { systemClock } from '../core/clock.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { threadShare } from '../core/machine-share.ts'
@@ -13,9 +14,11 @@ import { openRunKey, readRevocations, shownTicket } from '../run/access/run-key.
 import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
 import { lineageOf } from '../run/checkpoint/descent.ts'
 import { type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
+import { confirmSharing, recordSharing, type SharingInit } from '../run/checkpoint/sharing.ts'
 import { readRound } from '../run/checkpoint/stored-rounds.ts'
 import { markMaskedRun, migrateMaskedRuns } from '../run/migrations/masked-run.ts'
 import { storeRouter } from '../run/model/run-router.ts'
+import { confirmRedaction } from '../run/own-data/confirm-redaction.ts'
 import { confirmExtension } from '../run/own-data/confirm-text.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
@@ -55,7 +58,12 @@ import { type RunPeerInit, type RunRole, siteName } from './starting/setup/run-r
 import { TransferAudit } from './training/recording/transfer-audit.ts'
 import { fetchFile } from './transfer/file-protocol.ts'
 
-export interface LaunchInit extends RunPeerInit, HostingInit, TransportInit, Pick<FounderInit, 'isStored'> {
+export interface LaunchInit
+  extends RunPeerInit,
+    HostingInit,
+    TransportInit,
+    Pick<FounderInit, 'isStored'>,
+    Pick<SharingInit, 'shareModel'> {
   /** The run directory. It is created if it is missing, and continued if it holds the same run. */
   directory: string
   network: NetworkInit
@@ -97,6 +105,8 @@ export interface JoinInit extends LaunchInit, Pick<FindRunInit, 'onWaiting' | 'w
   train?: boolean | undefined
   /** Whether to refuse a run without secure aggregation. @default false */
   secure?: boolean | undefined
+  /** Whether stages, slices or a public run may expose this site's data. @default false: that is a question */
+  acceptExposure?: boolean | undefined
   /** Called with the run and what it needs from this machine, before anything else happens. */
   onFound?(run: JoinerNeeds & { run: string; name: string }): void
 }
@@ -128,7 +138,14 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const averager = await openRule(pinned, init.rule)
   const { router, files, ...own } = await openOwnRun(
     pinned,
-    { ...init, mayLackData, isUnique, announcement, audience: 'others' },
+    {
+      ...init,
+      mayLackData,
+      isUnique,
+      announcement,
+      audience: 'others',
+      sharedWith: init.public ? 'anyone' : 'invited',
+    },
     resources,
     signal,
   )
@@ -167,7 +184,7 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   ): Promise<void> =>
     runPeer(
       { ...role, averager, audit, onRecording, stream: transport.id },
-      { ...init, ...files, onStatus, ...lead },
+      { awaitsPartner: init.quorum === undefined, ...init, ...files, onStatus, ...lead },
       until,
     )
   const quorum = Math.max(init.quorum ?? 1, init.minSites ?? 1)
@@ -217,7 +234,7 @@ async function passAnnouncements(
  */
 export async function createRun(
   given: RunSpecification,
-  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate'>,
+  init: Pick<StartInit, 'directory' | 'data' | 'validation' | 'tokenizerFolder' | 'runKey' | 'migrate' | 'shareModel'>,
   signal: AbortSignal,
 ): Promise<string> {
   await using resources = new AsyncDisposableStack()
@@ -225,7 +242,7 @@ export async function createRun(
   const { directory } = await openOwnRun(
     given,
     // Nothing is sent yet. The run is checked for a site's expert when it starts.
-    { ...init, mayLackData: true, isUnique: init.runKey === undefined, audience: 'home' },
+    { ...init, mayLackData: true, isUnique: init.runKey === undefined, audience: 'home', sharedWith: 'invited' },
     resources,
     signal,
   )
@@ -275,15 +292,23 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
   if (!shared?.part && !isKeeper) requireOwnFiles(specification, { ...init, ...files })
   await checkOwnData(specification, files, init.reading?.fields)
   const fingerprint = shared?.part ? undefined : await dataFingerprint(directory.paths, specification, files, signal)
-  const terms = { privacy: init.privacy, key: ticket?.runKey, isEnrolled: announcer() !== undefined }
+  // A host of a later stage or slice with files may move to the first one.
+  const hasOwnData = Boolean(init.external || files.data?.some(file => file !== shippedText))
+  const consent = { isEnrolled: announcer() !== undefined, hasOwnData, acceptExposure: init.acceptExposure }
+  const terms = { ...consent, privacy: init.privacy, key: ticket?.runKey }
   const reads = { trains: !shared?.part && !init.external, isAgreed: Boolean(init.migrate) }
   const present = await readRound(directory.paths.root)
   if (present && specification.round === present.specification.round && lineageOf(specification).includes(present.run))
     await confirmExtension(present, files, reads)
+  // Whether a joiner's model may go on into a public run is for its terms to say.
+  if (present && [runId(specification), ...lineageOf(specification)].includes(present.run))
+    await confirmSharing(path, { ...init, sharedWith: 'invited' })
+  await confirmRedaction(specification.data, files, signal)
   const continues = await followRun(directory.paths, specification, terms)
   const { round } = (await readAnnouncement(directory.paths)) ?? {}
   const minSites = round?.run === runId(specification) ? round.minimum : undefined
   await directory.claim(specification)
+  await recordSharing(path, ticket ? 'invited' : 'anyone')
   await markMaskedRun(path, specification)
   await site.save()
   const dataWarning = await recordData(directory.paths, specification, { ...files, fingerprint }, reads)
@@ -407,7 +432,12 @@ export async function trainAlone(
   const site = await bindSite(runPaths(init.directory), init, resources)
   init = site.init
   await migrateMaskedRuns(init.directory, { ...init, isAlone: true })
-  const { router, files, ...own } = await openOwnRun(given, { ...init, audience: 'home' }, resources, signal)
+  const { router, files, ...own } = await openOwnRun(
+    given,
+    { ...init, audience: 'home', sharedWith: 'nobody' },
+    resources,
+    signal,
+  )
   await site.save()
   const hosting = await openHosting({ ...own, router }, init, signal)
   const transport = memoryNetwork().transport('alone')

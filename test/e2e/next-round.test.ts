@@ -59,7 +59,11 @@ test.serial('smaller new data trains exactly as a new run from the earlier adapt
   writeFileSync('a/report.json', '{"model": "first"}')
   const again = ['--data', 'chat.jsonl', '--epochs', '3']
   await train(...again, '--weights', 'a', '-d', 'new')
-  t.regex((await train(...again, '-d', 'a')).stderr, /Round 2 begins.*rounds.1\n/)
+  await t.throwsAsync(train(...again, '-d', 'a'), {
+    code: 'ANSWER_NEEDED',
+    message: /\(doubles.csv\).*add --round 2; if not, add --directory a-chat$/,
+  })
+  t.regex((await train(...again, '-d', 'a', '--round', '2')).stderr, /Round 2 begins.*rounds.1\n/)
   const [second, expected] = [await stateOf('a'), await stateOf('new')]
   t.deepEqual([second.step, second.tokens, second.parameters], [expected.step, expected.tokens, expected.parameters])
   t.deepEqual(await stateOf('a/rounds/1'), first)
@@ -78,12 +82,14 @@ test.serial('an edit begins a round, but a copy, a repeated command or a refused
   cpSync('y.txt', 'copy.txt')
   await train('copy.txt')
   await t.throwsAsync(train('x.txt', '--seed', '1'), { message: /cannot continue with seed/ })
-  await t.throwsAsync(train('x.txt', '--privacy', 'epsilon=8'), { message: /has not trained without it/ })
+  await t.throwsAsync(train('x.txt', '--round', '2', '--privacy', 'epsilon=8'), {
+    message: /has not trained without it/,
+  })
   await t.throwsAsync(train('x.txt', '--round', '3'), { message: /1 to resume it or 2 to begin/ })
   t.false(existsSync('a/rounds'))
-  writeFileSync('copy.txt', '9876543210'.repeat(200))
-  t.is(eventsOf(await train('copy.txt', '--json'), 'step').length, 3)
-  await train('copy.txt', '--round', '2')
+  writeFileSync('y.txt', '9876543210'.repeat(200))
+  t.is(eventsOf(await train('y.txt', '--json'), 'step').length, 3)
+  await train('y.txt', '--round', '2')
   await murmur('train', 'a/run.yaml', '-d', 'a', ...CPU)
   t.deepEqual(readdirSync('a/rounds'), ['1'])
   t.false(existsSync('a-2'))
@@ -107,7 +113,7 @@ test.serial('a crash while the earlier round is being moved loses nothing', asyn
   enter()
   const settings = [...TINY, '--steps', '3', '--data', 'x.txt']
   await murmur('train', ...settings, ...CPU, '-d', 'a')
-  await murmur('invite', ...settings, '-d', 'a', '--round', '2', '--address', '127.0.0.1:1')
+  await murmur('invite', ...settings, '-d', 'a', '--round', '2', '--address', '127.0.0.1:1', '--share-model')
   cpSync('a', 'b', { recursive: true })
   mkdirSync('b/.next-run')
   for (const name of ['checkpoints', 'run.yaml']) renameSync(`b/${name}`, `b/.next-run/${name}`)
@@ -230,7 +236,7 @@ test.serial('masks are inherited, and a site refuses a round without them', asyn
     return { founder, invitation: await founder.printed(/\/ip4\/[^'"]+#[^'"]+/) }
   }
   await murmur('train', ...TINY, ...CPU, '--data', 'x.txt', '--steps', '3', '-d', 'x', '--secure')
-  const second = await start('--round', '2')
+  const second = await start('--round', '2', '--share-model')
   t.regex((await murmur('inspect', second.invitation)).stdout, /secure aggregation +yes[\s\S]*learningRate: 0.02/)
   const site = murmurInProcess('join', second.invitation, ...JOINER, '-d', 'y')
   await site.printed(/"type":"listening"/)
@@ -252,7 +258,7 @@ test.serial('a round starts from any kept one, and the finished model is offered
   await alone('--round', '2')
   const [first, second] = [await stateOf('a/rounds/1'), await stateOf('a')]
   const begin = [...TINY, '--steps', '3', '--data', 'x.txt', '-d', 'a', '--round', '3', '--weights', 'a/rounds/1']
-  const founder = murmurInProcess('start', ...begin, ...PEER, '--wait-for', '2')
+  const founder = murmurInProcess('start', ...begin, ...PEER, '--wait-for', '2', '--share-model')
   await founder.printed(/"type":"listening"/)
   await founder.stop()
   t.deepEqual((await stateOf('a')).parameters, first.parameters)
@@ -385,6 +391,7 @@ test.serial('with a shared key, a repeated round has its own id if it is announc
       directory,
       '--round',
       '2',
+      '--share-model',
       ...args,
     )
     await node.printed(/"type":"listening"/)

@@ -65,7 +65,14 @@ for (const [kind, ...run] of [
       const host = murmurInProcess('join', invitation, '-d', 'z', '--host', 'stage-1', ...PEER)
       t.teardown(async () => void (await host.stop()))
     }
-    await joinBriefly(invitation, ...site, '--set', 'data.fields.split=none')
+    site.push('--set', 'data.fields.split=none')
+    if (kind === 'stages') {
+      await t.throwsAsync(murmur('join', invitation, ...site, ...PEER), {
+        message: /recover its text.*--accept-exposure$/,
+      })
+      await murmur('accept', 'y')
+    }
+    await joinBriefly(invitation, ...site)
   })
 }
 
@@ -130,7 +137,7 @@ test.serial('a founder resumes on its own files, also after a move, and other fi
   t.regex(await train(...base, '2'), /chat.jsonl, as at the last start.*Resuming from step 2/s)
   rmSync('cache', { recursive: true })
   t.regex(await train('x/run.yaml'), /12 examples.*Resuming from step 2/s)
-  t.regex(await train(...base, '2', '--data', 'ward-7/doubles.csv'), /Round 2 begins.*160 examples/s)
+  t.regex(await train(...base, '2', '--data', 'ward-7/doubles.csv', '--round', '2'), /Round 2 begins.*160 examples/s)
   const before = await loss('x')
   renameSync(folder, `${folder}-moved`)
   process.chdir(`${folder}-moved`)

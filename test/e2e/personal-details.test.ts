@@ -20,7 +20,7 @@ const filesWith = (text: string, run: string): string[] =>
     .filter(file => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes(text))
     .map(({ name }) => name)
 
-test.serial('a fine-tuning warns, repeats a detail and counts it; with --redact it does none of that', async t => {
+test.serial('a fine-tuning repeats a detail and counts it; with --redact it does none of that', async t => {
   const base = await tinyModelFolder(t)
   const train = async (more: object, ...flags: string[]) => {
     const rows = Array.from({ length: 40 }, (_, n) => ({ prompt: `box ${n}`, completion: MAIL, ...more }))
@@ -43,11 +43,10 @@ test.serial('a fine-tuning warns, repeats a detail and counts it; with --redact 
     return { run, stderr, answer, ...(await readPersonalDetails(run)) }
   }
   const plain = await train({})
-  t.regex(plain.stderr, /warning: .*40 e-mail addresses \(first: .*a\.jsonl, line 1\).*\ntraining\n.*completes 1 of 1/s)
+  t.regex(plain.stderr, /\ntraining\n.*completes 1 of 1/s)
   t.like(plain, { answer: MAIL, replaced: false, completed: { of: 1, model: 1, base: 0 } })
 
   const redacted = await train({ system: '030 901820' }, '--redact')
-  t.notRegex(redacted.stderr, /holds personal details/)
   t.regex(redacted.stderr, /\ntraining\n.*40 answers hold \[mail\]/s)
   t.like(redacted, {
     answers: { mail: 40 },
@@ -66,8 +65,8 @@ test.serial('the choice holds for later rounds and commands, and one that came l
   const flags = [...TINY, '--steps=2', '-d', run]
   const late = /Earlier steps trained without --redact/
   await murmur('train', ...flags, '--data', notes('is'))
-  t.regex((await murmur('train', ...flags, '--data', notes('at'), '--redact-names', names)).stderr, late)
-  flags.push('--data', notes('on'))
+  t.regex((await murmur('train', ...flags, '--data', notes('at'), '--round=2', '--redact-names', names)).stderr, late)
+  flags.push('--data', notes('on'), '--round=3')
   t.regex((await murmur('train', ...flags)).stderr, /Replaced by placeholders: 300 names/)
   t.like(await readPersonalDetails(run), { replaced: true, trainedUnredacted: true, namesChecked: true })
   t.like(await readPersonalDetails(join(run, 'rounds/1')), { replaced: false })
@@ -76,15 +75,19 @@ test.serial('the choice holds for later rounds and commands, and one that came l
   })
   rmSync(names)
   await t.throwsAsync(murmur('train', ...flags, '--redact'), { message: /read the names/ })
-  t.regex((await murmur('train', ...flags, '--no-redact')).stderr, /holds personal details/)
+  await murmur('train', ...flags, '--no-redact')
+  t.like(await readPersonalDetails(run), { replaced: false })
 })
 
-test.serial('a joiner chooses for itself, and cannot then share its files', async t => {
+test.serial('each site is asked, and one that redacts cannot share its files', async t => {
   const [first, second] = [folderWith({}), folderWith({})]
-  const founder = murmurInProcess('start', ...TINY, '--data', notes('is'), '--wait-for=3', '-d', first, ...PEER, ...CPU)
+  const start = ['start', ...TINY, '--data', notes('is'), '--wait-for=3', '-d', first, ...PEER]
+  const question = { code: 'ANSWER_NEEDED', message: /300 e-mail addresses \(first: .*a\.txt, line 1\).*--no-redact$/ }
+  await t.throwsAsync(murmur(...start), question)
+  const founder = murmurInProcess(...start, '--no-redact', ...CPU)
   t.teardown(async () => void (await founder.stop()))
-  await founder.printed(/holds personal details/)
   const command = ['join', await founder.printed(/\/ip4\/[^'"]+#[^'"]+/), '--data', notes('at'), '-d', second, ...PEER]
+  await t.throwsAsync(murmur(...command), question)
   const joiner = murmurInProcess(...command, '--redact', ...CPU)
   await joiner.printed(/Replaced by placeholders: 300 e-mail addresses/)
   await joiner.stop()

@@ -71,7 +71,17 @@ test.serial('a private run with the earlier defaults keeps its id, and counts th
 test.serial('a second round spreads what is left of a larger budget over all its steps', async t => {
   const directory = folderWith({})
   await train(directory, '--steps', '3', ...PRIVATE)
-  const { lines } = await train(directory, '--steps', '3', '--data', answering('b'), '--privacy', 'epsilon=12')
+  const { lines } = await train(
+    directory,
+    '--steps',
+    '3',
+    '--data',
+    answering('b'),
+    '--round',
+    '2',
+    '--privacy',
+    'epsilon=12',
+  )
   const { step, privacy } = lines.at(-1)
   t.is(step, 3)
   t.true(privacy.spent > 11.9 && privacy.spent <= 12)

@@ -51,7 +51,7 @@ test.serial('a site without the base answers through two hosts as the whole mode
   const cpu = ['--backend', 'cpu']
   const base = await tinyModelFolder(t, { layers: 3 })
   await train([...tuning(base), '--set', 'stages=3', '--wait-for', '4', ...cpu], {
-    site: ['--data', 'examples.jsonl', '--host', 'stage-0', ...cpu],
+    site: ['--data', 'examples.jsonl', '--host', 'stage-0', '--accept-exposure', ...cpu],
     b: ['--host', 'stage-1', ...cpu],
     c: ['--host', 'stage-2', ...cpu],
   })

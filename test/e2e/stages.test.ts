@@ -83,7 +83,7 @@ test('when the only host of a stage dies, another goes on from its copy', async 
   const second = spawn('join', invitation!, '--directory', 'b', '--host', 'stage-1')
   // A third peer that came first would rightly send the founder to the vacant stage.
   await first.event('step')
-  const third = spawn('join', invitation!, '--directory', 'c', '--host', 'stage-0', '--data', text)
+  const third = spawn('join', invitation!, '--directory', 'c', '--host', 'stage-0', '--data', text, '--accept-exposure')
   await third.event('step', ({ step }) => step >= 3)
   // Only a recent copy is used, and a busy machine sends copies rarely.
   const copies = () => Promise.all(['a', 'c'].map(site => listCheckpoints(join(folder, site, 'copies/stage-1'))))

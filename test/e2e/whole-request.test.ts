@@ -54,7 +54,7 @@ test('two stages with two hosts each learn private data through gossipsub, despi
   const a = peer('a', ...start, '4', '--set', 'stages=2')
   const invitation = (await a.listening()).invitations[0]!
   const [x, y] = [peer('x', 'join', invitation), peer('y', 'join', invitation)]
-  const site = () => peer('b', 'join', invitation, '--data', 'b.txt', '--host', 'stage-0')
+  const site = () => peer('b', 'join', invitation, '--data', 'b.txt', '--host', 'stage-0', '--accept-exposure')
   const [crashing, slowing] = [site(), slowDown(a)]
   await crashing.event('step', ({ step }) => step >= 70)
   crashing.kill('SIGKILL')

@@ -64,7 +64,7 @@ async def measure(name: str, checkout: Path, hosts: list[Host], args: argparse.N
         return await asyncio.create_subprocess_exec(*murmur, *command, *flags, **options)
 
     run = ["--base", "./base", "--data", "train.jsonl", "--validation", "validation.jsonl", "--steps", "1000"]
-    site = await peer(0, "start", *run, "--set", "stages=2", "--set", "heartbeat.timeout=120")
+    site = await peer(0, "start", *run, "--no-redact", "--set", "stages=2", "--set", "heartbeat.timeout=120")
     assert site.stdout
     events: dict[str, list[Json]] = {"step": [], "calls": [], "pipeline": [], "warning": []}
     async for line in site.stdout:

@@ -156,6 +156,7 @@ def main() -> None:
     Path("train.jsonl").write_text("\n".join(train[VALIDATION_EXAMPLES:]))
     Path("validation.jsonl").write_text("\n".join(train[:VALIDATION_EXAMPLES]))
     run = ["--base", base, "--data", "train.jsonl", "--validation", "validation.jsonl", "--batch", str(BATCH)]
+    run += ["--no-redact"]
     run += ["--steps", str(args.steps), "--set", "adapter.context=96", "--set", "evaluation.every=1000"]
     results = {}
     for name, arm in ("unsplit", lambda: unsplit(run)), ("split", lambda: split(run, args.steps)):

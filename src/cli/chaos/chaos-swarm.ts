@@ -86,7 +86,8 @@ export class ChaosSwarm {
     const { peers, specificationPath } = this.#init
     const together = ['--wait-for', `${peers}`]
     for (let place = 0; place < peers; place++) {
-      const role = place === 0 ? ['start', specificationPath] : ['join', await this.#invitation(0, signal)]
+      const role =
+        place === 0 ? ['start', specificationPath] : ['join', await this.#invitation(0, signal), '--accept-exposure']
       this.peers[place] = await this.#create(place, role, together)
     }
     await withDeadline(this.#components.clock, BEGIN_MS, 'starting the peers', signal, inner =>
@@ -113,7 +114,7 @@ export class ChaosSwarm {
 
   /** Creates a new peer for a place, with an invitation from one of the others. */
   async recruit(place: number, inviter: number, signal: AbortSignal): Promise<ChaosPeer> {
-    return await this.#create(place, ['join', await this.#invitation(inviter, signal)])
+    return await this.#create(place, ['join', await this.#invitation(inviter, signal), '--accept-exposure'])
   }
 
   /**

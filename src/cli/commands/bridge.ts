@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { acceptExposureOption } from '../consent-options.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addPlaceOptions, addSwarmOptions, type PeerOptions } from '../peer-options.ts'
 import { addLeadOptions } from '../rounds/round-options.ts'
@@ -13,6 +14,7 @@ export function addBridge(program: Command, run: Runner): void {
     examples: [['murmur bridge --directory runs/site-a --wait-for 2', 'What murmur_mesh.start(..., wait_for=2) runs']],
   })
   command.option('--secure', 'Start the run with secure aggregation, or refuse to join one without it')
+  command.addOption(acceptExposureOption())
   addDashboardOption(addSwarmOptions(addPlaceOptions(addLeadOptions(command)))).action(run(bridge))
 }
 

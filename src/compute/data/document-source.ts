@@ -1,5 +1,7 @@
+import { readExamples } from './examples/read-examples.ts'
 import { type DataFile, isVerbatim, type ReadSettings } from './files/data-file.ts'
 import type { Place } from './files/invalid-data.ts'
+import type { Survey } from './files/survey-files.ts'
 import { readDocuments } from './read-documents.ts'
 import { type TemplateMarks, templateMarks } from './template-marks.ts'
 import { textChunks } from './text-chunks.ts'
@@ -80,16 +82,25 @@ export function verbatimSource(files: readonly DataFile[]): TokenSource {
   }
 }
 
-/** Returns a source that writes no tokens and only counts personal details, for files whose bytes are read in place. */
-export function scanSource(files: readonly DataFile[], settings: ReadSettings): TokenSource {
+/** Returns a source that writes no tokens and only counts personal details, so that it needs no tokenizer. */
+export function scanSource({ files, content }: Pick<Survey, 'files' | 'content'>, settings: ReadSettings): TokenSource {
+  const { redaction, fields, format, columns } = settings
   return {
     files,
-    redaction: settings.redaction,
-    id: 'scan',
+    redaction,
+    id: JSON.stringify(['scan', content, fields, format, columns]),
     vocabulary: 1,
     async write(file, sink) {
-      for await (const { pieces = [] } of readDocuments(file, settings, sink))
-        for await (const _ of pieces) await sink.add(new Int32Array())
+      const report = (): Promise<void> => sink.add(new Int32Array())
+      if (content === 'documents') {
+        for await (const { pieces = [] } of readDocuments(file, settings, sink))
+          for await (const _ of pieces) await report()
+        return
+      }
+      for await (const { details = [], isRejected, place } of readExamples(file, settings, sink.onRead)) {
+        if (!isRejected) for (const detail of details) sink.noteDetail(detail, place)
+        await report()
+      }
     },
   }
 }

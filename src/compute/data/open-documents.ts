@@ -4,8 +4,8 @@ import { documentSource, scanSource, verbatimSource } from './document-source.ts
 import { listSome, plural } from './files/invalid-data.ts'
 import type { SurveyedFile } from './files/survey-files.ts'
 import type { Segment } from './partition.ts'
-import type { DetailCount } from './personal/detail-counts.ts'
-import type { TextInput } from './text-input.ts'
+import { type DetailCount, sumDetails } from './personal/detail-counts.ts'
+import type { TextFiles, TextInput } from './text-input.ts'
 import { tokenisedCorpus } from './token-cache.ts'
 import { hashDocuments, markRepeats } from './token-hashes.ts'
 import {
@@ -102,13 +102,25 @@ async function tokensOf(
     files.every(({ startsVerbatim }) => startsVerbatim) &&
     !(await scan(verbatimSource(files), cache)).counts.includes(0)
   if (!isInPlace) return await tokenisedCorpus(documentSource(files, tokenizer, format, settings), cache)
-  const details = settings.redaction && (await scan(scanSource(files, settings), cache)).details
+  const details =
+    settings.redaction && (await scan(scanSource({ files: [...files], content: 'documents' }, settings), cache)).details
   const corpus = new Corpus(files)
   return {
     ...byteSequence(corpus),
     tokens: files.map(({ bytes }) => bytes),
     notes: { counts: files.map(() => 1), bytes: corpus.bytes, details },
   }
+}
+
+/** Counts the personal details in the training and validation files. @throws MurmurError `DATA_INVALID` */
+export async function scanDetails(
+  { files, validation, content }: TextFiles,
+  settings: TextInput['settings'],
+  cache: TextInput['cache'],
+): Promise<DetailCount[]> {
+  const detailsOf = async (files: SurveyedFile[]) =>
+    (await scan(scanSource({ files, content }, settings), cache)).details
+  return sumDetails(await detailsOf(files), validation && (await detailsOf(validation)))
 }
 
 /** Reads all files of a source that writes no tokens. For a large corpus, the cache remembers what was found. */

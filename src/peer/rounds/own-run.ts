@@ -1,3 +1,4 @@
+import { shippedText } from '../../compute/data/shipped-text.ts'
 import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
 import { isErrorCode } from '../../core/errors.ts'
 import { isLoraTensor } from '../../core/layout.ts'
@@ -7,9 +8,11 @@ import { type ModelUse, withholdsExpert } from '../../run/checkpoint/model-audie
 import { changesOf, newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunDirectory, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { readSharing, recordSharing, type SharingInit } from '../../run/checkpoint/sharing.ts'
 import { recordRequest } from '../../run/checkpoint/stored-request.ts'
 import { identifyRouter, storeRouter } from '../../run/model/run-router.ts'
 import { storeTokenizer } from '../../run/model/run-tokenizer.ts'
+import { confirmRedaction } from '../../run/own-data/confirm-redaction.ts'
 import { confirmExtension } from '../../run/own-data/confirm-text.ts'
 import { dataFingerprint } from '../../run/own-data/data-fingerprint.ts'
 import { type FounderInit, founderData } from '../../run/own-data/founder-data.ts'
@@ -34,6 +37,7 @@ import { settleRun } from '../starting/setup/settle-run.ts'
 import { allowCopies } from '../transfer/models/allowed-copies.ts'
 import type { Announcement } from './announcement.ts'
 import { beginRound, type RoundRequest, recordData } from './begin-round.ts'
+import { confirmStart } from './confirm-start.ts'
 import { completeReplacement } from './replace-run.ts'
 import { copiedRoundAt, storedRoundAt } from './round-weights.ts'
 import { requireNoSharedExpert, withExpertMark } from './shared-experts.ts'
@@ -41,6 +45,7 @@ import { requireNoSharedExpert, withExpertMark } from './shared-experts.ts'
 export interface OwnRunInit
   extends FounderInit,
     RoundRequest,
+    SharingInit,
     Omit<ModelUse, 'expert'>,
     Pick<RunPeerInit, 'privacy' | 'hosts' | 'external' | 'migrate'> {
   /**
@@ -131,6 +136,8 @@ export async function openOwnRun(
   const foreignWeights = from ? undefined : weights?.path
   const round = { data: files.data, fingerprint, hasOtherPaths: !history.sameData, privacy: init.privacy }
   const announced = announcement && { round: number, run: announcedRun, isFinished, removed: announcement.removed }
+  await confirmStart(init.directory, asked, { ...init, ...round })
+  if (init.sharedWith !== 'nobody' && fingerprint) await confirmRedaction(local.data, files, signal)
   const begun = await beginRound(init.directory, asked, {
     ...round,
     nextRound,
@@ -152,6 +159,12 @@ export async function openOwnRun(
   const directory = await openDirectory(placed.directory, resources)
   await directory.claim(specification)
   const dataWarning = await recordData(directory.paths, specification, { ...files, named, fingerprint }, reads)
+  // Steps made alone on the text that everybody has give a model nothing to hide.
+  const addsNothing = init.sharedWith === 'nobody' && !weights && !files.data?.some(path => path !== shippedText)
+  await recordSharing(
+    placed.directory,
+    addsNothing ? ((await readSharing(placed.directory)) ?? 'anyone') : init.sharedWith,
+  )
   await recordRequest({ directory: placed.directory, specification }, contents)
   await storeTokenizer(directory.paths, contents, { directory: here })
   await joinMachine(resources)

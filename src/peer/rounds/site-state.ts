@@ -18,7 +18,7 @@ export const siteState = z.discriminatedUnion('kind', [
   z.object({
     kind: z.literal('refusing'),
     sequence,
-    objections: z.array(z.enum(['protection', 'data', 'restart', 'settings'])).max(4),
+    objections: z.array(z.enum(['protection', 'data', 'exposure', 'restart', 'settings'])).max(5),
     keys: z.array(z.string().regex(/^[\w.]{1,64}$/)).max(MOST_KEYS),
   }),
 ])
@@ -48,6 +48,7 @@ export function stateText(state: SiteState): string {
     case 'failed':
       if (state.code === 'FORMAT_TOO_NEW') return 'cannot read the round, and must upgrade murmur'
       if (state.code === 'PROTOCOL_MISMATCH') return 'runs another version of murmur: upgrade the older one'
+      if (state.code === 'ANSWER_NEEDED') return 'stays out until its operator answers the question in its log'
       return `has failed with ${state.code}; its own log has the details`
     case 'refusing': {
       const what = state.objections.map(kind => OBJECTIONS[kind]).join(', nor to ')

@@ -2,20 +2,37 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { encodeBase64Url } from '../../core/base64.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { answerNeeded } from '../../core/question.ts'
 import { type Change, listChanges } from '../../core/settings/changes.ts'
 import { readStored, writeStored } from '../../core/stored-json.ts'
 import { changesOf } from '../../run/checkpoint/place-run.ts'
 import { readRound } from '../../run/checkpoint/stored-rounds.ts'
+import { hasBroughtData } from '../../run/migrations/sharing.ts'
 import { formerTerms } from '../../run/migrations/terms.ts'
 import { parseCanonical } from '../../run/specification/canonical.ts'
+import { divisionOf } from '../../run/specification/division.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { canonicalSpecification, runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // A joiner's terms are the settings that its operator has agreed to. Those of a later run are compared with them before anything is sent.
 
+/** The ways in which a run shows a site's data to others than invited sites, or shows them more than updates. */
+const EXPOSURES = {
+  stage: "The hosts of the other stages receive this site's activations, from which they can recover its text.",
+  slice: "The hosts of the other slices receive this site's activations, from which they can recover its text.",
+  public:
+    "The run is public: anyone who reaches a peer gets this site's updates, and a model that can repeat its data.",
+}
+
+type Exposure = keyof typeof EXPOSURES
+
 /** Stored terms. `key` is the run's public key, or null if the run is public. */
-const offer = z.object({ specification: z.string(), key: z.string().nullable() })
+const offer = z.object({
+  specification: z.string(),
+  key: z.string().nullable(),
+  exposure: z.array(z.enum(['stage', 'slice', 'public'])).optional(),
+})
 
 const contents = z.object({ accepted: offer, refused: offer.optional() })
 
@@ -23,11 +40,14 @@ export interface Terms {
   specification: RunSpecification
   /** The run's public key, or null if it is public. */
   key: string | null
+  /** How the site's own data may be exposed. @default in no way */
+  exposure?: readonly Exposure[]
 }
 
 export const OBJECTIONS = {
   protection: 'weaker protection',
   data: 'another use of its data',
+  exposure: 'a run that exposes its data',
   restart: 'a run that was begun anew under the same id',
   settings: 'other settings',
 } as const
@@ -57,6 +77,16 @@ const LEAST_SHARE = 0.25
 
 export const keyText = (key: Uint8Array | undefined): string | null => (key ? encodeBase64Url(key) : null)
 
+function exposureOf({ specification, key }: Terms): Exposure[] {
+  return [divisionOf(specification)?.kind, key === null ? ('public' as const) : undefined].filter(
+    each => each !== undefined,
+  )
+}
+
+const addedExposure = (accepted: Terms, asked: Terms): Exposure[] => [
+  ...new Set(asked.exposure).difference(new Set(accepted.exposure)),
+]
+
 /**
  * Returns the changes from the accepted terms that need the operator's consent, grouped by kind.
  * @param isEnrolled whether the site joins rounds without its operator
@@ -77,6 +107,13 @@ export function objectionsTo(accepted: Terms, asked: Terms, isEnrolled: boolean)
     byKind.set(kind, [change, ...(byKind.get(kind) ?? []).filter(({ key }) => key !== change.key)])
   if (wasSecure && !isSecure) add('protection', UNMASKED.changes[0]!)
   if (accepted.key && asked.key === null) add('protection', { key: 'access', from: 'private', to: 'public' })
+  for (const each of addedExposure(accepted, asked))
+    add(
+      'exposure',
+      each === 'public'
+        ? { key: 'access', from: undefined, to: each }
+        : { key: `${each}s`, from: undefined, to: divisionOf(asked.specification)?.count },
+    )
   const isSameId = runId(accepted.specification) === runId(asked.specification)
   if (isSameId && accepted.key && asked.key && accepted.key !== asked.key)
     add('restart', { key: 'key', from: accepted.key.slice(0, 8), to: asked.key.slice(0, 8) })
@@ -95,35 +132,50 @@ export async function readTerms(
   offeredKey: Terms['key'] = null,
 ): Promise<{ accepted?: Terms; refused?: Terms }> {
   const stored = await readStored('terms', fileOf(root), contents)
-  const parsed = ({ specification, key }: z.output<typeof offer>): Terms => ({
+  const parsed = ({ specification, key, exposure }: z.output<typeof offer>): Terms => ({
     specification: parseCanonical(specification, `the settings in ${fileOf(root)}`),
     key,
+    exposure,
   })
-  if (stored) return { accepted: parsed(stored.accepted), refused: stored.refused && parsed(stored.refused) }
-  return formerTerms(await readRound(root), offeredKey)
+  const accepted: Terms | undefined = stored
+    ? parsed(stored.accepted)
+    : formerTerms(await readRound(root), offeredKey).accepted
+  if (accepted) accepted.exposure ??= (await hasBroughtData(root, accepted.specification)) ? exposureOf(accepted) : []
+  return { accepted, refused: stored?.refused && parsed(stored.refused) }
 }
 
 function writeTerms(root: string, accepted: Terms, refused?: Terms): Promise<void> {
-  const stored = ({ specification, key }: Terms): z.output<typeof offer> => ({
+  const stored = ({ specification, key, exposure = [] }: Terms): z.output<typeof offer> => ({
     specification: canonicalSpecification(specification),
     key,
+    exposure: [...exposure],
   })
   return writeStored('terms', fileOf(root), { accepted: stored(accepted), refused: refused && stored(refused) })
 }
 
-interface TermsInit {
+export interface TermsInit {
   isEnrolled: boolean
+  /** Whether the site brings data that others lack. @default false */
+  hasOwnData?: boolean | undefined
+  /** Whether its operator agrees that the run exposes that data. @default false */
+  acceptExposure?: boolean | undefined
   /** Whether the site has a model of its own. Without one, a run that was begun anew can be confused with nothing. */
   isTrained: boolean
 }
 
 /**
- * Stores the first settings that a site joins with, and compares later ones with them.
- * @throws MurmurError `TERMS_REFUSED`, whose `details.objections` say why; see `readTerms`
+ * Stores the first settings that a site joins with, and compares later ones with them. A run that exposes the
+ * site's data needs consent even if it is the first.
+ * @throws MurmurError `ANSWER_NEEDED` for that alone; `TERMS_REFUSED`, whose `details.objections` say why; see `readTerms`
  */
-export async function requireTerms(root: string, asked: Terms, { isEnrolled, isTrained }: TermsInit): Promise<void> {
-  const { accepted = asked } = await readTerms(root, asked.key)
-  const objections = objectionsTo(accepted, asked, isEnrolled).filter(({ kind }) => isTrained || kind !== 'restart')
+export async function requireTerms(root: string, offered: Terms, init: TermsInit): Promise<void> {
+  const { isEnrolled, isTrained, hasOwnData, acceptExposure } = init
+  const { accepted = offered } = await readTerms(root, offered.key)
+  const exposure = new Set([...(accepted.exposure ?? []), ...(hasOwnData ? exposureOf(offered) : [])])
+  const asked = { ...offered, exposure: [...exposure] }
+  const objections = objectionsTo(accepted, asked, isEnrolled).filter(
+    ({ kind }) => !(kind === 'restart' && !isTrained) && !(kind === 'exposure' && acceptExposure),
+  )
   if (objections.length === 0) {
     // The larger batch stays stored: the bound refers to what the operator saw, so it cannot be moved week by week.
     const { batch } = isEnrolled ? accepted.specification : asked.specification
@@ -131,6 +183,14 @@ export async function requireTerms(root: string, asked: Terms, { isEnrolled, isT
     return await writeTerms(root, { ...asked, specification })
   }
   await writeTerms(root, accepted, asked)
+  if (objections.every(({ kind }) => kind === 'exposure')) {
+    const dangers = addedExposure(accepted, asked).map(each => EXPOSURES[each])
+    throw answerNeeded({
+      situation: `${dangers.join(' ')} Nothing of this site's data was sent, and \`murmur accept ${root}\` agrees too.`,
+      question: 'Take part all the same?',
+      flag: '--accept-exposure',
+    })
+  }
   const remedy = objections.some(({ kind }) => kind === 'restart')
     ? `To train anew, use another --directory; to go on with this site's model, run \`murmur accept ${root}\``
     : `If this site's operator agrees, run \`murmur accept ${root}\``

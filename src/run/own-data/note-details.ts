@@ -14,14 +14,14 @@ interface ScannedSite {
   isFounder: boolean
 }
 
-const listOf = (details: readonly DetailCount[]): string =>
+export const listOfDetails = (details: readonly DetailCount[]): string =>
   details.map(({ kind, count, places }) => `${detailCountText(kind, count)} (first: ${places[0]})`).join(', ')
 
 export const REDACT_ADVICE =
   'A model can repeat them to anyone who has or asks it: --redact trains on placeholders instead'
 
 /**
- * Warns a site of the personal details in its data, before its first step, and stores their counts for its report.
+ * Stores the counts of a site's personal details for its report, and warns of those that redaction cannot reach.
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function noteDetails(
@@ -47,8 +47,6 @@ export async function noteDetails(
 
   const tell = (message: string): void => warn(telemetry, 'personal-details', message)
   for (const message of redactor.warnings) tell(message)
-  if (!replaced && details.some(({ kind }) => isPersonal(kind)))
-    tell(`This site's data holds personal details: ${listOf(details)}. ${REDACT_ADVICE}`)
   if (replaced && trainedUnredacted)
     tell(
       'Earlier steps trained without --redact, so the model may still hold personal details. Only a new run in another directory is free of them',
@@ -66,5 +64,5 @@ export async function replacedText(directory: string, details: ScannedSite['deta
   if (!details || !(await readPersonalDetails(directory))?.replaced) return undefined
   if (details.length === 0) return 'Found nothing to redact'
   const inAnswers = placeholdersText({ answers: answersByKind(details), replaced: true })
-  return `Replaced by placeholders: ${listOf(details)}${inAnswers ? `\n${inAnswers}` : ''}`
+  return `Replaced by placeholders: ${listOfDetails(details)}${inAnswers ? `\n${inAnswers}` : ''}`
 }

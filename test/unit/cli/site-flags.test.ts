@@ -70,6 +70,7 @@ const OF_PEER: Record<string, Effect> = {
   '--wait-for=3': { quorum: 3 },
   '--wait-timeout=1m': { waitTimeout: 60 },
   '--linger=7': { linger: 7 },
+  '--allow-missing': { allowMissing: true },
   '--no-final-mean': { finalMean: false },
   '--host=stage-1': { experts: ['stage-1'] },
   '--collect': { collect: true },
@@ -82,6 +83,8 @@ const OF_PEER: Record<string, Effect> = {
   '--min-sites=3': { minSites: 3 },
   '--trial': { trial: true },
   '--public': { public: true },
+  '--share-model': { shareModel: true },
+  '--accept-exposure': { acceptExposure: true },
   '--no-train': { train: false },
 }
 

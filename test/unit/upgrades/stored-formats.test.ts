@@ -31,6 +31,7 @@ import {
   readRunSpecification,
   runPaths,
 } from '../../../src/run/checkpoint/run-directory.ts'
+import { readRecordedSharing } from '../../../src/run/checkpoint/sharing.ts'
 import { readRequest } from '../../../src/run/checkpoint/stored-request.ts'
 import { readAdopted } from '../../../src/run/checkpoint/stored-rounds.ts'
 import { storeRouter } from '../../../src/run/model/run-router.ts'
@@ -160,6 +161,7 @@ const cases: Record<StoredFormat, Case> = {
     read: async (_, paths) =>
       storeRouter(paths, (await readRunSpecification(paths))!, () => Promise.reject(new Error('not read'))),
   },
+  sharing: { fixture: 'formats/sharing.json', newer: json, read: (_, { root }) => readRecordedSharing(root) },
   site: { fixture: 'formats/enrolled/site.json', newer: json, read: (_, paths) => readSiteOptions(paths) },
   service: { fixture: 'formats/enrolled/service.json', newer: json, read: (_, { root }) => readService(root) },
   source: {

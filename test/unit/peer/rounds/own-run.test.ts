@@ -12,6 +12,7 @@ async function algorithmOf(t: ExecutionContext, backend: string, name: string, i
   const init = {
     directory,
     audience: 'others' as const,
+    sharedWith: 'invited' as const,
     isUnique,
     external: { backend, tensors } as unknown as ExternalTrainer,
   }

@@ -53,3 +53,21 @@ test('a founder keeps its masks unless it declines them by name', t => {
     t.throws(() => next(`averaging: ${text}`), { message: /Add --secure/ })
   t.like(next('averaging: {algorithm: all-reduce, secure: false}'), { secure: false })
 })
+
+test('a site with data of its own is asked once for each way in which a run exposes that', async t => {
+  const root = folderWith({})
+  const join = (key: string | null, more: object = {}) =>
+    requireTerms(root, termsOf('stages: 2', key), { isEnrolled: false, isTrained: false, hasOwnData: true, ...more })
+  await join(null, { hasOwnData: false })
+  for (const _ of [1, 2])
+    await t.throwsAsync(join('k'), { code: 'ANSWER_NEEDED', message: /^The hosts of the other stages.*text\. Nothing/ })
+  t.like(await acceptTerms(root), [{ kind: 'exposure', changes: [{ key: 'stages', to: 2 }] }])
+  await join('k', { hasOwnData: false })
+  await join('k')
+  await t.throwsAsync(join(null, { acceptExposure: true }), { code: 'TERMS_REFUSED' })
+
+  const [open, init] = [folderWith({}), { isEnrolled: false, isTrained: false, hasOwnData: true }]
+  await t.throwsAsync(requireTerms(open, termsOf('', null), init), { message: /^The run is public/ })
+  await requireTerms(open, termsOf('', null), { ...init, acceptExposure: true })
+  await requireTerms(open, termsOf('', null), init)
+})

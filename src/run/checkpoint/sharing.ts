@@ -1,0 +1,56 @@
+import { join, relative } from 'node:path'
+import * as z from 'zod'
+import { answerNeeded } from '../../core/question.ts'
+import { readStored, writeStored } from '../../core/stored-json.ts'
+import { formerSharing } from '../migrations/sharing.ts'
+import { readRunSpecification, runPaths } from './run-directory.ts'
+import { currentRound, readRound } from './stored-rounds.ts'
+
+/** Who may get a directory's model, the narrowest audience first. */
+const AUDIENCES = ['nobody', 'invited', 'anyone'] as const
+
+export type SharedWith = (typeof AUDIENCES)[number]
+
+export interface SharingInit {
+  /** Who gets the model after this start. */
+  sharedWith: SharedWith
+  /** Whether the directory's model may go to a wider audience than it had. @default false: that is a question */
+  shareModel?: boolean | undefined
+}
+
+const contents = z.object({ sharedWith: z.enum(AUDIENCES) })
+const fileOf = (directory: string): string => join(directory, 'sharing.json')
+
+/** @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED` */
+export const readRecordedSharing = async (directory: string): Promise<SharedWith | undefined> =>
+  (await readStored('sharing', fileOf(directory), contents))?.sharedWith
+
+/**
+ * Returns who may get the model in a directory; undefined if it holds none.
+ * @throws MurmurError `RECORD_INVALID`, `FORMAT_TOO_NEW`, `STORAGE_FAILED`
+ */
+export async function readSharing(directory: string): Promise<SharedWith | undefined> {
+  if (!(await readRound(directory))?.checkpoint && !(await currentRound(directory))) return undefined
+  const paths = runPaths(directory)
+  return (await readRecordedSharing(directory)) ?? (await formerSharing(paths, (await readRunSpecification(paths))!))
+}
+
+/** @throws MurmurError `STORAGE_FAILED` */
+export const recordSharing = (directory: string, sharedWith: SharedWith): Promise<void> =>
+  writeStored('sharing', fileOf(directory), { sharedWith })
+
+/**
+ * Asks before the model in a directory goes to a wider audience than it had.
+ * @throws MurmurError `ANSWER_NEEDED`; see `readSharing`
+ */
+export async function confirmSharing(directory: string, { sharedWith, shareModel }: SharingInit): Promise<void> {
+  const had = await readSharing(directory)
+  if (shareModel || !had || AUDIENCES.indexOf(sharedWith) <= AUDIENCES.indexOf(had)) return
+  const history = had === 'nobody' ? 'was trained alone' : 'was trained in a private run'
+  const audience = sharedWith === 'anyone' ? 'Anyone who reaches a peer' : 'The other sites'
+  throw answerNeeded({
+    situation: `The model in ${relative('.', directory) || '.'} ${history}, and can repeat its data. ${audience} would get it, whereas a run in another --directory begins without it.`,
+    question: 'Share this model?',
+    flag: '--share-model',
+  })
+}

@@ -1,0 +1,87 @@
+import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { readSharing } from '../../src/run/checkpoint/sharing.ts'
+import { folderWith, inputs, jsonl } from '../support/data-files.ts'
+import { murmurInProcess } from '../support/murmur-in-process.ts'
+import { tinyText } from '../support/tiny-text.ts'
+
+const RUN = ['--set', 'model={layers: 1, width: 8, heads: 2, context: 8}', '--steps', '2', '-d', 'a']
+const CPU = ['--backend', 'cpu', '--threads', '1']
+const PEER = [...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--linger', '0', '--wait-for', '1']
+const MAILS = 'Write to ann@example.org. '.repeat(100)
+
+const murmur = (...args: string[]) => murmurInProcess(...args).ended
+const train = (...args: string[]) => murmur('train', ...RUN, ...CPU, ...args)
+const start = (...args: string[]) => murmur('start', ...RUN, ...PEER, ...args)
+const invite = (...args: string[]) => murmur('invite', ...RUN, '--address', '127.0.0.1:1', ...args)
+const asks = (message: RegExp) => ({ code: 'ANSWER_NEEDED', message })
+
+function enter(): void {
+  process.chdir(folderWith({ 'in/x.txt': tinyText(2000), 'y.txt': 'Order 12345678 has left. '.repeat(100) }))
+  process.env.XDG_CACHE_HOME = join(process.cwd(), 'cache')
+}
+
+test.serial('a model goes to a wider audience only after an answer, which is remembered', async t => {
+  enter()
+  const data = ['--data', 'in/x.txt']
+  await train(...data)
+  for (const more of [[], ['--steps', '3'], ['--round', '2'], ['--round', 'next']])
+    for (const command of [start, invite])
+      await t.throwsAsync(command(...data, ...more), asks(/trained alone.*add --share-model$/))
+  t.deepEqual(['a-2', 'a/rounds', 'a/run.key'].filter(existsSync), [])
+  await start(...data, '--share-model')
+  await start(...data, '--steps', '3')
+  await t.throwsAsync(start(...data, '--round', '2', '--public'), asks(/private run.*Anyone/))
+  await train(...data, '--round', '2')
+  await t.throwsAsync(start(...data, '--round', '3'), asks(/trained alone/))
+})
+
+test.serial('a model that has trained alone on the shipped text has nothing to hide', async t => {
+  enter()
+  await train()
+  await t.notThrowsAsync(invite())
+})
+
+test.serial('the audience of a directory without a record follows from its other files', async t => {
+  enter()
+  cpSync(join(inputs, '../stored/54f69a79'), '.', { recursive: true })
+  t.deepEqual(await Promise.all(['table', 'run', 'private'].map(readSharing)), ['nobody', 'anyone', 'invited'])
+  rmSync('private/run.key')
+  t.is(await readSharing('private'), 'anyone')
+})
+
+test.serial('new files begin a round unasked only beside an earlier one', async t => {
+  enter()
+  await train('--data', 'in/x.txt')
+  await t.throwsAsync(start('--data', 'y.txt'), asks(/add --round 2; if not, add --directory a-y$/))
+  writeFileSync('in/z.txt', '0123456789'.repeat(100))
+  t.regex((await train('--data', 'in')).stderr, /Round 2 begins/)
+  t.regex((await train('--data', 'in', 'y.txt')).stderr, /Round 3 begins/)
+  await t.throwsAsync(train('--data', 'y.txt', '-d', 'a', '--seed', '1'), { code: 'RUN_MISMATCH' })
+})
+
+test.serial('a site whose data was clean is asked when it no longer is, and only once', async t => {
+  enter()
+  await start('--data', 'y.txt')
+  writeFileSync('y.txt', MAILS)
+  await t.throwsAsync(start('--data', 'y.txt'), asks(/100 e-mail addresses.*add --redact; if not, add --no-redact$/))
+  t.false(existsSync('a/rounds'))
+  await start('--data', 'y.txt', '--no-redact')
+  await t.notThrowsAsync(invite('--data', 'y.txt', '--round', '3'))
+})
+
+test.serial('a site is asked when it enrols, but a restarted service goes on to wait', async t => {
+  enter()
+  await invite()
+  const invitation = (await murmur('invite', 'a', '--stay', '--address', '127.0.0.1:1')).stdout.trim()
+  const stay = (data: string) => murmurInProcess('join', invitation, '--stay', '-d', 'b', '--data', data, ...PEER)
+  writeFileSync('mails.jsonl', jsonl([{ prompt: 'Who?', completion: 'ann@example.org' }]))
+  await t.throwsAsync(stay('mails.jsonl').ended, asks(/1 e-mail address /))
+  t.false(existsSync('b/enrolment.json'))
+  for (const data of ['y.txt', 'mails.jsonl']) {
+    const service = stay(data)
+    await service.printed(/Waiting for the next round/)
+    await service.stop()
+  }
+})
