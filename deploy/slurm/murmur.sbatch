@@ -4,6 +4,7 @@
 #   sbatch [--array=0-7] [--gpus=1] murmur.sbatch <shared directory> [run.yaml] [options of `murmur start`]
 #
 # Submit the same line again to resume. MURMUR names the program if `murmur` is not on the PATH.
+# A task that fails is not requeued. Leave 38 (a question) and 39 (a lost site) out of the cluster's RequeueExit.
 #
 #SBATCH --job-name=murmur
 #SBATCH --array=0-3
@@ -32,8 +33,12 @@ fi
 echo "$(hostname):$port" > "$shared/addresses/$rank"
 others=$(find "$shared/addresses" -type f ! -name "$rank" -exec cat {} +)
 
+# A task must not hold its node for ever, waiting for others that have finished or are still queued.
+waiting=(--wait-timeout 1h)
+if [ "$SLURM_ARRAY_TASK_COUNT" = 1 ]; then waiting+=(--wait-for 1); fi
+
 # With exec, Slurm's SIGTERM reaches the peer once, and it writes a checkpoint.
-exec "${MURMUR:-murmur}" start "$@" \
+exec "${MURMUR:-murmur}" start "${waiting[@]}" "$@" \
   --directory "$shared/task$rank" --name "task$rank" \
   --set "data.partitions=$SLURM_ARRAY_TASK_COUNT" --partition "$rank" \
   --listen "0.0.0.0:$port" --bootstrap "$others" --no-mdns \

@@ -101,7 +101,7 @@ test.serial('what is made of a marked file is marked, and cannot lose the expert
 })
 
 test.serial('no command offers a marked file to other peers until its user agrees', async t => {
-  const start = ['start', '--data', data, '--steps', '1', '-d', at('next'), ...network]
+  const start = ['start', '--data', data, '--steps', '1', '-d', at('next'), '--wait-for', '1', ...network]
   const offers = [
     [...start, '--weights', at('peft')],
     [...start, '--base', at('hf')],

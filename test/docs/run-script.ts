@@ -50,7 +50,7 @@ export async function runScript(t: ExecutionContext, script: string, shell: Shel
     }
     if (name !== 'join') await Promise.all(peers.splice(0).map(succeeds))
     const isPeer = name === 'start' || name === 'join'
-    // Otherwise a run this short would be over before anybody joins.
+    // Otherwise a run this short would be over before anybody joins, or wait for a partner that the block lacks.
     const quorum = name === 'start' ? ['--wait-for', String(swarm)] : []
     const child = spawnMurmur(t, [...tinyArguments(args, shell.cwd), ...quorum], shell)
     const ready = isPeer || args.includes('--share') ? SERVICES.lend : SERVICES[name]

@@ -9,7 +9,7 @@ import { runFolder } from '../support/run-folder.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
 
 const CPU = ['--backend', 'cpu', '--threads', '1']
-const LOCAL = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
+const LOCAL = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--wait-for', '1']
 const USING = /Using the model of step \d+ in \S+best, .*for the final model, pass \S+checkpoints/
 
 const murmur = (...args: string[]) => murmurInProcess(...args).ended

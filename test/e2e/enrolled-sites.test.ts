@@ -62,7 +62,7 @@ test('an enrolled site follows rounds, asks before other settings, and serves th
   t.is(await departureText(join(plants.folder, 'b/run')), 'This site has left all rounds for good.')
   // The round that was called off counts when it is repeated, with the directory's options, and waits for no site that has left.
   const place = ['-d', 'a/run', '--threads', '1']
-  await plants.expect(0, plants.murmur('start', '--round', 'next', ...place, '--linger', '0'))
+  await plants.expect(0, plants.murmur('start', '--round', 'next', ...place, '--wait-for', '1', '--linger', '0'))
   t.is((await currentRound(plants.path('a')))?.round, 3)
   t.like(plants.read('a', 'report.json').sites, [{ name: 'a' }])
 })

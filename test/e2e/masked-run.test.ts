@@ -12,7 +12,8 @@ import { fixIdentity } from '../support/fixed-identity.ts'
 import { murmurInProcess, type RunningCommand } from '../support/murmur-in-process.ts'
 
 const FIXTURES = join(import.meta.dirname, '../fixtures/stored')
-const PEER = ['--backend', 'cpu', '--threads', '1', '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
+/** The stored sites' keys are gone, so the result may miss their former selves. */
+const PEER = ['--backend', 'cpu', '--threads', '1', '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--allow-missing']
 const INVITATION = /\/ip4\/[^'"]+#[^'"]+/
 const START = ['start', 'masked.yaml', '--data', 'data/a.txt', '--wait-for', '4']
 const QUESTION = { code: 'ANSWER_NEEDED', message: /masked \S+,.* secure mean of step 20.* add --migrate$/ }

@@ -5,7 +5,7 @@ import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { runFolder } from '../support/run-folder.ts'
 
 const CPU = ['--backend', 'cpu', '--threads', '1']
-const LOCAL = [...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns']
+const LOCAL = [...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--wait-for', '1']
 
 test.serial('a lone run speaks of no other sites, and its summary names a better best model', async t => {
   const { folder, yaml } = await runFolder(t, { steps: 60, sites: {}, evaluation: { every: 10, batches: 1 } })

@@ -32,6 +32,8 @@ withPython('a stage moves from PyTorch to the built-in engine when its worker di
     data,
     '--set',
     'stages=2',
+    '--wait-for',
+    '1',
     '--steps',
     '100000',
   )

@@ -11,7 +11,7 @@ import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { type MurmurProcess, spawnMurmur } from '../support/murmur-process.ts'
 import { tinyModelFolder } from '../support/tiny-model-folder.ts'
 
-const LOCAL = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay', '--threads', '1']
+const LOCAL = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay', '--threads', '1', '--allow-missing']
 
 const examples = (prompt: string, completion: (i: number) => string, length: number, first = 0) =>
   fileWith(

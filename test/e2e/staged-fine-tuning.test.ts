@@ -7,7 +7,7 @@ import { tinyModelFolder } from '../support/tiny-model-folder.ts'
 
 // LoRA in two stages, as real processes. MURMUR_TEST_BASE names a real model in place of the tiny one.
 
-const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay', '--threads', '1']
+const NETWORK = ['--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns', '--no-relay', '--threads', '1', '--wait-for', '1']
 const STEPS = 3
 
 async function setUp(t: ExecutionContext) {

@@ -211,7 +211,7 @@ test.serial('the sparse sites of a14b76ab resume, and end with one model', async
   t.true(covers(evaluated, JSON.parse(await text('sparse.evaluate.json'))))
   t.true(covers((await objects('report', 'ordered')).at(-1), JSON.parse(await text('ordered.report.json'))))
   // Without their keys the sites have new identities, and wait this long for their former selves.
-  const flags = [...PEER, '--linger', '15']
+  const flags = [...PEER, '--linger', '15', '--allow-missing']
   const stored = await text('sparse-a/run.yaml')
   const a = background(t, 'start', 'sparse.yaml', '-d', 'sparse-a', ...flags)
   const b = background(t, 'join', await a.printed(INVITATION), '-d', 'sparse-b', ...flags)
@@ -248,7 +248,8 @@ test.serial('a personal model of 205f1de3 is exported with its system message', 
 async function storedSite(t: ExecutionContext, site: string, ...args: string[]): Promise<RunningCommand> {
   await fixIdentity(site, site)
   if (site.endsWith('-a')) await writeFile(`${site}/run.key`, btoa('0'.repeat(32)))
-  return background(t, ...args, '-d', site, ...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns')
+  // The stored sites' keys are gone, so the result may miss their former selves.
+  return background(t, ...args, '--allow-missing', '-d', site, ...CPU, '--listen', '/ip4/127.0.0.1/tcp/0', '--no-mdns')
 }
 
 const EXAMPLES = '--data data/a.jsonl'

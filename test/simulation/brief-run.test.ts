@@ -8,6 +8,6 @@ test('a joiner does not wait for a founder that has trained and left between two
     const sites = { a: { step: 0.001, waitsFor: 2 }, b: { step: 0.001, waitsFor: 2, joins } }
     const { all } = await trainSites(sites, settings)
     t.is(all('b', 'step').length, 3)
-    t.false(all('b', 'warning').some(({ reason }) => reason === 'quorum-missed'))
+    t.true(all('b', 'step')[0]!.at < 10)
   }
 })

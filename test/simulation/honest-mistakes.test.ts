@@ -38,7 +38,7 @@ for (const algorithm of ['pairwise', 'sparse']) {
         const { model, missing, remedy, notSharedWith } = run.result(id)
         t.deepEqual(
           run.all(id, 'warning').map(({ reason }) => reason),
-          [...mistaken.map(() => 'site-differs'), 'site-missing'],
+          mistaken.map(() => 'site-differs'),
         )
         t.regex(run.said(id, 'site-differs')[0]!.message, message)
         t.true(run.said(id, 'site-differs')[0]!.at < 15)

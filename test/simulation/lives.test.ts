@@ -78,19 +78,22 @@ test.serial('a site that meets NaN goes on, and all hear of it', async t => {
   t.deepEqual([findingsOf(played), played.failures, warned(played, 'site-diverged')], [{}, [], 'abc'])
 })
 
-test.serial('a founder whose awaited joiner has failed, or never came, says that it finished alone', async t => {
-  const endOf = async (at: number) => {
-    const changes = { sites: { a: { step: 1 }, b: { step: 1 } }, length: 20 }
-    const played = await play('pairwise', [{ kind: 'kill', sites: 'b', at, to: 2000 }], changes)
-    t.true(warned(played, 'site-missing').startsWith('a'))
-    return played.all('result', 'a')[0]!
-  }
-  // At one second, b has filled the quorum, and has yet to send its first report.
-  const [failed, absent] = [await endOf(1), await endOf(0.1)]
-  t.like(failed, { missing: [{ peer: 'b' }] })
-  t.regex(failed.remedy!, /^This site finished alone, although it waited for 2 sites\. b joined, but stopped/)
-  t.regex(absent.remedy!, /^This site finished alone.* Nobody else joined/)
-})
+test.serial(
+  'a founder whose awaited joiner has failed says so, and one whose joiner never came goes on waiting',
+  async t => {
+    const endOf = async (at: number) => {
+      const changes = { sites: { a: { step: 1 }, b: { step: 1 } }, length: 20 }
+      const played = await play('pairwise', [{ kind: 'kill', sites: 'b', at, to: 2000 }], changes)
+      return { ...played.all('result', 'a')[0]!, beganAt: played.all('step', 'a')[0]!.at }
+    }
+    // At one second, b has filled the quorum, and has yet to send its first report.
+    const [failed, absent] = [await endOf(1), await endOf(0.1)]
+    t.like(failed, { missing: [{ peer: 'b' }] })
+    t.regex(failed.remedy!, /^This site finished alone, although it waited for 2 sites\. b joined, but stopped/)
+    t.true(absent.beganAt > 2000)
+    t.deepEqual(absent.missing, [])
+  },
+)
 
 test.serial('checkpoints follow time where steps are slow', async t => {
   const slow = { sites: { a: { step: 10 }, b: { step: 10 } }, checkpointEvery: 1000 }

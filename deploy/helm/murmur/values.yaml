@@ -40,7 +40,7 @@ training:
   join: false
   # Further options of `murmur start` or `murmur join`. Settings of the run belong in `run`.
   args: []
-  # How long a peer waits for the others before it trains without them.
+  # How long a peer waits for the others before its pod fails, and its Job starts another.
   waitTimeout: 10m
   storage: 10Gi
   # Time for the last checkpoint.

@@ -270,7 +270,15 @@ test('a peer with a quorum takes its first step when the others have joined', as
   const joined = a.events.findLastIndex(event => event.type === 'membership' && event.change === 'joined')
   t.true(a.events.findIndex(event => event.type === 'step') > joined)
   t.is(a.all('step').length, STEPS)
-  t.false(a.all('warning').some(({ reason }) => reason === 'quorum-missed'))
+})
+
+test('a missed quorum starts training neither at the founder nor at its joiner', async t => {
+  const swarm = new SwarmInProcess(t, tinySpecification(text))
+  const a = await swarm.add('a', { quorum: 3, waitTimeout: 3 })
+  const b = await swarm.add('b', { partition: 1, dials: ['a'], introducer: 'a', waitTimeout: 0 })
+  const failure = { code: 'TIMED_OUT', message: /^Fewer than 3 sites joined/ }
+  await Promise.all([a, b].map(({ ended }) => t.throwsAsync(ended, failure)))
+  t.deepEqual([...a.all('step'), ...b.all('step')], [])
 })
 
 test('a joiner without a source fails with STATE_UNAVAILABLE', async t => {

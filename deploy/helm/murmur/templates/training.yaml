@@ -24,6 +24,9 @@ spec:
     rules:
       - action: Ignore
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
+      # Another pod can neither answer a question (38) nor bring a lost site into the saved model (39).
+      - action: FailJob
+        onExitCodes: {containerName: peer, operator: In, values: [38, 39]}
   template:
     metadata:
       labels: {{- include "murmur.labels" $pod | nindent 8 }}

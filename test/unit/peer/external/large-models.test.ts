@@ -1,10 +1,8 @@
 import test from 'ava'
 import { layoutEvenly } from '../../../../src/core/layout.ts'
 import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'
-import { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { takeAll } from '../../../../src/peer/ending/shard-group-mean.ts'
 import { MemoryNeed } from '../../../../src/peer/external/memory-need.ts'
-import { awaitQuorum } from '../../../../src/peer/progress/await-start.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 
 const { signal } = new AbortController()
@@ -42,20 +40,3 @@ test('a final mean counts only if every piece has it, and only for the sites in 
     t.deepEqual(await take(['ok', 'ab'], [failure, '']), { taken: [], failure })
   t.deepEqual((await take(['ok', 'abc'], ['ok', 'ab'])).taken[0]!.members, ['a', 'b'])
 })
-
-for (const what of ['parameters', 'base'])
-  test(`the quorum waits while a joiner fetches the ${what}, and gives up a minute after that has stopped`, async t => {
-    const [clock, hour] = [new VirtualTime(), 3_600_000]
-    const peers = () => (what === 'parameters' && clock.now() < hour ? [{ state: 'joining' }] : [])
-    const baseBytesSent = () => (what === 'base' ? 1000 * Math.min(hour, clock.now()) : 0)
-    const components = { clock, trainer: { layout }, baseBytesSent, telemetry: { record() {} } }
-    await clock.run(
-      awaitQuorum(
-        components as never,
-        { membership: { peers, update() {} } } as never,
-        { specification, quorum: 2, isOver: () => false, roster: {} as never, waiting: { set() {} } as never },
-        signal,
-      ),
-    )
-    t.is(Math.round(clock.now() / 60_000), 61)
-  })

@@ -44,6 +44,7 @@ test.serial('a run whose list has no version resumes under its id, and passes th
     network,
     directory: join(root, name),
     compute: {},
+    quorum: 1,
     sinks: [],
   })
   const today = externalSpecification(idleLoop(['a', 'b']))
