@@ -117,7 +117,7 @@ const KNOWN_RUN_MS = 3000
 /**
  * Starts a run, or another peer of it, or continues one, and trains until its steps are done or the signal fires.
  * Rejects with the signal's reason if it fires before there is anything to train.
- * @throws MurmurError see `createPeer`, `buildTrainer`, `libp2pTransport`, `openRunDirectory`
+ * @throws MurmurError `TIMED_OUT`, `SITE_MISSING`; see `createPeer`, `buildTrainer`, `libp2pTransport`, `openRunDirectory`
  */
 export async function startPeer(given: RunSpecification, init: StartInit, signal: AbortSignal): Promise<void> {
   await using resources = new AsyncDisposableStack()

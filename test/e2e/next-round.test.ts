@@ -168,7 +168,10 @@ test.serial('a joiner that missed a round returns as the same site, and the mode
   const late = await murmur('join', first.invitation, ...JOINER, '--linger', '0')
   t.regex(warningOf(late, 'data-changed'), /round has finished.*--round 2/)
   await murmur('invite', 'x', '--revoke', '0123456789ab')
-  t.regex(warningOf(await murmur(...FOUNDER, '--round', '2'), 'earlier-site-absent'), /may forget.*site-y/)
+  t.regex(
+    warningOf(await murmur(...FOUNDER, '--round', '2', '--wait-for', '1'), 'earlier-site-absent'),
+    /may forget.*site-y/,
+  )
 
   const third = await together(t, ['--round', '3'])
   t.deepEqual(third.site, first.site)
@@ -225,7 +228,10 @@ test.serial('a removed site stays out of a longer run, which has the same key', 
   await t.throwsAsync(murmur('join', invitation, ...JOINER, '-d', 'y'), { code: 'NOT_ADMITTED' })
   t.is(readFileSync('x-2/run.key', 'utf8'), readFileSync('x/run.key', 'utf8'))
   await founder.stop()
-  t.is(warningOf(await murmur(...FOUNDER, '--steps', '14', '--round', '2'), 'earlier-site-absent'), '')
+  t.is(
+    warningOf(await murmur(...FOUNDER, '--steps', '14', '--round', '2', '--wait-for', '1'), 'earlier-site-absent'),
+    '',
+  )
 })
 
 test.serial('masks are inherited, and a site refuses a round without them', async t => {

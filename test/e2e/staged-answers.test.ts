@@ -25,7 +25,7 @@ function machines(t: ExecutionContext) {
   }
   /** Trains at `a`, and at each of `joiners` with its options. */
   const train = async (settings: string[], joiners: Record<string, string[]>): Promise<void> => {
-    const first = on('a', 'start', '--steps', '3', '--batch', '2', ...settings, '-d', 'a', ...LOCAL)
+    const first = on('a', 'start', '--steps', '3', '--batch', '2', ...settings, '--wait-for', '1', '-d', 'a', ...LOCAL)
     const [invitation] = (await first.listening()).invitations
     const others = Object.entries(joiners).map(([name, own]) =>
       on(name, 'join', invitation!, '-d', name, ...own, ...LOCAL),

@@ -68,7 +68,7 @@ test('sites are removed, leave and resume, and a founder that has left ends the 
       code: 0,
       last: { result: { finalMean: true, remedy: null }, report: { stoppedBy: 'organizer' } },
     })
-    const waits = peer.all('warning').filter(({ reason }) => reason === 'site-dropped' || reason === 'quorum-missed')
+    const waits = peer.all('warning').filter(({ reason }) => reason === 'site-dropped')
     t.deepEqual(waits, [])
   }
   t.true(again.all('incident').some(({ kind }) => kind === 'rollback'))

@@ -73,6 +73,9 @@ export class Swarm {
   readonly #components: SwarmComponents
   readonly #init: SwarmInit
   readonly #children = new Set<Child>()
+  #hasBegun = false
+  /** Whether a peer has ended before the first step, so that the others would wait for it in vain. */
+  #isCalledOff = false
 
   constructor(components: SwarmComponents, init: SwarmInit) {
     this.#components = components
@@ -92,7 +95,7 @@ export class Swarm {
       // answered in time, and on a busy machine a start takes long.
       first.then(() => listening.resolve(undefined), listening.reject)
       const { ticket, run = this.#init.run } = (await listening.promise) ?? {}
-      const others = signal.aborted ? 0 : this.#init.peers - 1
+      const others = signal.aborted || this.#isCalledOff ? 0 : this.#init.peers - 1
       const invitation = formatInvitation(bootstrap, run, ticket)
       const later = Array.from({ length: others }, (_, i) => this.#startPeer(i + 1, invitation, signal))
       return await Promise.all([first, ...later])
@@ -134,7 +137,7 @@ export class Swarm {
     const directory = join(this.#init.directory, name)
     const first = ['start', specificationPath, '--bootstrap', where]
     const page = web === undefined ? [] : ['--web', `127.0.0.1:${web}`]
-    const role = index === 0 ? [...first, ...page] : ['join', where, '--wait-timeout', '2m', '--accept-exposure']
+    const role = index === 0 ? [...first, ...page] : ['join', where, '--wait-timeout', '30m', '--accept-exposure']
     const common = [
       '--name',
       name,
@@ -144,6 +147,7 @@ export class Swarm {
       ...(web === undefined ? ['--no-relay'] : []), // the other peers reach browsers through the first
       '--wait-for',
       `${peers}`,
+      '--allow-missing',
       ...(parts ? ['--host', parts[index % parts.length]!] : []),
       ...(finalMean ? [] : ['--no-final-mean']),
       ...(regions === undefined ? [] : ['--region', `${index % regions}`]),
@@ -159,13 +163,19 @@ export class Swarm {
       if (type === 'page' && url) this.#components.onPage?.(url)
       if (invitations?.[0]) onListening?.(parseInvitation(invitations[0]))
       if (!isRecorded(line)) return
+      this.#hasBegun ||= line.type === 'state' && line.state === 'training'
       if (line.type === 'checkpoint' && !summary?.checkpoint) this.#components.onFirstCheckpoint?.(name, line)
       summary = summarize(summary, line)
       this.#components.sink.write(line)
     })
     const end = await child.ended
     if (end.code !== 0 && !signal.aborted) this.#components.onFailure(name, describe(end))
-    return { name, directory, summary, ok: end.code === 0 }
+    const ok = end.code === 0 && !this.#isCalledOff
+    if (end.code !== 0 && !this.#hasBegun && !this.#isCalledOff && !signal.aborted) {
+      this.#isCalledOff = true
+      this.#interrupt('SIGTERM')
+    }
+    return { name, directory, summary, ok }
   }
 
   #spawn(args: string[], onLine: (line: unknown) => void): Child {
