@@ -81,7 +81,7 @@ export default {
       'stored-run-knows-no-live-peer',
       { path: '^src/run/' },
       {
-        path: '^src/(?!core/|compute/|pretrained/|run/|exchange/(averager|averaging/registry|secure/round-plan)\\.ts$|network/(access/|(messages|transport|membership/membership)\\.ts$))',
+        path: '^src/(?!core/|compute/|pretrained/|run/|exchange/(averager|averaging/registry)\\.ts$|network/(access/|(messages|transport|membership/membership)\\.ts$))',
       },
       'A run on disk takes only settings, keys and types from exchange and network, and nothing from peer.',
     ),
