@@ -13,6 +13,7 @@ import { createPeer } from '../../src/peer/peer.ts'
 import { takePartition } from '../../src/peer/starting/joining/take-partition.ts'
 import { inMemory, type ModelState } from '../../src/run/checkpoint/model-state.ts'
 import { recordedSchema } from '../../src/run/records/event-schema.ts'
+import { runFeatures } from '../../src/run/specification/run-features.ts'
 import { runId } from '../../src/run/specification/run-id.ts'
 import type { Corpus } from './corpus.ts'
 import { askAsJoiner, serveJoiners } from './joiner.ts'
@@ -28,6 +29,8 @@ const STRANGERS = Array.from({ length: 8 }, (_, i) => `stranger-${i}`)
 
 /** Virtual seconds after which a run counts as hung. */
 const MOST_SECONDS = 900
+/** Virtual seconds after which the liar leaves a run with masks. */
+const LIAR_SECONDS = 300
 /** Virtual seconds after the last peer's end in which every stream must end. */
 const LONGEST_STREAM = 60
 
@@ -222,7 +225,10 @@ class SwarmRun {
 
   async #reached(step: number): Promise<void> {
     // The first peer may never take that step: a liar can put it out of the rounds, and a majority can make it skip ahead.
+    // A member can make masked sums fail for as long as it lies, so there its time is limited, and the others must then finish.
+    const isMasked = runFeatures(this.#scene.specification).secure
     const reached = () =>
+      (isMasked && this.#init.attack && this.#time.now() > LIAR_SECONDS * 1000) ||
       this.#members[0]!.events.some(event => event.type === 'step' && event.step >= step) ||
       this.#members.some(({ events }) => events.some(event => event.type === 'state' && event.state === 'lingering'))
     await this.#soon(
