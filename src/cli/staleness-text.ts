@@ -15,7 +15,6 @@ export function stalenessText(run: RunSpecification, measured?: Omit<PipelineEve
     if (measured) return measuredStalenessText(measured)
     return `${STEPS[0]}, unless the first steps show that links are the limit; --set staleness=0 or 1 decides it`
   }
-  if (run.staleness === undefined) return `${STEPS[staleness]}, as when this run began`
   return `${STEPS[staleness]}, as the run has staleness: ${staleness}${run.activations === 'float32' && !staleness ? ', which keeps float32 exact' : ''}`
 }
 

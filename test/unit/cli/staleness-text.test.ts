@@ -12,5 +12,4 @@ test('a run in stages says whether its steps flush, and why', t => {
   t.regex(text('staleness: auto', 1), /^Gradients are one step stale, .* links are the limit: .* 300ms .* 60%/)
   t.regex(text('staleness: auto', 0), /^Every step flushes .* links are not the limit/)
   t.regex(text('staleness: 1'), /^Gradients are one step stale, .* staleness: 1$/)
-  t.regex(text('base: a.gguf'), /^Every step flushes .* when this run began$/)
 })

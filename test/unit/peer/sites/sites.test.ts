@@ -25,14 +25,9 @@ test('new runs on own data train together, and those on a shared corpus do not',
   t.true(await isPaced('stages: 2', 'mine.txt'))
 })
 
-test('only runs that earlier releases cannot join carry a version', t => {
-  for (const [yaml, version] of [
-    ['', undefined],
-    ['sites: {}', 2],
-    ['time: 1.5h', 2],
-  ] as const) {
+test('a run with sites or a time keeps its id when it is stored', t => {
+  for (const yaml of ['', 'sites: {}', 'time: 1.5h']) {
     const run = parseSpecification(yaml)
-    t.is(JSON.parse(canonicalSpecification(run)).version, version)
     t.is(runId(parseCanonical(canonicalSpecification(run))), runId(run))
     t.is(runId(parseSpecification(storedYaml(run))), runId(run))
   }

@@ -43,10 +43,11 @@ test('runs of 46fdce2 go on with a plain, unmasked mean', t => {
   const added = pinned('46fdce2').flatMap(({ stored }) =>
     changesBetween(stored, parseCanonical(JSON.stringify(stored))),
   )
-  t.deepEqual(
-    new Set(added.map(({ key, to }) => `${key}: ${to}`)),
-    new Set(['averaging.aggregation: mean', 'averaging.sliced: true', 'averaging.secure: false']),
-  )
+  t.deepEqual([...new Set(added.map(({ key, to }) => `${key}: ${to}`))].toSorted(), [
+    'averaging.aggregation: mean',
+    'averaging.secure: false',
+    'averaging.sliced: true',
+  ])
 })
 
 test('stages and fragments of earlier releases keep the settings that they did not store', t => {

@@ -26,6 +26,7 @@ function secondStage(membership: object, events: TelemetryEvent[] = [], clock: C
     membership: { peers: () => [], hosts: () => [], ...membership } as unknown as Membership,
     trainer: { stage, allocate: sharedFloats } as unknown as Trainer,
     run: 'r',
+    specification: { activations: 'int8', staleness: 1 },
   })!
   return { network, transport, part }
 }
