@@ -95,7 +95,10 @@ export async function writeSiteDirectory(directory: string, report: RunReport, r
   const others = report.sites.slice(1).map(({ id, name }) => ({ peer: id, name }))
   const events: Recorded[] = [
     ...siteEvents(0),
-    ...IDS.slice(1).map((peer, i): Recorded => ({ ...siteStatus(i + 1, 100), ...stamp, type: 'status', peer })),
+    ...IDS.slice(1).map((peer, i): Recorded => {
+      const { version: _, ...status } = siteStatus(i + 1, 100)
+      return { ...status, ...stamp, type: 'status', peer }
+    }),
     {
       ...stamp,
       type: 'result',
