@@ -20,7 +20,7 @@ model = torch.nn.ParameterList(layer.roll(shift) for shift in range(parser.parse
 optimizer = torch.optim.AdamW(model.parameters(), 1e-4, fused=True)
 for value in model:
     value.grad = layer
-options: dict[str, Any] = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True}
+options: dict[str, Any] = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True, "wait_for": 1}
 options["settings"] = {"checkpoint.every": EVERY, "checkpoint.keep": 1}
 
 with tempfile.TemporaryDirectory() as folder:

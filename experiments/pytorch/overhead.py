@@ -60,7 +60,7 @@ def site(args: argparse.Namespace, invitations: "Queue[str]", directory: str, is
 
     step()
     memory, in_mesh = PeakMemory(), 0.0
-    options: murmur_mesh.Options = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True, "wait_for": 2}
+    options: murmur_mesh.Options = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True}
     options["directory"] = directory
     with (
         murmur_mesh.start(model, optimizer, settings={"averaging.algorithm": "pairwise"}, **options)

@@ -40,7 +40,7 @@ def site(index: int, flags: argparse.Namespace, folder: str, invitations: "Queue
         return ended + sum(sum(each.cpu_times()[:2]) for each in process.children()), time.process_time() - updating
 
     marks = [spent()]
-    options: dict[str, Any] = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True, "wait_for": 2}
+    options: dict[str, Any] = {"listen": "/ip4/127.0.0.1/tcp/0", "mdns": False, "quiet": True}
     options |= {"directory": f"{folder}/{index}", "total_steps": flags.steps}
     if index == 0:
         swarm = murmur_mesh.start(model, optimizer, settings={"averaging.algorithm": "sparse"}, **options)

@@ -50,7 +50,7 @@ def main() -> None:
     parser.add_argument("--data", required=True, help="JSONL with `messages`, or with `prompt` and `completion`")
     parser.add_argument("--out", type=Path, default=Path("adapter"), help="where the swarm's adapter is saved")
     parser.add_argument("--steps", type=int, help="default: as the run's built-in peers, else 100")
-    parser.add_argument("--wait-for", type=int, default=1, help="sites that begin together")
+    parser.add_argument("--wait-for", type=int, help="sites that begin together; a founder waits for 2")
     parser.add_argument("--listen", help="a multiaddr, such as /ip4/0.0.0.0/tcp/4001")
     args = parser.parse_args()
 

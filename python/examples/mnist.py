@@ -1,6 +1,6 @@
 """A CNN with batch norm, at sites that each have only some of MNIST's digits.
 
-python mnist.py --data mnist/ --digits 01234 --wait-for 2
+python mnist.py --data mnist/ --digits 01234
 python mnist.py --data mnist/ --digits 56789 '<invitation>'
 """
 
@@ -36,7 +36,7 @@ def main() -> None:
     parser.add_argument("--digits", default="0123456789", help="the classes that this site trains on")
     parser.add_argument("--steps", type=int, default=1000)
     parser.add_argument("--algorithm", default="pairwise", help="of a new run: also local-sgd, diloco, noloco")
-    parser.add_argument("--wait-for", type=int, default=1, help="sites that begin together")
+    parser.add_argument("--wait-for", type=int, help="sites that begin together; a founder waits for 2")
     parser.add_argument("--listen", help="a multiaddr, such as /ip4/0.0.0.0/tcp/4001")
     parser.add_argument("--device", default="cuda" if torch.cuda.is_available() else "cpu")
     args = parser.parse_args()

@@ -102,8 +102,9 @@ def test_a_retry_with_a_smaller_batch_goes_on_in_its_run_under_the_first_invitat
 @pytest.mark.parametrize("invitation", [None, "an invitation"])
 def test_a_callback_leaves_its_directory_only_for_another_training_after_the_end(invitation, monkeypatch):
     def swarm(model, optimizer, run, options):
-        training, plan = SimpleNamespace(model=model), {"steps": options["total_steps"]}
-        return SimpleNamespace(directory=options["directory"], result=None, _training=training, _plan=plan)
+        directory = options.get("directory") or object()
+        training, plan = SimpleNamespace(model=model, directory=directory), {"steps": options["total_steps"]}
+        return SimpleNamespace(directory=directory, result=None, _training=training, _plan=plan)
 
     monkeypatch.setattr(_joining, "Swarm", swarm)
     model = network()

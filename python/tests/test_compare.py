@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 import torch
-from support import LOCAL, PATIENT, murmur, together
+from support import NETWORK, PATIENT, murmur, together
 
 import murmur_mesh
 
@@ -31,7 +31,7 @@ def errors(model):
 
 
 def test_the_report_reveals_a_partner_that_records_pounds():
-    models, options = [build(), build()], {"total_steps": 60, "wait_for": 2, **LOCAL}
+    models, options = [build(), build()], {"total_steps": 60, "wait_for": 2, **NETWORK}
     settings = PATIENT | {"averaging.algorithm": "local-sgd"}
     a = murmur_mesh.start(models[0], None, directory="a", settings=settings, **options)
     b = murmur_mesh.join(models[1], None, a.invitation, directory="b", share_loss=False, **options)

@@ -15,7 +15,9 @@ QUESTION = "The run began with --secure. Go on? If so,"
     [
         ("--migrate", "migrate=True"),
         ("--no-final-mean", "final_mean=False"),
-        ("--wait-timeout=1m", "wait_timeout='1m'"),
+        ("--wait-timeout 1m", "wait_timeout='1m'"),
+        ("--round 2; if not, add --directory runs/x", "settings={'round': 2}; if not, pass directory='runs/x'"),
+        ("--set shards=2", "settings={'shards': 2}"),
     ],
 )
 def test_a_question_names_the_argument_that_says_yes(monkeypatch, flag, argument):

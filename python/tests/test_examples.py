@@ -14,7 +14,7 @@ from murmur_mesh._node import murmur_command
 EXAMPLES = Path(__file__).parents[1] / "examples"
 HELP_DESK = Path(__file__).parents[2] / "texts/help-desk"
 MNIST = Path(sys.prefix) / "share/mnist"
-TWO_SITES = ("--wait-for", 2, "--listen", LOOPBACK)
+TWO_SITES = ("--listen", LOOPBACK)
 
 
 @pytest.mark.skipif(not MNIST.exists() and "CI" not in os.environ, reason="MNIST is missing: run .ci/references")

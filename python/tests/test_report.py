@@ -4,7 +4,20 @@ import time
 
 import pytest
 import torch
-from support import LOCAL, LOOPBACK, PATIENT, events, murmur, network, printed, together, train_step, until, vector
+from support import (
+    LOCAL,
+    LOOPBACK,
+    NETWORK,
+    PATIENT,
+    events,
+    murmur,
+    network,
+    printed,
+    together,
+    train_step,
+    until,
+    vector,
+)
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
 import murmur_mesh
@@ -37,7 +50,7 @@ def test_named_metrics_reach_the_other_site_and_tensorboard(tmp_path):
     scorers = [scorer(models[0], 50), scorer(models[1], 12)]
     before = measured(models[0], scorers[0])
     own = {"name": "a", "evaluate": scorers[0], "total_steps": 120, "examples": 480, "tensorboard": tmp_path / "board"}
-    a = murmur_mesh.start(models[0], optimizers[0], settings=PATIENT, wait_for=2, **own, **LOCAL)
+    a = murmur_mesh.start(models[0], optimizers[0], settings=PATIENT, wait_for=2, **own, **NETWORK)
     own = {"name": "b", "evaluate": scorers[1], "total_steps": 40, "share_metrics": False}
     b = murmur_mesh.join(models[1], optimizers[1], a.invitation, **own, **LOCAL)
 

@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 import torch
-from support import LOCAL, PATIENT, murmur, network, train_step, vector
+from support import NETWORK, PATIENT, murmur, network, train_step, vector
 
 import murmur_mesh
 from murmur_mesh._node import murmur_command
@@ -13,11 +13,11 @@ from murmur_mesh._node import murmur_command
 SITE = """
 import os, sys, torch, murmur_mesh
 sys.path.insert(0, {tests!r})
-from support import LOCAL, network, train_step, vector
+from support import NETWORK, network, train_step, vector
 
 model = network(1)
 optimizer = torch.optim.Adam(model.parameters(), 0.02)
-own = {{"directory": os.environ["MURMUR_DIRECTORY"], "total_steps": 10, **LOCAL}}
+own = {{"directory": os.environ["MURMUR_DIRECTORY"], "total_steps": 10, **NETWORK}}
 with murmur_mesh.join(model, optimizer, os.environ["MURMUR_INVITATION"], **own) as swarm:
     for _ in range(10):
         swarm.step(train_step(model, optimizer))
@@ -32,7 +32,7 @@ def test_an_enrolled_site_runs_its_own_script_in_every_round(spawn):
     for number in (1, 2):
         model = network(0)
         optimizer = torch.optim.Adam(model.parameters(), 0.02)
-        own = {"directory": "a", "total_steps": 10, "min_sites": 2, "wait_timeout": "3m", **LOCAL}
+        own = {"directory": "a", "total_steps": 10, "min_sites": 2, "wait_timeout": "3m", **NETWORK}
         with murmur_mesh.start(model, optimizer, settings=PATIENT | {"round": "next"}, **own) as swarm:
             if ends:
                 assert torch.equal(vector(model), ends[-1])

@@ -7,7 +7,7 @@ from functools import partial
 import pytest
 import torch
 import torch.distributed as dist
-from support import LOCAL, PATIENT, events
+from support import NETWORK, PATIENT, events
 from test_sharding import invitation, invite, run_ranks
 from torch import nn
 from torch.nn.parallel import DistributedDataParallel
@@ -37,7 +37,7 @@ def test_sites_take_only_common_steps_though_a_peer_is_killed():
     def site(index):
         model, optimizer = build()
         wrapped = DistributedDataParallel(model) if index == 3 else model
-        options = {**LOCAL, "secure": True, "total_steps": STEPS, "examples": EXAMPLES[index], "wait_timeout": "120s"}
+        options = {**NETWORK, "secure": True, "total_steps": STEPS, "examples": EXAMPLES[index], "wait_timeout": "120s"}
         options |= {"directory": f"site-{index}"}
         if index:
             swarm = murmur_mesh.join(wrapped, optimizer, invitation(), **options)
@@ -69,8 +69,8 @@ def test_sites_take_only_common_steps_though_a_peer_is_killed():
 
 def test_a_site_refuses_a_run_without_masks():
     refused = pytest.raises(MurmurError, match="the run averages unmasked")
-    with murmur_mesh.start(*build(), directory="a", **LOCAL) as swarm, refused as refusal:
-        murmur_mesh.join(*build(), swarm.invitation, directory="b", secure=True, **LOCAL)
+    with murmur_mesh.start(*build(), directory="a", **NETWORK) as swarm, refused as refusal:
+        murmur_mesh.join(*build(), swarm.invitation, directory="b", secure=True, **NETWORK)
     assert refusal.value.exit_code == 23
     assert not events(swarm.directory, "exchange")
 

@@ -10,6 +10,7 @@ import pytest
 import torch
 from support import (
     LOCAL,
+    NETWORK,
     PATIENT,
     close_all,
     events,
@@ -121,9 +122,11 @@ def test_a_founder_awaits_its_quorum_before_its_first_update():
 def test_a_founder_that_has_invited_nobody_yet_may_update():
     model = network()
     optimizer = torch.optim.SGD(model.parameters())
-    with murmur_mesh.start(model, optimizer, wait_for=2, wait_timeout="30s", quiet=True, **LOCAL) as swarm:
+    with murmur_mesh.start(model, optimizer, wait_timeout="30s", quiet=True, **NETWORK) as swarm:
+        before = vector(model)
         train_step(model, optimizer)
-    assert "quorum-missed" not in [event["reason"] for event in events(swarm.directory, "warning")]
+        assert not torch.equal(vector(model), before)
+        assert swarm.peers == 1
 
 
 @pytest.mark.parametrize("dtype", [torch.bfloat16, torch.float16])

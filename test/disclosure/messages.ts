@@ -159,6 +159,7 @@ export const FIELDS: Record<string, Classified> = {
       delivery dropped unreachable departures peer signature parts finalShards result result.missing
       result.missing.peer result.missing.name result.quorum result.scores run follow report same
       doneWithin isFull`,
+    setup: 'classes',
     amount: 'plan.steps plan.examples plan.weight',
     timing: 'progress.stepMs progress.waitsForNetwork',
     model: 'progress.steppingFrom start result.model',

@@ -3,7 +3,7 @@
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from ._errors import AnswerNeeded, MurmurError, MurmurWarning, RunEnded
+from ._errors import AnswerNeeded, MurmurError, MurmurWarning, RunEnded, SiteMissing
 from ._experiment import seed_site as _seed_site
 from ._result import Result
 
@@ -22,6 +22,7 @@ __all__ = [
     "Options",
     "Result",
     "RunEnded",
+    "SiteMissing",
     "Swarm",
     "compare",
     "describe",

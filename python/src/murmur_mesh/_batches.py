@@ -34,7 +34,7 @@ class Batches(Generic[T]):
         self._seeks = not (keeps_position or self._is_spent_once)
         self._length = 0  # unknown
         with torch.random.fork_rng(devices=[]):
-            first = self._loader_of(0)
+            self.first = first = self._loader_of(0)
         with suppress(TypeError):  # a DataLoader of a stream
             self._length = len(first) if isinstance(first, Sized) else 0
         self._marked = 1, 1  # a step, and the position after it

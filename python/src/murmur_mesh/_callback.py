@@ -11,19 +11,20 @@ from typing import Any
 
 import torch
 from torch import nn
+from torch.optim.lr_scheduler import LRScheduler
 from transformers import Trainer, TrainerCallback, TrainerControl, TrainerState, TrainingArguments
 from typing_extensions import Unpack
 
-from ._declared import advance
-from ._errors import MurmurError, warn
-from ._joining import FinalWeights, Joining, examples_of, other_batches, vote_to_stop
+from ._declared import Schedule, advance
+from ._errors import MurmurError, SiteMissing, warn
+from ._joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
 from ._tokenizer import find_tokenizer
 
 
 class MurmurCallback(TrainerCallback):
-    """Joins the run of an invitation, or starts one. When `train()` returns, the model holds the final mean."""
+    """Joins the run of an invitation, or starts one. When `train()` returns, the model holds the common model."""
 
     def __init__(
         self, invitation: str | None = None, *, settings: Mapping[str, object] | None = None, **options: Unpack[Options]
@@ -31,13 +32,16 @@ class MurmurCallback(TrainerCallback):
         self.swarm: Swarm | None = None
         """Set when training begins."""
         self._joining = Joining(invitation, settings, options)
-        self._is_open = self._loads_best = False
+        self._is_open = self._loads_best = self._follows_plan = False
         self._resources = ExitStack()
         self._losses: list[torch.Tensor] = []
         self._final: FinalWeights | None = None
         self._recording = ExitStack()  # apart from the resources, which must not keep the trainer alive
         self._logged_loss = math.nan
         self._tokens = 0
+        self._schedule: Schedule | None = None
+        self._epochs = 0
+        self._missing: SiteMissing | None = None
 
     def on_train_begin(
         self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any
@@ -47,7 +51,7 @@ class MurmurCallback(TrainerCallback):
         if args.load_best_model_at_end:
             warn(
                 "load_best_model_at_end would drop what other sites taught since that checkpoint, so train() ends with "
-                "the swarm's final mean; trainer.state.best_model_checkpoint still names this site's best checkpoint"
+                "the swarm's common model; trainer.state.best_model_checkpoint still names this site's best checkpoint"
             )
         _abandon(self._resources, os.getpid())
         model, trainer = kwargs["model"], _calling_trainer()
@@ -58,13 +62,11 @@ class MurmurCallback(TrainerCallback):
         self._is_open, self._tokens = True, 0
         # Trainer tells no callback of an exception, and an open swarm would keep the model on its device.
         weakref.finalize(self, _abandon, self._resources, os.getpid()).atexit = False
-        if (skipped := min(self.swarm.steps, state.max_steps) - state.global_step) > 0:
-            scheduler = kwargs["lr_scheduler"]
-            advance(getattr(scheduler, "scheduler", scheduler), skipped)  # accelerate may wrap it
-            state.global_step += skipped
+        self._take_place(self.swarm, state, trainer, kwargs["lr_scheduler"], kwargs.get("train_dataloader"))
         if trainer:
             self._record_losses(trainer)
             self._clip_through(self.swarm, trainer)
+            self._add_epochs(trainer)
             handler = trainer.callback_handler
             handler.callbacks = [*(each for each in handler.callbacks if type(each) is not _Vote), _Vote(self.swarm)]
         if self.swarm._connection.may_repeat_sums:
@@ -78,6 +80,14 @@ class MurmurCallback(TrainerCallback):
         assert self.swarm
         self.swarm.step(sum(map(float, self._losses)) if self._losses else self._logged_loss, self._tokens)
         self._losses, self._tokens = [], 0
+        agreement = self.swarm._agreement
+        if self._follows_plan:
+            control.should_training_stop &= not state.max_steps <= state.global_step < agreement.total
+            state.max_steps = int(agreement.total)
+            control.should_training_stop |= state.global_step >= state.max_steps
+        if self._schedule:
+            self._schedule.step = state.global_step
+            self._schedule.slow_down(agreement.schedule_speed)
         control.should_training_stop |= self.swarm.progress >= 1  # a deadline, early stopping or an order
         if control.should_training_stop:
             self._finish(args, control)
@@ -87,6 +97,11 @@ class MurmurCallback(TrainerCallback):
     ) -> None:
         if control.should_training_stop:  # another callback has stopped it early
             self._finish(args, control)
+        elif self.swarm:
+            # A lengthened run may have hundreds of short epochs, but saves and evaluates only as often as planned.
+            self._epochs, speed = self._epochs + 1, self.swarm._agreement.schedule_speed
+            if int(self._epochs * speed) == int((self._epochs - 1) * speed):
+                control.should_save = control.should_evaluate = False
 
     def on_log(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:
         self._logged_loss = float(kwargs["logs"].get("loss", self._logged_loss))
@@ -98,6 +113,12 @@ class MurmurCallback(TrainerCallback):
         args.load_best_model_at_end = self._loads_best
         if self._final:
             self._final.check()
+        missing, self._missing = self._missing, None
+        if missing:
+            # The error skips the script's own save, which follows train().
+            if trainer := _calling_trainer():
+                trainer.save_model()
+            raise saved_in(missing, args.output_dir) if trainer else missing
 
     def _finish(self, args: TrainingArguments, control: TrainerControl) -> None:
         """Takes the final mean before Trainer evaluates and saves for the last time."""
@@ -105,10 +126,49 @@ class MurmurCallback(TrainerCallback):
             return
         self._is_open = False
         self._recording.close()
-        self._resources.close()
+        self._missing = close_for_now(self._resources)
         self._final = FinalWeights(self.swarm)
         control.should_save |= args.save_strategy in ("steps", "epoch")
         self._loads_best, args.load_best_model_at_end = args.load_best_model_at_end, False
+
+    def _take_place(
+        self, swarm: Swarm, state: TrainerState, trainer: Trainer | None, scheduler: Any, loader: object
+    ) -> None:
+        """Moves the trainer to the run's step, and to its length."""
+        scheduler = getattr(scheduler, "scheduler", scheduler)  # accelerate may wrap it
+        self._schedule = Schedule(scheduler) if isinstance(scheduler, LRScheduler) else None
+        agreement, own = swarm._agreement, state.max_steps
+        agreement.argument = "max_steps"
+        self._follows_plan = trainer is not None and agreement.total == own
+        swarm._lead_loop(loader, can_repeat=self._follows_plan, has_schedule=self._schedule is not None)
+        if self._follows_plan:
+            state.max_steps = int(agreement.total)
+        if own <= state.global_step < state.max_steps:
+            raise MurmurError(
+                f"This run makes the largest site's {state.max_steps} steps, and Trainer does not resume beyond its "
+                f"own {own}: call train() without resume_from_checkpoint, and the run resumes from its directory"
+            )
+        if (skipped := min(swarm.steps, state.max_steps) - state.global_step) > 0:
+            advance(scheduler, int(skipped * agreement.schedule_speed))
+            state.global_step += skipped
+
+    def _add_epochs(self, trainer: Trainer) -> None:
+        """Trainer lays out its epochs before it calls any callback, so the last one is repeated for a longer run."""
+        run_epoch, state = trainer._run_epoch, trainer.state
+
+        def repeated(*, epoch: int, **kwargs: Any) -> None:
+            run_epoch(epoch=epoch, **kwargs)
+            while epoch + 1 >= state.num_train_epochs and self._is_lengthened(trainer):
+                epoch += 1
+                trainer.control = trainer.callback_handler.on_epoch_begin(trainer.args, state, trainer.control)
+                run_epoch(epoch=epoch, **kwargs)
+
+        vars(trainer)["_run_epoch"] = repeated
+        self._recording.callback(setattr, trainer, "_run_epoch", run_epoch)
+
+    def _is_lengthened(self, trainer: Trainer) -> bool:
+        goes_on = self._is_open and not trainer.control.should_training_stop
+        return goes_on and self.swarm is not None and self.swarm._agreement.schedule_speed < 1
 
     def _record_losses(self, trainer: Trainer) -> None:
         """Callbacks see the loss only when it is logged, and the model's own is not the one that DPO minimizes."""

@@ -4,28 +4,40 @@ import json
 import os
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import torch
+from numpy.typing import NDArray
 from torch import Tensor, nn
 
 from ._declared import Stateful, load_declared
 from ._errors import MurmurError, warn
-from ._model import WRAPPERS, unwrap
+from ._model import WRAPPERS, Entry, unwrap
 from ._sharding import is_sharded
 from ._site_state import FILE, assign
 
 
 def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, Stateful] | None = None) -> None:
-    """Loads a checkpoint, or the latest in a run directory or folder, with that site's constants and local tensors.
+    """Loads a checkpoint, or a run directory's model, with that site's constants and local tensors.
 
-    These and the objects of `state` become what they were when that model was kept, as in `best/`.
+    That is the model that the loop ended with; `<directory>/checkpoints` names the latest one. The local
+    tensors and the objects of `state` become what they were when that model was kept, as in `best/`.
     Frozen weights are not stored, so build the model as for training.
     """
     file = Path(path).expanduser().absolute()
-    if file.is_dir():
-        file = max([*file.glob("checkpoints/*.safetensors")] or file.glob("*.safetensors"), default=file)
+    if latest := _newest(file / "checkpoints"):
+        best = agreed_best(file)
+        if successor := _successor(file):
+            earlier = file / ("best" if best else "checkpoints")
+            raise MurmurError(
+                f"{file} has been continued in {successor}: pass that directory, or {earlier} for the earlier model"
+            )
+        file = best or latest
+    elif file.is_dir():
+        file = _newest(file) or file
     if not file.is_file():
         raise MurmurError(f"Expected a checkpoint or a run directory that has one, got {path}")
     beside, directory = file.with_suffix(".local"), file.parent.parent
@@ -60,6 +72,62 @@ def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, 
         assign(own[name], value)
 
 
+def agreed_best(directory: Path) -> Path | None:
+    """The file in best/, if the run has ended with that choice. `deliveredModel` decides the same for the commands."""
+    best, latest = _newest(directory / "best"), _newest(directory / "checkpoints")
+    with suppress(OSError, ValueError, KeyError, TypeError):  # a run that is under way has no report and no result
+        report = json.loads((directory / "report.json").read_bytes())
+        is_final = _stored(latest, "progress")["result"]["model"] == report["model"]
+        if is_final and _stored(best, "progress")["scored"]["model"] == report["bestModel"]:
+            return best
+    return None
+
+
+def averaged_values(file: Path, entries: list[Entry]) -> dict[str, Tensor]:
+    return _with_own_names(_mapped(file), {entry.name: entry.get() for entry in entries if entry.role != "local"})
+
+
+def step_of(file: Path) -> int:
+    return int(file.stem.rpartition("-")[2])
+
+
+def _successor(directory: Path) -> Path | None:
+    """The last of the runs that continue this one with other settings, each in the next of `a`, `a-2`, `a-3`."""
+    first = re.sub(r"-\d+$", "", directory.name)
+    family = f"({re.escape(first)}|{re.escape(directory.name)})(-\\d+)?"
+    others = sorted(each for each in directory.parent.iterdir() if re.fullmatch(family, each.name))
+    found = directory
+    while later := next((each for each in others if _continues(each, found)), None):
+        others.remove(found := later)
+    return None if found == directory else found
+
+
+def _continues(later: Path, earlier: Path) -> bool:
+    with suppress(OSError, ValueError, KeyError, TypeError):  # it is no run directory
+        run = _stored(_newest(later / "checkpoints"), "specification")
+        return _metadata(_newest(earlier / "checkpoints"))["runId"] in [run["parent"], *run.get("ancestors", [])]
+    return False
+
+
+def _newest(folder: Path) -> Path | None:
+    return max(folder.glob("*.safetensors"), default=None)
+
+
+def _stored(file: Path | None, key: str) -> Any:
+    return json.loads(_metadata(file)[key])
+
+
+def _metadata(file: Path | None) -> dict[str, str]:
+    return dict(_open(file)[0].get("__metadata__", {})) if file else {}
+
+
+def _open(file: Path) -> tuple[dict[str, Any], NDArray[np.uint8]]:
+    """A checkpoint's header, and the bytes of its tensors."""
+    content = np.memmap(file, np.uint8, "c")
+    start = 8 + int(content[:8].view("<u8")[0])
+    return json.loads(content[8:start].tobytes()), content[start:]
+
+
 def _with_own_names(saved: dict[str, Tensor], own: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """Gives the tensors of a built-in LoRA run the names that they have in a PEFT model."""
     meant: dict[str, list[str]] = {}
@@ -84,13 +152,11 @@ def _adapter_name(name: str) -> str:
 
 def _mapped(file: Path) -> dict[str, Tensor]:
     """A checkpoint's tensors, which are all float32, without the state of the peer's optimizers."""
-    content = np.memmap(file, np.uint8, "c")
-    start = 8 + int(content[:8].view("<u8")[0])
-    header = json.loads(content[8:start].tobytes())
+    header, content = _open(file)
     vectors = json.loads(header.pop("__metadata__", {}).get("optimizer", "[]"))
     state = tuple(f"optimizer.{vector}." for vector in vectors)
     return {
-        name: torch.from_numpy(content[start:][slice(*each["data_offsets"])].view("<f4")).view(each["shape"])
+        name: torch.from_numpy(content[slice(*each["data_offsets"])].view("<f4")).view(each["shape"])
         for name, each in header.items()
         if not name.startswith(state)
     }

@@ -6,8 +6,10 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
+from ._checkpoint import agreed_best, averaged_values, step_of
 from ._errors import warn
 from ._options import Options
+from ._script_runs import ScriptRun
 from ._session import Session
 from ._termination import exit_on_sigterm
 from ._training import Training
@@ -22,11 +24,18 @@ class Connection:
     """Open once it is made. Only the leading rank has a session."""
 
     def __init__(
-        self, training: Training, turns: Turns, plan: dict[str, Any], run: Mapping[str, object], options: Options
+        self,
+        training: Training,
+        turns: Turns,
+        plan: dict[str, Any],
+        run: Mapping[str, object],
+        options: Options,
+        script: ScriptRun,
     ) -> None:
+        self._script, self.is_joiner = script, "invitation" in run
         self._training, self._turns, self._plan = training, turns, plan
         self._site, self._optimizer = training.site, training.optimizer
-        self._origin = os.getpid(), threading.get_ident(), "invitation" in run
+        self._origin = os.getpid(), threading.get_ident(), self.is_joiner
         self._stopping = threading.RLock()
         self.session: Session | None = None
         self.has_trained = self.is_closed = False
@@ -80,6 +89,7 @@ class Connection:
             self.tell({"type": "private"})
         self.tell({"type": "fingerprint", "fingerprint": training.frozen.fingerprint(is_final=False)})
         self.wait(Session.has_joined)
+        self._script.begin()
         training.pending.settle(self._turns.directory, is_final=True)
         fixed = self._site.share(self.session.fixed if self.session else {})
         training.state.copy_constants(fixed, has_trained=has_own_state)
@@ -121,6 +131,22 @@ class Connection:
         self._turns.wait(condition)
         self.steps = self._turns.steps
 
+    def stop_with_best(self) -> None:
+        """Leaves a run that has ended. The directory keeps the final model, and the loop gets the one to use."""
+        training = self._training
+        try:
+            best = self._site.share(agreed_best(self._turns.directory) if self.session else None)
+            if best and "result" in self._turns.known:
+                if self.session:
+                    training.stage(averaged_values(best, training.entries))
+                    self.session.known["result"] |= {"bestStep": step_of(best)}
+                self.wait(lambda _: True)
+        finally:
+            self.stop()
+        if best and self._site.share((beside := best.with_suffix(".local")).is_dir()):
+            training.state.resume(beside)
+            training.declared.resume(beside, schedules=False)
+
     def stop(self) -> None:
         """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""
         with self._stopping:  # a collected callback may be stopping it in another thread
@@ -154,4 +180,5 @@ class Connection:
         self._training.requests.close()
         if self._turns.preemption:
             self._turns.preemption.close()
+        self._script.close()
         self._restore_sigterm()

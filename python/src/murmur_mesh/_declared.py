@@ -40,7 +40,7 @@ class DeclaredState:
         self.objects, self._site = dict(objects), site
         self._file = site.own_file(FILE) if site.size > 1 else FILE
         inner = {name: getattr(each, "scheduler", each) for name, each in objects.items()}  # accelerate wraps it
-        self._schedules = {name: _Schedule(each) for name, each in inner.items() if isinstance(each, LRScheduler)}
+        self._schedules = {name: Schedule(each) for name, each in inner.items() if isinstance(each, LRScheduler)}
 
     def save(self, directory: Path) -> None:
         """As with the peer's checkpoints, a diverged state does not replace the last good one."""
@@ -75,6 +75,14 @@ class DeclaredState:
         """For a script that has restored these objects itself."""
         for schedule in self._schedules.values():
             schedule.step = step
+
+    @property
+    def has_schedule(self) -> bool:
+        return bool(self._schedules)
+
+    def slow_down(self, speed: float) -> None:
+        for schedule in self._schedules.values():
+            schedule.slow_down(speed)
 
     def count_step(self) -> None:
         for schedule in self._schedules.values():
@@ -139,7 +147,7 @@ def _load(target: Stateful, saved: dict[str, Any], origins: dict[int, str], name
     target.load_state_dict(state if isinstance(target, torch.nn.Module) else placed(state, target.state_dict()))
 
 
-class _Schedule:
+class Schedule:
     """Follows a step for which nothing was saved, once it has shown that it counts steps and not epochs."""
 
     def __init__(self, scheduler: LRScheduler) -> None:
@@ -147,6 +155,10 @@ class _Schedule:
         self.step = 0
         self._count, self._in_a_row = scheduler.last_epoch, 0
         self._first = copy.deepcopy((scheduler.state_dict(), *self.place()))
+        self._speed = 1.0
+        # While it is slowed down: the calls of its `step`, and what it was after the last one that counted.
+        self._calls = 0.0
+        self._held: tuple[dict[str, Any], int, list[dict[str, Any]]] | None = None
 
     @property
     def counts_steps(self) -> bool:
@@ -165,19 +177,39 @@ class _Schedule:
     def count_step(self) -> None:
         self._in_a_row = self._in_a_row + 1 if self._scheduler.last_epoch == self._count + 1 else 0
         self.step, self._count = self.step + 1, self._scheduler.last_epoch
+        self.slow_down(self._speed)
+
+    def slow_down(self, speed: float) -> None:
+        """Takes back all but this share of the scheduler's steps, so that it ends with a run that is longer."""
+        scheduler, held, self._speed = self._scheduler, self._held, speed
+        if speed == 1 or isinstance(scheduler, ReduceLROnPlateau):
+            self._held = None
+            return
+        count = scheduler.last_epoch
+        if held is None:
+            self._calls = min(count / speed, self.step)
+        elif count == held[1]:
+            return
+        else:
+            self._calls += count - held[1]
+        if held and count > self._calls * speed:
+            self.restore(copy.deepcopy(held[0]), self.step, held[2])
+            self._held = held
+        else:
+            self._held = copy.deepcopy((scheduler.state_dict(), count, self.place()[1]))
 
     def move_to(self, step: int) -> None:
         if step == self.step or not self.counts_steps or isinstance(self._scheduler, ReduceLROnPlateau):
             return
-        count = self._count + step - self.step
-        if step < self.step:
+        count = self._count + step - self.step if self._speed == 1 else int(step * self._speed)
+        if count < self._count:
             self.restore(*copy.deepcopy(self._first))
         advance(self._scheduler, count - self._count)
-        self.step, self._count = step, self._scheduler.last_epoch
+        self.step, self._count, self._held = step, self._scheduler.last_epoch, None
 
     def restore(self, state: dict[str, Any], step: int, groups: list[dict[str, Any]]) -> None:
         self._scheduler.load_state_dict(state)
-        self.step, self._count = step, self._scheduler.last_epoch
+        self.step, self._count, self._held = step, self._scheduler.last_epoch, None
         for group, saved in zip(self._scheduler.optimizer.param_groups, groups, strict=False):
             for key, value in saved.items():
                 group[key] = group[key].fill_(float(value)) if isinstance(group[key], Tensor) else value

@@ -1,7 +1,9 @@
 import re
 import warnings
 
+MODEL_MISMATCH = 15
 ANSWER_NEEDED = 38
+SITE_MISSING = 39
 VALUES_INVALID = 42
 
 
@@ -14,9 +16,16 @@ class MurmurError(RuntimeError):
 
 
 class AnswerNeeded(MurmurError):
-    """The peer has stopped before changing anything, because only you can decide whether to go on.
+    """The site has stopped before any harm, because only you can decide whether to go on.
 
     The message asks the question, and names the argument that says yes, such as `migrate=True`.
+    """
+
+
+class SiteMissing(MurmurError):
+    """The run has ended, but its model may lack the data of a site that was lost. `allow_missing=True` accepts that.
+
+    The model is loaded and saved as after any run, and `swarm.result.missing` names the site.
     """
 
 
@@ -33,14 +42,24 @@ class MurmurWarning(UserWarning):
 
 def peer_error(message: str, exit_code: int) -> MurmurError:
     """The error for a peer's last line. A question ends with the flag that says yes, which a script cannot type."""
+    if exit_code == SITE_MISSING:
+        return SiteMissing(message.replace("--allow-missing", "allow_missing=True"), exit_code)
     if exit_code != ANSWER_NEEDED:
         return MurmurError(message, exit_code)
-    return AnswerNeeded(re.sub(r"add --(no-)?([\w-]+)(?:=(\S+))?$", _as_argument, message), exit_code)
+    flags = r"add --(no-)?([\w-]+)(?:[ =]([^;]+))?(?=; if not, |$)"
+    return AnswerNeeded(re.sub(flags, _as_argument, message), exit_code)
 
 
 def _as_argument(flag: re.Match[str]) -> str:
     negation, name, value = flag.groups()
-    return f"pass {name.replace('-', '_')}={value or not negation!r}"
+    if name in ("set", "round"):
+        key, _, setting = value.partition("=") if name == "set" else (name, "", value)
+        return f"pass settings={{{key!r}: {_number(setting)!r}}}"
+    return f"pass {name.replace('-', '_')}={_number(value) if value else not negation!r}"
+
+
+def _number(text: str) -> int | str:
+    return int(text) if text.isdecimal() else text
 
 
 def warn(message: str) -> None:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Mapping
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -9,10 +10,9 @@ from typing import Any
 from torch import nn
 
 from ._batches import Batches
-from ._errors import MurmurError, warn
+from ._errors import MurmurError, SiteMissing, warn
 from ._model import unwrap
 from ._optimizer import Optimizers
-from ._options import directory_of
 from ._swarm import Options, Swarm
 
 
@@ -31,13 +31,13 @@ class Joining:
     def open(self, model: nn.Module, optimizer: Optimizers, defaults: Options) -> Swarm:
         """A further call, as after `auto_find_batch_size` has run out of memory, resumes from the same directory."""
         options = defaults | self.options
-        if self._directory is None or self._is_other_training(model, options):
-            self._directory = directory_of(options)
-        options["directory"], self._last = self._directory, None
+        if self._directory and not self._is_other_training(model, options):
+            options["directory"] = self._directory
+        self._last = None
         run = {"settings": dict(self.settings or {})} if self.invitation is None else {"invitation": self.invitation}
         # A framework counts its steps itself, and cannot repeat any.
         self._last = swarm = Swarm(model, optimizer, {**run, "rewinds": False}, options)
-        swarm._ends_itself = True
+        self._directory = swarm._training.directory
         return swarm
 
     def _is_other_training(self, model: nn.Module, options: Options) -> bool:
@@ -65,6 +65,19 @@ class FinalWeights:
                 f"{changed[0]} was changed after the run, so this site no longer holds the common model "
                 f"{result.model[:8]}. murmur_mesh.load(model, {str(self._swarm.directory)!r}) restores it"
             )
+
+
+def close_for_now(resources: ExitStack) -> SiteMissing | None:
+    """Ends the run. A missing site is returned, to be raised once the framework has saved the model."""
+    try:
+        resources.close()
+    except SiteMissing as missing:
+        return missing
+    return None
+
+
+def saved_in(missing: SiteMissing, path: object) -> SiteMissing:
+    return SiteMissing(f"{str(missing).rstrip('.')}. The trainer's model is saved in {path}", missing.exit_code)
 
 
 def vote_to_stop(swarm: Swarm) -> bool:

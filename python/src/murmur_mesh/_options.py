@@ -1,10 +1,7 @@
 """The keywords of `start` and `join`."""
 
 import os
-import secrets
-import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from pathlib import Path
 from typing import TypedDict
 
 from ._declared import Stateful
@@ -17,14 +14,24 @@ class Options(TypedDict, total=False):
     """Keyword arguments of `start` and `join`. `murmur bridge --help` explains those without a description."""
 
     directory: str | os.PathLike[str] | None
-    """Holds identity, records and checkpoints; the same one resumes. Default: a new one below runs/."""
+    """Holds identity, records and checkpoints; the same one resumes.
+
+    Default: that of this script's unfinished run, or else a new one below runs/.
+    """
+    resume: bool
+    """Without `directory`: False always begins a new run, and True resumes even after the script has been edited."""
     evaluate: Callable[[], Evaluation] | None
     """Returns the validation loss, or {"loss": ..., "count": ..., "accuracy": ...} with metrics of your choice.
 
     They go into the run's report, and the loss protects against a poisoned final mean.
     """
     total_steps: int | None
-    """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments."""
+    """Optimizer steps of the whole loop. With it, sites keep pace with each other and share optimizer moments.
+
+    `swarm.batches` goes on to the largest site's number. A far shorter loop that cannot do so gets `AnswerNeeded`.
+    """
+    own_steps: bool
+    """True makes exactly `total_steps`, however many the other sites make."""
     examples: int | None
     """This site's training examples, for a run that weighs sites by them."""
     skip_steps: bool
@@ -38,7 +45,10 @@ class Options(TypedDict, total=False):
     roles: Mapping[str, Role]
     """Patterns of tensors that are "trained", "statistic", "constant" or "local", where the default is wrong."""
     labels: Iterable[object] | None
-    """What the outputs mean, in order; a site with others is refused. Default: the config's `id2label`."""
+    """What the outputs mean, in order; a site with others is refused.
+
+    Default: the config's `id2label`, and the `classes` of the loader's data set.
+    """
     features: Iterable[object] | None
     """The same for the inputs, such as a table's columns."""
     tokenizer: object | None
@@ -57,6 +67,8 @@ class Options(TypedDict, total=False):
     """
     rule: str | os.PathLike[str] | None
     """Your copy of the file that the run's `averaging.module` names."""
+    accept_exposure: bool
+    """True lets `join` take part although the run is public, so that anyone gets this site's updates."""
     migrate: bool
     """True goes on with a stored run that cannot train exactly as it began. `AnswerNeeded` says when, and why."""
     tensorboard: str | os.PathLike[str] | None
@@ -64,6 +76,9 @@ class Options(TypedDict, total=False):
     """Prints only warnings."""
     name: str
     wait_for: int
+    """The number of sites, this one included, that must be there before training. Default: 2 for a founder."""
+    allow_missing: bool
+    """True ends without `SiteMissing` when a site has been lost."""
     wait_timeout: str
     min_sites: int
     trial: bool
@@ -91,8 +106,3 @@ def take_plan(options: Options) -> dict[str, int]:
             raise MurmurError(f"Expected {name} to be a whole number of at least 1, got {count!r}")
         plan[name.removeprefix("total_")] = int(count)
     return plan
-
-
-def directory_of(options: Options) -> Path:
-    new = f"runs/pytorch-{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"
-    return Path(options.get("directory") or new).expanduser().absolute()

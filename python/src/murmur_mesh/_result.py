@@ -10,7 +10,7 @@ class Result:
     """The model at the end of a run. Sites appear by name."""
 
     model: str
-    """SHA-256 of the averaged parameters."""
+    """SHA-256 of the final averaged parameters."""
     final_mean: bool
     """Whether the model is the mean of several sites' models."""
     shared_with: list[str]
@@ -21,6 +21,8 @@ class Result:
     """What to do if sites are missing or have other models."""
     refused_mean: str | None
     """A checkpoint of the mean, if this site refused it."""
+    best_step: int | None = None
+    """The step of the model in best/, if the sites have agreed on that one instead of the final one."""
 
 
 def result_of(message: Mapping[str, Any]) -> Result:
@@ -32,4 +34,5 @@ def result_of(message: Mapping[str, Any]) -> Result:
         missing={site["name"]: site["reason"] for site in message["missing"]},
         remedy=message["remedy"],
         refused_mean=message.get("refusedMean"),
+        best_step=message.get("bestStep"),
     )

@@ -4,15 +4,16 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ._errors import ANSWER_NEEDED, VALUES_INVALID, MurmurError, warn
+from ._errors import ANSWER_NEEDED, MODEL_MISMATCH, VALUES_INVALID, MurmurError, SiteMissing, warn
 from ._peer import Peer
 from ._requests import Requests
 
 FIRST_RETRY_SECONDS = 1.0
 LONGEST_RETRY_SECONDS = 60.0
-# With MODEL_MISMATCH and MODEL_INVALID (of an averaging rule), TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED:
+# With MODEL_INVALID (of an averaging rule), TOPOLOGY_IMPOSSIBLE and NOT_ADMITTED:
 # a new process would fare no better, and the site would train alone.
-FINAL_EXIT_CODES = 15, 16, 17, 28, ANSWER_NEEDED, VALUES_INVALID
+FINAL_EXIT_CODES = MODEL_MISMATCH, 16, 17, 28, ANSWER_NEEDED, VALUES_INVALID
+TIMED_OUT = 51
 
 
 class Session:
@@ -27,6 +28,8 @@ class Session:
         self.fixed: dict[str, str] = {}  # too large for `known`, which every step sends to all ranks
         self.order: str | None = None  # "end" or "leave"
         self._refusal: MurmurError | None = None
+        self._has_begun = False
+        self.missing: SiteMissing | None = None
         self.step = 0
         self._tokens = 0
         self._options, self._hello, self._parameters, self._quiet = options, hello, requests.parameters, quiet
@@ -77,13 +80,20 @@ class Session:
         return "ready" in self.known
 
     def may_begin(self) -> bool:
-        """False during the wait for a quorum."""
+        """False during the wait for a quorum, also while a peer that has died in it is restarted."""
         self._supervise()
-        return self.peer is None or self.peer.until is not None or self.order is not None
+        if self._refusal and not self._has_begun:
+            raise self._refusal
+        if self.peer is None:
+            return self._has_begun or self.order is not None or self._retry_seconds >= LONGEST_RETRY_SECONDS
+        return self.peer.until is not None or self.order is not None
 
     def may_update(self) -> bool:
         """The same inside the optimizer's step, where the loop cannot evaluate for a peer that waits for that."""
-        return self.may_begin() or bool(self.peer and self.peer.evaluations)
+        try:
+            return self.may_begin() or bool(self.peer and self.peer.evaluations)
+        except MurmurError:  # the next turn raises it on all ranks
+            return True
 
     def may_sum(self) -> bool:
         """A secure step can learn nothing without its peer, so it waits for a restart."""
@@ -164,7 +174,9 @@ class Session:
         if self.peer and self.peer.has_ended():
             latest, end = self.peer.latest, self.close()
             self.known |= {kind: latest[kind] for kind in ("result", "report") if kind in latest}
-            if end and end.exit_code != 0:
+            if isinstance(end, SiteMissing):
+                self.missing = end
+            elif end and end.exit_code != 0:
                 warn(f"The peer failed while leaving, so the model may lack the final mean: {end}")
         return self.peer is None
 
@@ -188,6 +200,7 @@ class Session:
     def _follow(self, peer: Peer) -> None:
         ready = self.known.get("ready")
         self.known |= peer.latest
+        self._has_begun |= peer.until is not None
         self.order = self.known.get("status", {}).get("order") or self.order
         self.fixed = self.known.pop("fixed", {}).get("data", {})
         if self.known.get("ready") is not ready:
@@ -201,7 +214,7 @@ class Session:
             peer, end = self.peer, self.close()
             self._follow(peer)
             self.known.pop("status", None)
-            if end and end.exit_code in FINAL_EXIT_CODES:
+            if end and (end.exit_code in FINAL_EXIT_CODES or (end.exit_code == TIMED_OUT and not self._has_begun)):
                 self._refusal = end
             if self._refusal or self.order == "leave":
                 return
@@ -218,7 +231,7 @@ class Session:
             return
         self._parameters.renew_copies(everything=True)
         trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
-        options = {**self._options, "wait_for": None}
+        options = {**self._options, "wait_for": 1} if self._has_begun else self._options
         try:
             self.peer = Peer(options, {**self._hello, "trainer": trainer}, self._requests, quiet=self._quiet)
         except OSError as error:

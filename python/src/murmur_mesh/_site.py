@@ -1,10 +1,12 @@
 """The ranks of one `torchrun` job, which the swarm sees as one peer."""
 
-from typing import Any, TypeVar
+from collections.abc import Callable
+from typing import Any, TypeVar, cast
 
 import torch
 import torch.distributed as dist
 
+from ._errors import MurmurError
 from ._sharding import own_rank
 from ._transfer import writing
 
@@ -30,6 +32,17 @@ class Site:
         if self.size > 1:
             dist.broadcast_object_list(box, src=rank, device=self._device)
         return box[0]
+
+    def decide(self, decision: Callable[[], T]) -> T:
+        """Runs only on the leader. All ranks get its result, or its error."""
+        outcome: T | MurmurError | None = None
+        try:
+            outcome = decision() if self.is_leader else None
+        except MurmurError as error:
+            outcome = error
+        if isinstance(outcome := self.share(outcome), MurmurError):
+            raise outcome
+        return cast(T, outcome)
 
     def gather(self, value: T) -> list[T]:
         return [self.share(value, rank) for rank in range(self.size)]

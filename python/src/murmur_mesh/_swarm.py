@@ -3,7 +3,8 @@
 import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any, SupportsFloat, SupportsInt, TypeVar
 
@@ -11,9 +12,10 @@ import torch
 from torch import nn
 from typing_extensions import Self, Unpack
 
+from ._agreement import Agreement
 from ._batches import Batches
 from ._connection import Connection
-from ._errors import MurmurError, RunEnded, warn
+from ._errors import MODEL_MISMATCH, AnswerNeeded, MurmurError, RunEnded, warn
 from ._experiment import is_in_experiment, record_start
 from ._frozen import keep_all_ranks
 from ._optimizer import Optimizers
@@ -21,6 +23,7 @@ from ._options import Options as Options
 from ._options import take_plan
 from ._peer import Peer
 from ._result import Result, result_of
+from ._script_runs import ScriptRun
 from ._session import Session
 from ._steps import Steps
 from ._termination import Preemption
@@ -57,18 +60,27 @@ class Swarm:
     ) -> None:
         self._may_follow = options.get("skip_steps", True)
         self._plan = take_plan(options)
-        self._training = training = Training(model, optimizer, options)
+        own_steps = options.pop("own_steps", False)
+        self._script = script = ScriptRun(model, optimizer, run, self._plan, options)
+        try:
+            self._training = training = Training(model, optimizer, options, partial(script.choose, options))
+        except BaseException:
+            script.close()
+            raise
+        options.pop("resume", None)
         self._site, self._optimizer = training.site, training.optimizer
         self._turns = Turns(training)
         self._ends_itself = self._has_proposed = False
         self._moves = -1  # of the step, that the batches have followed
-        is_joining, wait_for = "invitation" in run, options.get("wait_for") or 0
+        is_joining, wait_for = "invitation" in run, options.get("wait_for")
+        wait_for = wait_for or (1 if is_joining else 2)
         company = {
             "has_invited": is_joining or not options.get("quiet"),
-            "awaits_quorum": self._site.share(bool(wait_for)),
+            "awaits_quorum": self._site.share(wait_for > 1),
             "has_partners": is_joining or wait_for > 1,
         }
-        self._connection = Connection(training, self._turns, self._plan, run, options)
+        self._connection = Connection(training, self._turns, self._plan, run, options, script)
+        self._agreement = Agreement(training, self._turns, self._connection, self._plan, own_steps=own_steps)
         self._steps = Steps(training, self._turns, self._connection, **company)
         if self._optimizer and self._optimizer.partitioned and self._site.size > 1:
             self._turns.preemption = Preemption(self._site, self._connection.stop)
@@ -128,7 +140,9 @@ class Swarm:
     def batches(self, loader: Iterable[T] | Callable[[int], Iterable[T]]) -> Iterator[T]:
         """Repeats the loader until the run ends, and then sets the model to the common one, as `close` does.
 
-        It follows resuming and rollback. Without `total_steps` or a deadline, it makes one pass.
+        It makes the largest site's number of steps, and slows the schedulers in `state` down to end with them. It
+        refuses a data set with other classes than the run's, and follows resuming and rollback.
+        Without `total_steps` or a deadline, it makes one pass.
         `lambda epoch: loader` makes each epoch's loader anew, as `enumerate`, `zip` and generators need.
         """
         self._connection.notice_opacus()
@@ -140,7 +154,9 @@ class Swarm:
             warn("swarm.batches has already made all epochs of the run, so a loop over epochs around it does nothing")
         if self._may_follow and not self._ends_itself:
             self._connection.tell({"type": "follow-steps"})
-        self._ends_itself = True
+        if not self._connection.is_closed:
+            can_repeat = not isinstance(loader, Iterator)
+            self._lead_loop(batches.first, can_repeat=can_repeat, has_schedule=self._training.declared.has_schedule)
         return self._follow(batches, repeats=repeats)
 
     def clip_grad_norm_(
@@ -183,6 +199,8 @@ class Swarm:
         # A loop that looks at `progress` has had its chance to end by itself.
         is_overdue = self._is_over() and not self._ends_itself
         self._steps.count_step()
+        with self._awaiting_mended_script():
+            self._agreement.after_step()
         if is_overdue:
             self.close()
             warn(OUTLASTS_RUN.format(self._why_ended(), self.directory))
@@ -208,7 +226,11 @@ class Swarm:
         self._turns.known = dict(self._site.share(self._connection.session.known if self._connection.session else {}))
 
     def close(self) -> None:
-        """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves."""
+        """Waits for the other peers, sets the model to the mean of all, writes a checkpoint and leaves.
+
+        If the sites agree that an earlier model was better, the model becomes that one. Raises `SiteMissing` after all
+        this, if the run has lost a site.
+        """
         if self._turns.order == "leave":
             self.leave()
         if self._connection.is_closed:
@@ -227,8 +249,13 @@ class Swarm:
             self._connection.wait(Session.has_left)
             if self.result and self.result.final_mean:
                 keep_all_ranks(self._training.model)
+            if self.result:
+                self._script.finish()
+                self._connection.stop_with_best()
         finally:
             self._connection.stop()
+        if missing := self._site.share(self._connection.session and self._connection.session.missing):
+            raise missing
 
     def leave(self) -> None:
         """Leaves the run for good, with a checkpoint and without the final mean. The other sites stop waiting."""
@@ -241,6 +268,7 @@ class Swarm:
             if self._connection.session and self._turns.order != "leave":
                 self._connection.session.send({"type": "leave"})
             self._connection.wait(Session.has_left)
+            self._script.finish()
         finally:
             self._connection.stop()
 
@@ -254,6 +282,27 @@ class Swarm:
             self._connection.stop()
         return kind is RunEnded and self._is_over()
 
+    def _lead_loop(self, loader: object, *, can_repeat: bool, has_schedule: bool = False) -> None:
+        """Called by whatever makes the loop begin at `steps` and end with the run, so that it can be resumed."""
+        self._ends_itself = True
+        # The accountant of a resumed script would not know of the privacy that is spent.
+        self._script.note(resumes=not self._training.privacy.is_private)
+        self._agreement.offer_more_steps(can_repeat=can_repeat, has_schedule=has_schedule)
+        with self._awaiting_mended_script():
+            self._agreement.declare_classes(loader)
+        self._agreement.await_longer_plan()
+
+    @contextmanager
+    def _awaiting_mended_script(self) -> Iterator[None]:
+        """The other sites wait for a refused one, so its next start must find this directory, even after an edit."""
+        try:
+            yield
+        except MurmurError as error:
+            if isinstance(error, AnswerNeeded) or error.exit_code == MODEL_MISMATCH:
+                self._script.note(isRefused=True)
+                self._connection.stop()
+            raise
+
     def _follow(self, batches: Batches[T], *, repeats: bool) -> Iterator[T]:
         idle, connection, reader = 0, self._connection, batches.read(repeats=repeats)
         while not (connection.is_closed or self._is_complete()):
@@ -261,6 +310,7 @@ class Swarm:
                 self._moves = self._turns.moves
                 shifts = repeats and connection.may_repeat_sums
                 batches.seek(self.steps, shift=self._site.share(batches.draw_shift() if shifts else 0))
+            self._training.declared.slow_down(self._agreement.schedule_speed)
             before = self.steps
             try:
                 batch = next(reader)
@@ -279,11 +329,11 @@ class Swarm:
             raise MurmurError("The model holds other weights: leave the block of swapped() or reloading() first")
 
     def _is_complete(self) -> bool:
-        return self.progress >= 1 or self.steps >= self._plan.get("steps", math.inf)
+        return self.progress >= 1 or self.steps >= self._agreement.total
 
     def _is_over(self) -> bool:
         """A loop over a range misses that its step was moved, and would train on alone."""
-        is_through = self._turns.moves > 0 and self.steps >= self._plan.get("steps", math.inf)
+        is_through = self._turns.moves > 0 and self.steps >= self._agreement.total
         return is_through or self._turns.order is not None
 
     def _why_ended(self) -> str:

@@ -1,7 +1,7 @@
 """A site's model and optimizer, with everything that reads, changes or watches them."""
 
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -19,12 +19,12 @@ from ._gradients import Gradients
 from ._model import announcement, meanings, model_entries, unwrap, vector_entries
 from ._moments import Moments
 from ._optimizer import Optimizers, WatchedOptimizer
-from ._options import Options, directory_of
-from ._parameters import Parameters
+from ._options import Options
+from ._parameters import PIECE_VALUES, Parameters
 from ._pending import PendingFiles
 from ._privacy import Privacy
 from ._reloads import Reloads
-from ._requests import Requests
+from ._requests import Request, Requests
 from ._roles import Roles
 from ._sharding import sharded_modules
 from ._site import Site
@@ -36,16 +36,19 @@ from ._vitals import Vitals
 class Training:
     """Takes its own keywords out of `options`; the rest are the peer's. All ranks make the same calls."""
 
-    def __init__(self, model: nn.Module, optimizer: Optimizers | None, options: Options) -> None:
+    def __init__(
+        self, model: nn.Module, optimizer: Optimizers | None, options: Options, choose_directory: Callable[[], Path]
+    ) -> None:
         self.model = unwrap(model)
         self._sharded = sharded_modules(self.model)
         self.reshard()
         roles = Roles(options.pop("local", ()), options.pop("roles", None))
         self.entries = entries = model_entries(self.model, roles)
+        self.has_labels = options.get("labels") is not None
         self._meanings = meanings(self.model, entries, options.pop("labels", None), options.pop("features", None))
         self._tokenizer = describe_tokenizer(options.pop("tokenizer", None), self.model, entries)
         self.site = site = Site(entries[0].get().device)
-        self.directory = site.share(directory_of(options))
+        self.directory = site.decide(choose_directory)
         self.parameters = Parameters(vector_entries(entries), self.directory)
         self.state = SiteState(entries, site)
         self.declared = DeclaredState(options.pop("state", None) or {}, site)
@@ -167,6 +170,15 @@ class Training:
         if folder.is_dir():
             self.state.save(folder)
             self.declared.save(folder)
+
+    def stage(self, tensors: Mapping[str, torch.Tensor]) -> None:
+        """For the leader: writes averaged tensors as the peer would. The next turn brings them to all ranks."""
+        offset = 0
+        for entry in vector_entries(self.entries):
+            if entry.name in tensors:
+                for i, part in enumerate(tensors[entry.name].flatten().split(PIECE_VALUES)):
+                    self.requests.answer(Request("write", offset + i * PIECE_VALUES, len(part)), part.numpy())
+            offset += entry.get().numel()
 
     def go_back(self, folder: Path, directory: Path) -> None:
         """Takes the state of a kept model, from which a restart then resumes too."""

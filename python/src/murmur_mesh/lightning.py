@@ -9,12 +9,13 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
+from torch.optim.lr_scheduler import LRScheduler
 from typing_extensions import Unpack
 
 from ._batches import Batches
-from ._declared import advance
-from ._errors import warn
-from ._joining import FinalWeights, Joining, examples_of, other_batches, vote_to_stop
+from ._declared import Schedule, advance
+from ._errors import SiteMissing, warn
+from ._joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
 from ._swarm import Options, Swarm
 from ._tokenizer import find_tokenizer
 
@@ -29,7 +30,7 @@ CLIP = "clip_grad_by_norm"
 
 
 class MurmurCallback(pl.Callback):
-    """Joins the run of an invitation, or starts one. After `fit()`, model and last checkpoint hold the final mean."""
+    """Joins the run of an invitation, or starts one. After `fit()`, model and last checkpoint hold the common one."""
 
     def __init__(
         self, invitation: str | None = None, *, settings: Mapping[str, object] | None = None, **options: Unpack[Options]
@@ -41,18 +42,29 @@ class MurmurCallback(pl.Callback):
         self._is_open = self._stops_early = self._shifts = False
         self._final: FinalWeights | None = None
         self._restored = 0
+        self._own_steps: int | None = None  # of a restored run that was lengthened
+        self._limits: tuple[int | None, int] | None = None  # the trainer's own, while they are lifted
         self._total = math.inf
+        self._schedules: list[Schedule] = []
+        self._missing: SiteMissing | None = None
 
     def state_dict(self) -> dict[str, Any]:
         # With several optimizers, Lightning's own count is a multiple of it.
-        return {"steps": self.swarm.steps if self.swarm else self._restored}
+        state = {"steps": self.swarm.steps if self.swarm else self._restored}
+        return state | ({"own_steps": self._total} if self._limits else {})
 
     def load_state_dict(self, state_dict: dict[str, Any]) -> None:
         self._restored = state_dict["steps"]
+        self._own_steps = state_dict.get("own_steps")
+
+    def on_fit_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        if self._own_steps:  # Lightning would refuse the checkpoint, whose epoch is beyond its limit
+            self._lift_limits(trainer)
 
     def on_train_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         done = self._restored or trainer.global_step
-        self._total = total if (total := trainer.estimated_stepping_batches) > 0 else math.inf
+        planned = self._own_steps or trainer.estimated_stepping_batches
+        self._total = planned if planned > 0 else math.inf
         if trainer.max_steps > 0:
             self._total = min(self._total, math.ceil(trainer.max_steps / len(trainer.optimizers)))
         defaults: Options = {"step": done or None, "examples": examples_of(trainer.train_dataloader)}
@@ -62,13 +74,20 @@ class MurmurCallback(pl.Callback):
             defaults |= {"total_steps": int(self._total), "skip_steps": True}
         self.swarm = self._resources.enter_context(self._joining.open(module, trainer.optimizers, defaults))
         self._is_open, self._shifts = True, self.swarm._connection.may_repeat_sums
-        self._shift_batches(trainer)
         self.swarm._turns.while_waiting = partial(_exit_on_sigterm, trainer)
-        skipped = min(self.swarm.steps, self._total) - done
+        schedulers = [config.scheduler for config in trainer.lr_scheduler_configs]
+        self._schedules = [Schedule(each) for each in schedulers if isinstance(each, LRScheduler)]
+        self.swarm._agreement.argument = "max_steps"
+        can_repeat = len(self._schedules) == len(schedulers)
+        self.swarm._lead_loop(trainer.train_dataloader, can_repeat=can_repeat, has_schedule=bool(schedulers))
+        self._shift_batches(trainer)
+        total, speed = self.swarm._agreement.total, self.swarm._agreement.schedule_speed
+        skipped = (min(self.swarm.steps, total) - done) * speed
         epoch = -(-min(trainer.num_training_batches, sys.maxsize) // trainer.accumulate_grad_batches)
         for config in trainer.lr_scheduler_configs:
             advance(config.scheduler, int(skipped // (config.frequency * (1 if config.interval == "step" else epoch))))
-        self._stops_early = skipped > 0
+        self._stops_early = skipped > 0 or self._limits is not None
+        self._follow_plan(self.swarm, trainer)
         plugin, clip = trainer.precision_plugin, self.swarm.clip_grad_norm_
         vars(plugin)[CLIP] = lambda optimizer, clip_val: clip(plugin.main_params(optimizer), clip_val)
         self._resources.callback(delattr, plugin, CLIP)
@@ -80,6 +99,12 @@ class MurmurCallback(pl.Callback):
     def on_train_epoch_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         self._shift_batches(trainer)  # Lightning may have made new loaders
 
+    def on_train_batch_start(self, trainer: pl.Trainer, module: pl.LightningModule, batch: Any, batch_idx: int) -> None:
+        if self.swarm and self._is_open:
+            for schedule in self._schedules:
+                schedule.step = self.swarm.steps
+                schedule.slow_down(self.swarm._agreement.schedule_speed)
+
     def on_train_batch_end(
         self, trainer: pl.Trainer, module: pl.LightningModule, outputs: Any, batch: Any, batch_idx: int
     ) -> None:
@@ -87,8 +112,9 @@ class MurmurCallback(pl.Callback):
             return
         loss = outputs.get("loss") if isinstance(outputs, Mapping) else outputs
         self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
+        self._follow_plan(self.swarm, trainer)
         # Lightning does not know of the steps that a resumed or late site has skipped.
-        is_due = (self._stops_early and self.swarm.steps >= self._total) or self.swarm.progress >= 1
+        is_due = (self._stops_early and self.swarm.steps >= self.swarm._agreement.total) or self.swarm.progress >= 1
         is_last_batch = (
             batch_idx + 1 == trainer.num_training_batches and trainer.current_epoch + 1 == trainer.max_epochs
         )
@@ -106,15 +132,38 @@ class MurmurCallback(pl.Callback):
             # After an early stop, these were written before the mean was taken.
             for path in filter(None, [saver.last_model_path, None if saver.monitor else saver.best_model_path]):
                 trainer.save_checkpoint(path, weights_only=saver.save_weights_only)
+        if self._missing:  # the error skips the script's own save, which follows fit()
+            trainer.save_checkpoint(path := f"{trainer.default_root_dir}/final.ckpt")
+            self._missing = saved_in(self._missing, path)
 
     def on_fit_end(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
+        self._restore_limits(trainer)
         final, self._final = self._final, None
         if final:
             final.check()
+        missing, self._missing = self._missing, None
+        if missing:
+            raise missing
 
     def on_exception(self, trainer: pl.Trainer, module: pl.LightningModule, exception: BaseException) -> None:
         self._is_open = False
+        self._restore_limits(trainer)
         self._resources.__exit__(type(exception), exception, None)
+
+    def _follow_plan(self, swarm: Swarm, trainer: pl.Trainer) -> None:
+        """Lifts the trainer's limits when the largest site makes more steps. This callback then ends the training."""
+        if swarm._agreement.total > self._total:
+            self._stops_early = True
+            self._lift_limits(trainer)
+
+    def _lift_limits(self, trainer: pl.Trainer) -> None:
+        self._limits = self._limits or (trainer.max_epochs, trainer.max_steps)
+        trainer.fit_loop.max_epochs = trainer.fit_loop.epoch_loop.max_steps = -1
+
+    def _restore_limits(self, trainer: pl.Trainer) -> None:
+        if self._limits:
+            trainer.fit_loop.max_epochs, trainer.fit_loop.epoch_loop.max_steps = self._limits
+        self._limits = self._own_steps = None
 
     def _shift_batches(self, trainer: pl.Trainer) -> None:
         loaders, fetcher = trainer.fit_loop._combined_loader, trainer.fit_loop._data_fetcher
@@ -135,7 +184,7 @@ class MurmurCallback(pl.Callback):
     def _close(self) -> None:
         if self.swarm and self._is_open:
             self._is_open = False
-            self._resources.close()
+            self._missing = close_for_now(self._resources)
             self._final = FinalWeights(self.swarm)
 
 

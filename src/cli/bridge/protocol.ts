@@ -3,7 +3,7 @@ import type { Moments } from '../../core/parameters.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
 import type { ReportEvent, RunResult } from '../../core/telemetry.ts'
 import { tensorListSchema } from '../../peer/external/tensor-list.ts'
-import { fingerprintSchema, readingsSchema } from '../../peer/member/vitals.ts'
+import { classesSchema, fingerprintSchema, type LoopNews, readingsSchema } from '../../peer/member/vitals.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 
 // The messages between a peer and the program that started it: docs/reference/external-trainers.md.
@@ -89,6 +89,8 @@ export const clientMessageSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('fingerprint'), fingerprint: fingerprintSchema }),
   z.object({ type: z.literal('propose-stop') }),
   z.object({ type: z.literal('follow-steps') }),
+  z.object({ type: z.literal('lengthens'), lengthens: z.boolean(), steps: count.optional() }),
+  z.object({ type: z.literal('classes'), classes: classesSchema }),
   z.object({ type: z.literal('private') }),
   z.object({ type: z.literal('finish') }),
   z.object({ type: z.literal('stop') }),
@@ -130,6 +132,7 @@ export type PeerMessage =
   | ({ type: 'model'; id: number; step?: number } & OptimizerNews)
   | { type: 'hold'; id: number }
   | ({ type: 'scaling' } & StepScaling)
+  | ({ type: 'news' } & LoopNews)
   | { type: 'proposed' }
   | { type: 'averaged'; id: number; skipped?: true }
   | { type: 'run'; until: number | null; model?: number }

@@ -12,7 +12,7 @@ import type {
   ExternalTrainer,
   LoopListener,
 } from '../../peer/external/external-trainer.ts'
-import type { LoopNotes } from '../../peer/member/vitals.ts'
+import type { LoopNews, LoopNotes } from '../../peer/member/vitals.ts'
 import { elements } from '../../pretrained/huggingface/safetensors.ts'
 import type { Frames } from './frames.ts'
 import {
@@ -177,6 +177,10 @@ export class RemoteTrainer implements ExternalTrainer {
 
   onFixed(data: Record<string, string>): void {
     this.#frames.send({ type: 'fixed', data })
+  }
+
+  onNews(news: LoopNews): void {
+    this.#frames.send({ type: 'news', ...news })
   }
 
   onReady(...[step, run]: Parameters<NonNullable<ExternalTrainer['onReady']>>): void {
@@ -364,6 +368,12 @@ export class RemoteTrainer implements ExternalTrainer {
           break
         case 'follow-steps':
           this.#note({ followsSteps: true })
+          break
+        case 'lengthens':
+          this.#note({ lengthens: message.lengthens, lengthenedTo: message.steps })
+          break
+        case 'classes':
+          this.#note({ classes: message.classes })
           break
         case 'private':
           this.#note({ isPrivate: true })

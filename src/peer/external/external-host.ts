@@ -30,7 +30,7 @@ import { addScaled, allFinite, roughSumOfSquares } from '../../core/vector.ts'
 import { bareState } from '../../run/checkpoint/model-state.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { rulesOf } from '../member/rules.ts'
-import type { LoopNotes, Reading } from '../member/vitals.ts'
+import type { LoopNews, LoopNotes, Reading } from '../member/vitals.ts'
 import { CommonStatistics } from './common-statistics.ts'
 import type { ExternalStep, ExternalTrainer } from './external-trainer.ts'
 import { LoopRests } from './loop-rests.ts'
@@ -118,6 +118,8 @@ export class ExternalHost implements PeerTrainer {
   readonly #checkpointEvery: number | undefined
   /** The state in which its last `run` left the loop, or `replaced` if the peer has written another model since. */
   #loop: 'new' | 'resting' | 'interrupted' | 'replaced' = 'new'
+  /** The step after which a loop that hears of the others' plans will end. */
+  #lastStep = 0
   #reports = 0
   #previousEnd: number | undefined
 
@@ -197,6 +199,11 @@ export class ExternalHost implements PeerTrainer {
     })
   }
 
+  tell(news: LoopNews): void {
+    if (this.#trainer.onNews) this.#lastStep = news.steps ?? 0
+    this.#trainer.onNews?.(news)
+  }
+
   /** Ends `run` as NaN does, so that the peer writes the common model. Nothing is read from the loop until then. */
   discard(cause: keyof typeof DISCARDED): void {
     const message = `${DISCARDED[cause]} at step ${this.paged.step}`
@@ -244,7 +251,10 @@ export class ExternalHost implements PeerTrainer {
     }
     // A loop in another process hears of a pause some steps late, so it is told of a checkpoint's step beforehand.
     const every = trainer.pause && this.#checkpointEvery
-    const until = Math.min(steps.until, every ? every * (Math.floor(this.paged.step / every) + 1) : Infinity)
+    const checkpoint = every ? every * (Math.floor(this.paged.step / every) + 1) : Infinity
+    // It also rests after its last step, so that it does not end unaware that its plan has just been lengthened.
+    const last = this.notes.lengthens && this.paged.step < this.#lastStep ? this.#lastStep : Infinity
+    const until = Math.min(steps.until, checkpoint, last)
     await rests.run(async () => {
       if (over.aborted) return
       const signal = trainer.pause ? over : AbortSignal.any([over, paused.signal])

@@ -1,7 +1,7 @@
 import type { SiteState, StepReport } from '../../compute/trainer/trainer.ts'
 import type { Moments, SumInit } from '../../core/parameters.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
-import type { LoopNotes, Reading } from '../member/vitals.ts'
+import type { LoopNews, LoopNotes, Reading } from '../member/vitals.ts'
 
 export interface ExternalTensor {
   name: string
@@ -184,6 +184,8 @@ export interface ExternalTrainer extends ExternalModel {
   recover?: (() => void | Promise<void>) | undefined
   /** Called when `mixMoment` has replaced all moments by those of a site that has made these steps. @default they are never replaced */
   onMoments?: ((steps: number) => void) | undefined
+  /** Called before `onReady`, and whenever the other sites' plans or classes have changed what the loop must do. */
+  onNews?(news: LoopNews): void
   /** Called once, before anything else. */
   connect?(peer: LoopListener): void
 }

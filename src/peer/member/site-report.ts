@@ -10,7 +10,7 @@ import {
   waitSchema,
 } from '../../run/records/report-schema.ts'
 import { claimSchema } from './claim.ts'
-import { vitalsSchema } from './vitals.ts'
+import { classesSchema, vitalsSchema } from './vitals.ts'
 
 /** The largest number of other sites that a report lists in one field. */
 export const MOST_LISTED = 64
@@ -60,6 +60,8 @@ export const siteReport = z.object({
   /** The usual norm of the site's gradient before clipping; null if it withholds that. */
   gradientNorm: z.number().gt(0).nullish().catch(undefined),
   vitals: vitalsSchema.optional().catch(undefined),
+  /** The classes of the site's data, if it is a user's own loop that knows them. */
+  classes: classesSchema.optional().catch(undefined),
   /** The hash of the run's starting model, if the site has had it. */
   start: modelHash.optional(),
   /** The site's latest validation loss, for early stopping. */

@@ -49,6 +49,9 @@ export const fingerprintSchema = z.object({
   rounding: size,
 })
 
+/** The names of a data set's classes, in the order of their numbers. A loop shortens a longer list to fit. */
+export const classesSchema = z.array(z.string().max(96)).max(128)
+
 /** What a site tells the others about its training. */
 export const vitalsSchema = z.object({
   /** The number of steps in this session, up to `OPENING_STEPS`. */
@@ -80,6 +83,25 @@ export interface LoopNotes {
   followsSteps?: boolean | undefined
   /** Whether the loop trains with differential privacy, so that the peer sends only what a private site may. */
   isPrivate?: boolean | undefined
+  /**
+   * Whether the loop makes as many steps as the peer names, also beyond its plan. Unset, the loop has chosen to make its
+   * own number whatever the other sites make.
+   */
+  lengthens?: boolean | undefined
+  /** The steps to which an earlier peer process has lengthened the running loop. */
+  lengthenedTo?: number | undefined
+  /** The classes of the loop's data, for joiners to compare theirs with. */
+  classes?: string[] | undefined
+}
+
+/** What a user's training loop must know about the other sites. */
+export interface LoopNews {
+  /** The step after which the loop ends. It is beyond the loop's own plan only if that `lengthens`. */
+  steps?: number | undefined
+  /** The longest plan of another site, if `steps` is so much shorter that the loop should not begin. */
+  neededSteps?: number | undefined
+  /** The classes that the loop's data must have, and the name of a site that has them. */
+  classes?: { site: string; names: string[] } | undefined
 }
 
 /** Whether another site has found that it differs, and has withdrawn from averaging. */

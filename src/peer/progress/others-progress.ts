@@ -21,6 +21,7 @@ export interface OthersComponents
     | 'policy'
     | 'plan'
     | 'pace'
+    | 'agreement'
   > {
   ownReport: Pick<OwnReport, 'publish'>
   ownProgress: Pick<OwnProgress, 'considerStopping'>
@@ -69,6 +70,7 @@ export class OthersProgress {
     roster.onReport(peer, report)
     member.hosting.versions?.onClaims(peer, report.parts)
     if (isNewPlan) this.#fitPlan()
+    this.#c.agreement.update()
     models.onReport(peer, report)
     // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
     if (known?.done && (models.get(peer)?.version.rollbacks ?? Infinity) < history.rollbacks)

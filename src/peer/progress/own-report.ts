@@ -20,6 +20,7 @@ type OwnReportComponents = Pick<
   | 'deliveries'
   | 'roster'
   | 'history'
+  | 'agreement'
 >
 
 /** Composes the report that this site sends to the others. */
@@ -71,6 +72,7 @@ export class OwnReport {
       start,
       gradientNorm: scaler.claim,
       vitals: comparison.vitals,
+      classes: this.#c.agreement.classes,
       diverged: divergences.own,
       reloadedAt,
       validation: member.isLeftOut ? undefined : validation,

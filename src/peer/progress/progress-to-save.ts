@@ -33,11 +33,11 @@ export function progressToSave(
 }
 
 function planToSave({ plan, roster, earlyEnd, result }: SiteProgress, isLeftOut: boolean): SavedProgress | undefined {
-  const { done, steps, pace } = plan
+  const { done, steps, ownSteps, pace } = plan
   const { stoppedAt, isOrdered } = earlyEnd
   const sites = hasSites(pace) ? roster.save() : []
-  if (isLeftOut && !result && !plan.cut.aborted) return { done, steps, sites, isLeftOut }
-  if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt, isOrdered, steps, sites, result }
-  if (pace.mode !== 'free') return { done, steps, sites, result }
+  if (isLeftOut && !result && !plan.cut.aborted) return { done, steps, ownSteps, sites, isLeftOut }
+  if (plan.cut.aborted) return { done: 1, isCut: true, stoppedAt, isOrdered, steps, ownSteps, sites, result }
+  if (pace.mode !== 'free') return { done, steps, ownSteps, sites, result }
   return sites.length > 0 || result?.finalMean ? { sites, result } : undefined
 }

@@ -24,6 +24,7 @@ import { EarlyEnd } from './early-end.ts'
 import type { LagCause } from './lag.ts'
 import { Lag } from './lag.ts'
 import { LateJoin } from './late-join.ts'
+import { LoopAgreement } from './loop-agreement.ts'
 import { Mixing } from './mixing.ts'
 import { PACE_POLICIES } from './pace-policies.ts'
 import { Pacer } from './pacer.ts'
@@ -130,6 +131,10 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
     if (member.life.isUnderWay) earlyEnd.stop('vote')
   }
   const comparison = new SiteComparison({ ...components, member, roster, reports, disclosure, onStopAgreed }, init)
+  const agreement = new LoopAgreement(
+    { ...components, plan, roster, history, disclosure, publish: () => reports.publish() },
+    init.introducer,
+  )
   const scaler = new StepScaler({ ...components, plan, roster, disclosure, reputation }, run)
   // Summed gradients learn most of a late site's data, even where its loss stays above the others'.
   const othersLosses = (): number[] =>
@@ -161,5 +166,5 @@ export function openTrackers(components: TrackersComponents & TrackersHooks, ini
   membership.watch(() => following.update())
   const sites = { member, common, plan, pace, roster, reports, following, history, models, majority, comparison }
   const pacing = { pacer, policy, lag, onLagging, waits, waiting, mixing, earlyEnd, lateJoin }
-  return { ...sites, ...pacing, disclosure, sums, deliveries, divergences, scaler, weights, log } as const
+  return { ...sites, ...pacing, disclosure, sums, deliveries, divergences, scaler, weights, log, agreement } as const
 }

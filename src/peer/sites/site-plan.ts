@@ -20,6 +20,15 @@ export const LARGEST_SHARE = 10
 /** Under a deadline, a site lowers its learning rate beyond this multiple of the slowest one's speed, but not below this factor. */
 const DAMPED = { beyond: 4, least: 1 / 16 }
 
+/**
+ * A loop's plan is far shorter than one of more than this many times its steps. With equal shares, the model of two
+ * sites gets about twice the steps of the shorter plan, however long the other is.
+ */
+const FAR_SHORTER = 5
+
+/** Nobody can verify another site's plan, so it lengthens a loop at most to these steps, or to so many times its own. */
+const LONGEST_LOOP = { steps: 100_000, times: 10 }
+
 interface SitePlanComponents {
   trainer: PeerTrainer
   clock: Clock
@@ -50,6 +59,8 @@ export class SitePlan {
   readonly #cut = new AbortController()
 
   #mostExamples = Infinity
+  /** The longest plan of another site, for a user's loop that has not chosen to ignore it. */
+  #longest = 0
   readonly #recentMs: number[] = []
   /** Where counting goes on from: the start, a checkpoint, or where this site rejoined the others. */
   #origin: { done: number; step: number; time?: number | undefined } = { done: 0, step: 0 }
@@ -63,16 +74,30 @@ export class SitePlan {
     if (saved?.isCut) this.#cut.abort('the run is over')
     const { totalSteps } = components.trainer.description
     if (!this.#hasDeadline) this.steps = this.isOwnLoop ? totalSteps : (saved?.steps ?? run.steps)
+    if (this.steps && saved?.ownSteps && saved.ownSteps <= this.steps)
+      this.steps = Math.max(this.steps, saved.steps ?? 0)
     const pace = paceOf(run, this.steps !== undefined)
     const { stage, slice } = components.trainer
     this.pace = (stage ?? slice)?.index ? servingPace(pace) : pace
-    if (saved?.done !== undefined && (this.#hasDeadline || (this.isOwnLoop && saved.steps === totalSteps)))
+    if (saved?.done !== undefined && (this.#hasDeadline || (this.isOwnLoop && saved.steps === this.steps)))
       this.#origin = { done: saved.done, step: components.step() }
   }
 
-  /** Whether a user's loop makes the steps. It cannot be told to add any. */
+  /** Whether a user's loop makes the steps. */
   get isOwnLoop(): boolean {
     return this.#c.trainer.finished !== undefined
+  }
+
+  /** The plan of a user's loop, if it has been lengthened. */
+  get ownSteps(): number | undefined {
+    const { totalSteps } = this.#c.trainer.description
+    return this.isOwnLoop && this.steps !== undefined && this.steps !== totalSteps ? totalSteps : undefined
+  }
+
+  /** The longest plan of another site, if this loop's is far shorter. */
+  get neededSteps(): number | undefined {
+    const isFarShorter = this.#longest > FAR_SHORTER * Math.max(this.steps ?? Infinity, this.stepsPerRun)
+    return isFarShorter ? this.#longest : undefined
   }
 
   /** The share of the run that is over, in [0, 1]; 0 for a loop without a known end. */
@@ -118,12 +143,14 @@ export class SitePlan {
 
   /**
    * The site's weight in exchanges: its `share` per step. Gossip preserves the weighted sum of all updates, so a site's
-   * influence is its weight times its steps.
+   * influence is its weight times its steps. Those of a far shorter plan count only as much as the others' each, or
+   * they would undo most of those.
    */
   get weight(): number | undefined {
     if (this.pace.servesSites) return undefined
     const { share } = this
-    return (this.#hasDeadline ? (share * this.stepMs) / this.damping : share / this.stepsPerRun) || undefined
+    const steps = this.neededSteps ?? this.stepsPerRun
+    return (this.#hasDeadline ? (share * this.stepMs) / this.damping : share / steps) || undefined
   }
 
   /** A factor of the learning rate. At the full rate, a much faster site forgets the others between two of its exchanges. */
@@ -170,6 +197,23 @@ export class SitePlan {
       this.steps,
       stepsOfSites(this.#run, this.pace.servesSites ? examples : [this.examples ?? 0, ...examples]),
     )
+  }
+
+  /**
+   * Gives a user's loop the steps of the longest other plan, for the part of the run that it attends.
+   * @param lengthens see `LoopNotes`. A loop that takes it back returns to its own plan.
+   */
+  follow(longest: number, lengthens: boolean | undefined): void {
+    const { totalSteps: own } = this.#c.trainer.description
+    if (own === undefined || this.steps === undefined || this.pace.mode !== 'paced' || this.cut.aborted) return
+    if (lengthens !== undefined) this.#longest = longest
+    if (lengthens === false) this.steps = own
+    if (!(lengthens ?? this.ownSteps) || longest <= this.steps) return
+    // A run that was over goes on, because another site has come back with more steps.
+    if (this.#origin.done >= 1) this.#origin = { ...this.#origin, done: 0, step: 0 }
+    const attended = this.#origin.step + Math.round((1 - this.#origin.done) * longest)
+    const most = Math.max(LONGEST_LOOP.steps, LONGEST_LOOP.times * own)
+    this.steps = Math.max(this.steps, Math.min(longest, attended, most))
   }
 
   /**

@@ -25,6 +25,8 @@ const knownSite = z.object({
 export const savedProgress = z.object({
   done: share.optional(),
   steps: z.int().min(1).optional(),
+  /** The plan of a user's own loop, if `steps` is another site's longer one. */
+  ownSteps: z.int().min(1).optional(),
   /** Whether the run ended before its planned end. */
   isCut: z.boolean().optional(),
   /** The share of the run at which early stopping ended it. */
