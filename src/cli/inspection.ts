@@ -1,4 +1,4 @@
-import { access } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
 import { type DataUnit, dataUnit } from '../core/data-unit.ts'
 import type { ExchangeCounts } from '../core/exchange-counts.ts'
 import { latestCheckpoint, readCheckpoint } from '../run/checkpoint/checkpoint.ts'
@@ -111,7 +111,7 @@ function inspectCheckpoint(path: string, state: CheckpointState): CheckpointInsp
 
 /** Summarizes a peer's event log. Returns undefined if the log is missing or empty. */
 async function inspectRecords(path: string, signal: AbortSignal): Promise<RecordsInspection | undefined> {
-  if (!(await exists(path))) return undefined
+  if (!existsSync(path)) return undefined
   const reader = readEvents(path, signal)
   let summary: PeerSummary | undefined
   for await (const event of reader) summary = summarize(summary, event)
@@ -143,13 +143,6 @@ async function inspectRecords(path: string, signal: AbortSignal): Promise<Record
     lastWarning: warnings.last?.message,
     damagedLines: reader.damaged,
   }
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await access(path).then(
-    () => true,
-    () => false,
-  )
 }
 
 /** Formats an inspection as text, without side effects. */

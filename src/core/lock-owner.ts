@@ -1,5 +1,6 @@
 import { readFile, readlink } from 'node:fs/promises'
 import { hostname } from 'node:os'
+import { parseJson } from './parse-json.ts'
 import { isErrno } from './storage.ts'
 
 /** The process that a lock file names. */
@@ -24,12 +25,8 @@ export async function thisProcess(): Promise<LockOwner> {
 
 /** Parses the content of a lock file; undefined if it names no process. */
 export function parseOwner(text: string): LockOwner | undefined {
-  try {
-    const owner = JSON.parse(text) as LockOwner
-    return Number.isSafeInteger(owner.pid) && owner.pid > 0 && typeof owner.host === 'string' ? owner : undefined
-  } catch {
-    return undefined
-  }
+  const owner = parseJson(text) as LockOwner | null | undefined
+  return owner && Number.isSafeInteger(owner.pid) && owner.pid > 0 && typeof owner.host === 'string' ? owner : undefined
 }
 
 /** What this system knows about the owner of a lock with this content. */

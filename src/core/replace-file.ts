@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { readdir, rm, stat } from 'node:fs/promises'
+import { readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { renameFile } from './rename-file.ts'
+import { failedTo } from './storage.ts'
 
 /** Milliseconds without a write after which a temporary file counts as left by a killed process. */
 const ABANDONED_MS = 600_000
@@ -16,6 +17,19 @@ export async function replaceFile(path: string, write: (temporary: string) => Pr
     await rm(temporary, { force: true }).catch(() => {}) // the first error is reported
     throw error
   }
+}
+
+/**
+ * Replaces a file atomically with content that is in memory.
+ * @param init `what` names the operation for an error, as in `storageError`
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+export async function saveFile(
+  path: string,
+  content: string | Uint8Array,
+  { what = 'write', mode }: { what?: string; mode?: number } = {},
+): Promise<void> {
+  await replaceFile(path, temporary => writeFile(temporary, content, { flush: true, mode })).catch(failedTo(what, path))
 }
 
 /** A new name beside a path. Removes what killed processes have left under such names. */

@@ -34,17 +34,26 @@ export function storageError(what: string, path: string, cause: unknown): unknow
   })
 }
 
+/** Makes the handler for a file operation's `.catch`, which throws the `storageError`. */
+export function failedTo(what: string, path: string): (cause: unknown) => never {
+  return cause => {
+    throw storageError(what, path, cause)
+  }
+}
+
+/** Makes a handler for `.catch` that gives undefined for the errors with these codes, and throws any other. */
+export function ignoreErrno(...codes: string[]): (error: unknown) => undefined {
+  return error => {
+    if (!isErrno(error, ...codes)) throw error
+  }
+}
+
 /**
  * Reads a text file, or returns undefined if there is none. A file that cannot be read does not pass for a missing one.
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function readIfPresent(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
-    throw storageError('read', path, error)
-  }
+  return await readFile(path, 'utf8').catch(ignoreErrno('ENOENT', 'ENOTDIR')).catch(failedTo('read', path))
 }
 
 export function isErrno(error: unknown, ...codes: string[]): boolean {

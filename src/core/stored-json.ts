@@ -1,8 +1,8 @@
-import { writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import type * as z from 'zod'
 import { MurmurError } from './errors.ts'
-import { replaceFile } from './replace-file.ts'
-import { readIfPresent, storageError } from './storage.ts'
+import { saveFile } from './replace-file.ts'
+import { readIfPresent } from './storage.ts'
 import { FORMAT_VERSIONS, parseStored, type StoredFormat } from './stored-formats.ts'
 
 /**
@@ -19,10 +19,21 @@ export async function readStored<T>(format: StoredFormat, path: string, schema: 
   throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path } })
 }
 
+/**
+ * Reads a versioned JSON file that its reader can do without.
+ * @returns undefined if the file is missing, unreadable or damaged
+ * @throws MurmurError `FORMAT_TOO_NEW`
+ */
+export async function readOptional<T>(
+  format: StoredFormat,
+  path: string,
+  schema: z.ZodType<T>,
+): Promise<T | undefined> {
+  return schema.safeParse(parseStored(format, path, await readFile(path, 'utf8').catch(() => ''))).data
+}
+
 /** Replaces a JSON file atomically. @throws MurmurError `STORAGE_FAILED` */
 export async function writeStored(format: StoredFormat, path: string, content: object, mode?: number): Promise<void> {
   const text = `${JSON.stringify({ version: FORMAT_VERSIONS[format], ...content }, null, 2)}\n`
-  await replaceFile(path, temporary => writeFile(temporary, text, { flush: true, mode })).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await saveFile(path, text, { mode })
 }

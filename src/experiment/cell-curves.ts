@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises'
-import { storageError } from '../core/storage.ts'
+import { failedTo } from '../core/storage.ts'
 import { type EventFile, openEventFile } from '../peer/training/report/tensorboard.ts'
 import type { CellSample } from './cell-record.ts'
 
@@ -20,9 +20,7 @@ export class CellCurves implements AsyncDisposable {
    * @throws MurmurError `STORAGE_FAILED`
    */
   static async open(folder: string, set: string, onError: (error: unknown) => void): Promise<CellCurves> {
-    await rm(folder, { recursive: true, force: true }).catch((error: unknown) => {
-      throw storageError('replace', folder, error)
-    })
+    await rm(folder, { recursive: true, force: true }).catch(failedTo('replace', folder))
     return new CellCurves(await openEventFile(folder, onError), set)
   }
 

@@ -1,8 +1,8 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { MurmurError } from '../core/errors.ts'
-import { replaceFile } from '../core/replace-file.ts'
+import { saveFile } from '../core/replace-file.ts'
 import { isMapping } from '../core/settings/merge.ts'
-import { storageError } from '../core/storage.ts'
+import { failedTo } from '../core/storage.ts'
 import { requireVersion } from '../core/stored-formats.ts'
 import { type CellRecord, cellRecordSchema } from './cell-record.ts'
 
@@ -11,11 +11,7 @@ import { type CellRecord, cellRecordSchema } from './cell-record.ts'
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function writeCellRecord(path: string, record: CellRecord): Promise<void> {
-  try {
-    await replaceFile(path, temporary => writeFile(temporary, `${JSON.stringify(record)}\n`, { flush: true }))
-  } catch (error) {
-    throw storageError('write the record', path, error)
-  }
+  await saveFile(path, `${JSON.stringify(record)}\n`, { what: 'write the record' })
 }
 
 /**
@@ -23,9 +19,7 @@ export async function writeCellRecord(path: string, record: CellRecord): Promise
  * @throws MurmurError `RECORD_INVALID` if it is damaged, naming the file and the place; `STORAGE_FAILED`
  */
 export async function readCellRecord(path: string): Promise<CellRecord> {
-  const text = await readFile(path, 'utf8').catch((error: unknown) => {
-    throw storageError('read the record', path, error)
-  })
+  const text = await readFile(path, 'utf8').catch(failedTo('read the record', path))
   const stored = parseJson(path, text)
   if (isMapping(stored)) requireVersion('cell', path, stored.format)
   const result = cellRecordSchema.safeParse(isMapping(stored) ? { format: 1, ...stored } : stored)

@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path'
 import { discard } from '../core/debug-log.ts'
 import { renameFile } from '../core/rename-file.ts'
 import { temporaryPath } from '../core/replace-file.ts'
-import { makeDirectory, storageError, syncDirectory } from '../core/storage.ts'
+import { failedTo, makeDirectory, storageError, syncDirectory } from '../core/storage.ts'
 
 /**
  * Writes files that belong together, all or none. Each goes to a temporary file beside its place, and none replaces its
@@ -86,9 +86,7 @@ export class StagedFiles {
     // The new files are in place, so a leftover old one only takes space.
     for (const path of former) await rm(path, { recursive: true }).catch(discard('removing a replaced file'))
     for (const folder of new Set(Array.from(this.#files.keys(), path => dirname(path))))
-      await syncDirectory(folder).catch((error: unknown) => {
-        throw storageError('write', folder, error)
-      })
+      await syncDirectory(folder).catch(failedTo('write', folder))
   }
 
   /** Removes what a failed task has created, as far as possible. The task's own error is the one to report. */

@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
 
 const achievementSchema = z.strictObject({
@@ -23,9 +23,7 @@ export type Achievement = z.output<typeof achievementSchema>
 /** Saves what an undisturbed swarm has achieved, to compare others with it. */
 export async function writeBaseline(path: string, achievement: Achievement): Promise<void> {
   await refuseNewer('baseline', path)
-  await writeFile(path, `${JSON.stringify(achievement)}\n`).catch((error: unknown) => {
-    throw storageError('write the baseline', path, error)
-  })
+  await writeFile(path, `${JSON.stringify(achievement)}\n`).catch(failedTo('write the baseline', path))
 }
 
 /**
@@ -36,9 +34,7 @@ export async function readBaseline(
   path: string,
   { run, peers }: Pick<Achievement, 'run' | 'peers'>,
 ): Promise<Achievement> {
-  const text = await readEditedFile(path).catch((error: unknown) => {
-    throw storageError('read the baseline', path, error)
-  })
+  const text = await readEditedFile(path).catch(failedTo('read the baseline', path))
   const found = achievementSchema.safeParse(parseStored('baseline', path, text)).data
   if (!found) {
     const message = `Expected ${path} to be the undisturbed.json of an earlier murmur chaos`

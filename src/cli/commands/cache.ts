@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { listSome } from '../../compute/data/files/invalid-data.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { trainerFolders } from '../../run/model/trainer-folders.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatBytes } from '../format.ts'
@@ -31,10 +31,7 @@ async function cache(
   const { cachedCopies } = await import('../../compute/data/cached-copies.ts')
   const directory = trainerFolders().cache
   const copies = await cachedCopies(directory, paths)
-  for (const { path } of remove ? copies : [])
-    await rm(path, { force: true }).catch((error: unknown) => {
-      throw storageError('remove', path, error)
-    })
+  for (const { path } of remove ? copies : []) await rm(path, { force: true }).catch(failedTo('remove', path))
   const rows = copies.map(({ sources, bytes, lastUsed }) => [
     sources ? listSome(sources, 2) : 'unknown',
     formatBytes(bytes),

@@ -1,11 +1,10 @@
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { renameFile } from '../../core/rename-file.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { makeDirectory, readIfPresent, storageError } from '../../core/storage.ts'
-import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { failedTo, makeDirectory, readIfPresent } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
+import { writeStored } from '../../core/stored-json.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { readBaseline } from '../../run/records/report-files.ts'
 import { runId } from '../../run/specification/run-id.ts'
@@ -64,13 +63,8 @@ async function readRecord(run: string): Promise<ArmRecord | undefined> {
 /** Stores the record. The schema drops the text of the generated answers. @throws MurmurError `STORAGE_FAILED` */
 export async function writeArmRecord(run: string, record: ArmRecord): Promise<void> {
   const path = armPath(run, FILE)
-  const text = JSON.stringify({ version: FORMAT_VERSIONS.report, ...recordSchema.parse(record) })
-  try {
-    await makeDirectory(armPath(run))
-    await replaceFile(path, temporary => writeFile(temporary, text))
-  } catch (error) {
-    throw storageError('write', path, error)
-  }
+  await makeDirectory(armPath(run)).catch(failedTo('write', path))
+  await writeStored('report', path, recordSchema.parse(record))
 }
 
 /**
@@ -89,9 +83,7 @@ export async function openArmRecord(
   if (existsSync(folder)) {
     let suffix = 1
     while (existsSync(`${folder}-${suffix}`)) suffix++
-    await renameFile(folder, `${folder}-${suffix}`).catch((error: unknown) => {
-      throw storageError('rename', folder, error)
-    })
+    await renameFile(folder, `${folder}-${suffix}`).catch(failedTo('rename', folder))
     onMoved(`${folder}-${suffix}`)
   }
   const record = { model, start, trained: [], scores: {} }

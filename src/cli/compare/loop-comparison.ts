@@ -1,6 +1,5 @@
-import { readFile } from 'node:fs/promises'
 import * as z from 'zod'
-import { parseStored } from '../../core/stored-formats.ts'
+import { readOptional } from '../../core/stored-json.ts'
 import type { AloneSection } from '../report/report-text.ts'
 import { ARMS } from './arm-comparison.ts'
 
@@ -26,7 +25,7 @@ const rounded = (value: number, digits = 4): number => Number(value.toPrecision(
  */
 export async function readLoopComparison(path: string, model: string): Promise<AloneSection | undefined> {
   // Most runs have no such file, and a report is complete without it.
-  const found = schema.safeParse(parseStored('comparison', path, await readFile(path, 'utf8').catch(() => ''))).data
+  const found = await readOptional('comparison', path, schema)
   if (found?.model !== model) return undefined
   const { examples, lowerIsBetter, scores, margins, advice } = found
   // The arms are the models compared: `base`, `alone`, `together` and `personal`.

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import type { Clock } from '../../core/clock.ts'
 import { MurmurError, messageOf } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
-import { makeDirectory, storageError } from '../../core/storage.ts'
+import { failedTo, makeDirectory } from '../../core/storage.ts'
 import type { CellRunInit, CellRunner } from '../../experiment/cells/cell-runner.ts'
 import { slowestLink } from '../../experiment/cells/cell-totals.ts'
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
@@ -68,9 +68,7 @@ async function runCell(clock: Clock, settings: Settings, cell: CellInit, init: C
   const callers = join(directory, 'callers')
   await rm(directory, { recursive: true, force: true })
     .then(() => makeDirectory(callers))
-    .catch((error: unknown) => {
-      throw storageError('prepare the run in', directory, error)
-    })
+    .catch(failedTo('prepare the run in', directory))
   const names = Array.from({ length: settings.peers }, (_, i) => `site-${i}`)
   // Relative links need the model's size, which the first site tells before any other connects.
   let parameters = 1

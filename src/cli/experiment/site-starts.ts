@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
 import { makeRunFolder } from '../../core/run-folder.ts'
-import { readIfPresent, storageError } from '../../core/storage.ts'
+import { failedTo, readIfPresent } from '../../core/storage.ts'
 import type { CellOutcome } from '../../experiment/cells/outcome.ts'
 import { loadIdentity, peerIdOf } from '../../network/libp2p/identity.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -20,9 +20,7 @@ export async function orderIdentities(directories: readonly string[]): Promise<v
     const directory = directories[site]!
     await makeRunFolder(directory)
       .then(() => rename(path, runPaths(directory).identity))
-      .catch((error: unknown) => {
-        throw storageError('prepare the run in', directory, error)
-      })
+      .catch(failedTo('prepare the run in', directory))
   }
 }
 

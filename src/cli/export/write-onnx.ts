@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { exportOnnx } from '../../compute/engine/export-onnx.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { expertMetadata, type MayHoldExpert } from '../../pretrained/expert-mark.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { inferenceOf, type ModelPlaces } from '../../run/checkpoint/checkpoint-model.ts'
@@ -41,11 +41,7 @@ export async function writeOnnx(
       ...(data.kind === 'text' && { 'murmuration.tokenizer': describeTokenizer(data.tokenizer) }),
     },
   })
-  await staged
-    .write(path, temporary => writeFile(temporary, bytes, { flush: true }))
-    .catch((error: unknown) => {
-      throw storageError('write', path, error)
-    })
+  await staged.write(path, temporary => writeFile(temporary, bytes, { flush: true })).catch(failedTo('write', path))
   const { input } = inference
   return { path, bytes: bytes.length, input: input.name, shape: [options.batch ?? 'batch', ...input.shape.slice(1)] }
 }

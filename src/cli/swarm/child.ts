@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../core/errors.ts'
+import { parseJson } from '../../core/parse-json.ts'
 import { hideArguments } from '../hidden-arguments.ts'
 
 export const MURMUR = fileURLToPath(new URL('../../../bin/murmur.js', import.meta.url))
@@ -66,7 +67,7 @@ export function spawnMurmur(
   })
   if (companion) child.on('message', message => companion.onMessage(message))
   createInterface({ input: child.stdout! }).on('line', text => {
-    const line = parse(text)
+    const line = parseJson(text) // a process that was killed while writing leaves a partial line
     if (line !== undefined) onLine(line)
   })
   let lastLine = ''
@@ -84,15 +85,6 @@ export function spawnMurmur(
     kill: signal => void child.kill(signal),
     interrupt: signal => send({ interrupt: signal }),
     send,
-  }
-}
-
-/** Parses a line of JSON. Returns undefined for the partial line of a process that was killed while writing. */
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
   }
 }
 

@@ -3,6 +3,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 import { MurmurError } from '../../core/errors.ts'
 import { fileCrc } from '../../core/file-crc.ts'
+import { parseJson } from '../../core/parse-json.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { checkTag, formatTag } from '../../core/stored-formats.ts'
 import type { TokenisedCorpus, TokenNotes } from './token-sequence.ts'
@@ -127,7 +128,7 @@ function readEnd(descriptor: number): { found: Partial<TokenFileDescription> | u
   const json = Buffer.alloc(Number(length))
   const start = size - SUFFIX_BYTES - json.length
   readSync(descriptor, json, 0, json.length, start)
-  return { found: parse(json.toString()), start }
+  return { found: parseJson(json.toString()) as Partial<TokenFileDescription> | undefined, start }
 }
 
 /** The number of tokens of each document, if the file is complete and matches `identity`. */
@@ -141,15 +142,6 @@ function readDescription(path: string, descriptor: number, identity: string, voc
   return sum * bytesPerToken(vocabulary) === start
     ? { tokens, notes: found.notes ?? { counts: tokens.map(() => 1), bytes: 0 } }
     : undefined
-}
-
-function parse(json: string): Partial<TokenFileDescription> | undefined {
-  try {
-    return JSON.parse(json) as Partial<TokenFileDescription>
-  } catch {
-    // A damaged description counts as a missing one.
-    return undefined
-  }
 }
 
 /** An open file of tokens; `openTokenFile` makes it. */

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { extname } from 'node:path'
 import { errorToData } from '../../core/errors.ts'
+import { parseJson } from '../../core/parse-json.ts'
 
 export type Answer<T> = { value: T } | { reason: string }
 
@@ -63,11 +64,7 @@ const MAX_OUTPUT = 64 * 1024
 
 /** Parses the child's answer, which is its last line, because native libraries also write to stdout. */
 function parseAnswer<T>(output: string): Answer<T> | undefined {
-  try {
-    return JSON.parse(output.trim().split('\n').at(-1) ?? '') as Answer<T>
-  } catch {
-    return undefined
-  }
+  return parseJson(output.trim().split('\n').at(-1) ?? '') as Answer<T> | undefined
 }
 
 const firstLine = (text: string): string => text.trim().split('\n')[0]!.slice(0, 400)

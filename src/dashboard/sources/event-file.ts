@@ -1,5 +1,5 @@
 import { open, stat } from 'node:fs/promises'
-import { isErrno, storageError } from '../../core/storage.ts'
+import { failedTo, ignoreErrno, storageError } from '../../core/storage.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import { MAX_LINE, parseEvent } from '../../run/records/read-events.ts'
 
@@ -117,10 +117,5 @@ export async function fileSize(path: string): Promise<number> {
 }
 
 export async function fileStatus(path: string): Promise<{ size: number; ino: number } | undefined> {
-  try {
-    return await stat(path)
-  } catch (error) {
-    if (isErrno(error, 'ENOENT')) return undefined
-    throw storageError('open', path, error)
-  }
+  return await stat(path).catch(ignoreErrno('ENOENT')).catch(failedTo('open', path))
 }

@@ -1,7 +1,7 @@
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { systemClock } from '../../core/clock.ts'
 import { followFile } from '../../core/follow-file.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { AdmissionGate } from '../../network/admission.ts'
 import { listRule, PeerList } from '../../network/peer-list.ts'
 
@@ -43,8 +43,6 @@ function isFile(entry: string): boolean {
 
 /** Returns the entries of a list file, one a line, without the comments that begin with `#`. */
 async function linesOf(path: string): Promise<string[]> {
-  const text = await readEditedFile(path).catch((error: unknown) => {
-    throw storageError('read', path, error)
-  })
+  const text = await readEditedFile(path).catch(failedTo('read', path))
   return text.split('\n').flatMap(line => line.replace(/#.*/, '').trim() || [])
 }

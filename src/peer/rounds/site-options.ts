@@ -5,7 +5,7 @@ import { privacySettings } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { PEER_NAME } from '../../core/peer-name.ts'
 import { problemsIn } from '../../core/settings/problems.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
+import { failedTo, ignoreErrno } from '../../core/storage.ts'
 import { parseStored } from '../../core/stored-formats.ts'
 import { writeStored } from '../../core/stored-json.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
@@ -50,9 +50,7 @@ export const siteOptionsPath = ({ root }: RunPaths): string => join(root, 'site.
  */
 export async function readSiteOptions(paths: RunPaths): Promise<SiteOptions | undefined> {
   const path = siteOptionsPath(paths)
-  const text = await readEditedFile(path).catch((error: unknown) => {
-    if (!isErrno(error, 'ENOENT', 'ENOTDIR')) throw storageError('read', path, error)
-  })
+  const text = await readEditedFile(path).catch(ignoreErrno('ENOENT', 'ENOTDIR')).catch(failedTo('read', path))
   if (text === undefined) return undefined
   const value = parseStored('site', path, text)
   const { data, error } = siteOptions.safeParse(value)

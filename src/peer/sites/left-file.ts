@@ -3,7 +3,7 @@ import { stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { systemClock as clock } from '../../core/clock.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import { notAdmitted } from '../../network/access/ticket.ts'
 import type { Transport } from '../../network/transport.ts'
@@ -22,9 +22,7 @@ const fileOf = (directory: string, run: string): string => join(directory, LEFT_
 /** Notes that the site of this directory leaves for good. If it runs, it tells the others and stops. @throws MurmurError `STORAGE_FAILED` */
 export async function markLeft(directory: string, run: string): Promise<void> {
   const path = fileOf(directory, run)
-  await writeFile(path, '').catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await writeFile(path, '').catch(failedTo('write', path))
 }
 
 export const hasLeft = (directory: string, run: string): boolean => existsSync(fileOf(directory, run))

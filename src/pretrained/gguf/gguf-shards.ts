@@ -3,6 +3,7 @@ import type { TransformersModel } from '../../compute/models/frozen-model.ts'
 import type { ModelOutline } from '../../compute/models/outline.ts'
 import { storedBlocks } from '../../compute/models/stored-blocks.ts'
 import { joinedFile } from '../../core/joined-file.ts'
+import { parseJson } from '../../core/parse-json.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { GgufFile, GgufHeader } from './gguf-header.ts'
@@ -76,11 +77,9 @@ export function cutShards(header: GgufHeader, size: number, packed?: Packed): Om
 
 /** Parses an index of shards. @throws MurmurError `CHECKPOINT_INVALID` */
 export function parseIndex(text: string, path: string): GgufShard[] {
-  try {
-    return z.array(shardSchema).min(1).parse(JSON.parse(text))
-  } catch {
-    throw invalidModel(path, 'expected an index of its shards')
-  }
+  const { data } = z.array(shardSchema).min(1).safeParse(parseJson(text))
+  if (!data) throw invalidModel(path, 'expected an index of its shards')
+  return data
 }
 
 /** Presents shards as the file that they were cut from. Each is opened when it is first read, so the others may be absent. */

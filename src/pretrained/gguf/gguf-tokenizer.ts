@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 
@@ -8,9 +8,7 @@ import { ggufTokens } from './gguf-tokens.ts'
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function ggufTokenizerJson(path: string): Promise<Uint8Array> {
-  const file = await open(path, 'r').catch((error: unknown) => {
-    throw storageError('read the model', path, error)
-  })
+  const file = await open(path, 'r').catch(failedTo('read the model', path))
   try {
     const { metadata } = await readGgufHeader(file, path)
     const { tokenizer } = await ggufTokens(metadata, path)

@@ -2,7 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises'
 import type { BlockFormat } from '../../compute/weights/block-formats.ts'
 import type { StoredRows } from '../../compute/weights/row-order.ts'
 import { replaceFile } from '../../core/replace-file.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import type { StagedFiles } from '../staged-files.ts'
 import { padding } from './header-bytes.ts'
 import type { PlannedGguf } from './plan-gguf.ts'
@@ -30,9 +30,7 @@ export async function writeGguf(
       await file.close()
     }
   }
-  await (staged ? staged.write(path, write) : replaceFile(path, write)).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await (staged ? staged.write(path, write) : replaceFile(path, write)).catch(failedTo('write', path))
 }
 
 async function writeRows(file: FileHandle, rows: StoredRows, format: BlockFormat, signal: AbortSignal): Promise<void> {

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { splitPaths } from '../gguf/split-gguf.ts'
 import { folderTokens } from '../huggingface/folder-tokens.ts'
 import { PEFT_CONFIG, peftFolderOf, readPeftConfig } from '../huggingface/peft-config.ts'
@@ -57,9 +57,9 @@ export async function downloadModel(
     init.onWarning?.(`Could not check ${settings.endpoint.host} for updates: using the cached ${formatHubName(name)}`)
     return await unchecked(cache, cached, init)
   }
-  return await downloadListed({ ...init, repository, cache, clock }, listing).catch((error: unknown) => {
-    throw storageError("write to Hugging Face's cache, which HF_HUB_CACHE sets,", settings.cache, error)
-  })
+  return await downloadListed({ ...init, repository, cache, clock }, listing).catch(
+    failedTo("write to Hugging Face's cache, which HF_HUB_CACHE sets,", settings.cache),
+  )
 }
 
 /**

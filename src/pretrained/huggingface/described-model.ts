@@ -2,6 +2,7 @@ import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { createModel, type ModelConfig, transformerOf } from '../../compute/models/registry.ts'
+import { parseJson } from '../../core/parse-json.ts'
 import { type Config, type Shapes, valueIn } from '../architectures/architecture.ts'
 import { architectureNamed, architectureWith } from '../architectures/architectures.ts'
 import { invalidCheckpoint } from './safetensors.ts'
@@ -39,7 +40,8 @@ export async function describeModel(
   const { embedding, fixed, hidden, gainOffset = 0, read, settingsOf } = named?.kind === guess.kind ? named : guess
   const problem = config && unsupportedSetting(fixed, config)
   if (problem) throw invalidCheckpoint(path, problem)
-  const own = parsed(ownSchema, specification ?? '')?.model
+  // A text that describes something else is ignored, and the check of the tensors reports any misfit.
+  const own = ownSchema.safeParse(parseJson(specification ?? '')).data?.model
   const known: Config =
     (config ? read({ path, prefix: 'config.json: ', values: config }) : own && transformerOf(own)) ?? {}
   const settings = settingsOf(shapes, known)
@@ -60,7 +62,7 @@ const ownSchema = z.object({ model: createModel.settings })
 async function configBeside(path: string): Promise<Config | undefined> {
   // Bare weights have no config.json. Their settings are then guessed from the shapes.
   const text = await readEditedFile(join(dirname(path), 'config.json')).catch(() => '')
-  return parsed(z.record(z.string(), z.unknown()), text)
+  return z.record(z.string(), z.unknown()).safeParse(parseJson(text)).data
 }
 
 /** Describes the first setting of a config.json that differs from the only value supported. */
@@ -70,14 +72,6 @@ export function unsupportedSetting(fixed: Config, config: Config): string | unde
     if (expected !== undefined && found !== expected) return madeWith(key, found, expected)
   }
   return undefined
-}
-
-function parsed<T>(schema: z.ZodType<T>, text: string): T | undefined {
-  try {
-    return schema.parse(JSON.parse(text))
-  } catch {
-    return undefined // the text describes something else, and the check of the tensors reports any misfit
-  }
 }
 
 export const madeWith = (key: string, found: unknown, expected: unknown): string =>

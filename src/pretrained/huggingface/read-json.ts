@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
+import { failedTo, ignoreErrno } from '../../core/storage.ts'
 import { invalidModel } from '../invalid-model.ts'
 import { tagWholeFloat } from './config-floats.ts'
 
@@ -10,12 +10,7 @@ const objectSchema = z.record(z.string(), z.unknown())
 /** Reads a file of a model's folder; undefined if it is missing. @throws MurmurError `STORAGE_FAILED` */
 export async function readText(folder: string, name: string): Promise<string | undefined> {
   const path = join(folder, name)
-  try {
-    return await readEditedFile(path)
-  } catch (error) {
-    if (isErrno(error, 'ENOENT', 'ENOTDIR')) return undefined
-    throw storageError('read', path, error)
-  }
+  return await readEditedFile(path).catch(ignoreErrno('ENOENT', 'ENOTDIR')).catch(failedTo('read', path))
 }
 
 /**

@@ -8,7 +8,7 @@ import type { ModelOutline } from '../../compute/models/outline.ts'
 import { emptySoftPrompt, promptSpec } from '../../compute/models/soft-prompt.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { layoutParameters } from '../../core/layout.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { expertMarkIn, type MayHoldExpert } from '../expert-mark.ts'
 import { snapshotName } from '../hub/hub-cache.ts'
 import { parseHubName } from '../hub/hub-name.ts'
@@ -56,9 +56,7 @@ export async function describePeft(place: string): Promise<PeftFolder | undefine
   if (path === undefined) return undefined
   const config = await readPeftConfig(path)
   requirePeftWeights(path, file => existsSync(join(path, file)))
-  const found = await findTensors(join(path, PEFT_WEIGHTS)).catch((error: unknown) => {
-    throw storageError('read the adapter', path, error)
-  })
+  const found = await findTensors(join(path, PEFT_WEIGHTS)).catch(failedTo('read the adapter', path))
   const tensors = new Map(found.tensors.map(tensor => [shortName(tensor.name), tensor]))
   if (tensors.size === 0) throw invalidModel(path, `${PEFT_WEIGHTS} holds no tensors`)
   const folder = { path, name: folderName(path), config, tensors, ...expertMarkIn(found.metadata) }

@@ -2,6 +2,7 @@ import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
+import { parseJson } from '../../core/parse-json.ts'
 import { storageError } from '../../core/storage.ts'
 import { expertMarkIn, type MayHoldExpert } from '../expert-mark.ts'
 import { invalidCheckpoint, type PlacedTensor } from './safetensors.ts'
@@ -56,20 +57,11 @@ export async function filesOf(index: string): Promise<string[]> {
   const content = await readEditedFile(index).catch((error: Error) => {
     throw invalidCheckpoint(index, error.message)
   })
-  const { data } = indexSchema.safeParse(parsed(content))
+  const { data } = indexSchema.safeParse(parseJson(content))
   const names = [...new Set(Object.values(data?.weight_map ?? {}))]
   if (names.length > 0 && names.length <= MOST_FILES && names.every(name => basename(name) === name))
     return names.map(name => join(dirname(index), name))
   throw invalidCheckpoint(index, `expected the names of 1 to ${MOST_FILES} files beside it`)
-}
-
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json)
-  } catch {
-    // The caller reports a malformed index.
-    return undefined
-  }
 }
 
 async function readTensors(

@@ -1,12 +1,12 @@
-import { stat, writeFile } from 'node:fs/promises'
+import { stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import * as z from 'zod'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { storageError } from '../../core/storage.ts'
+import { saveFile } from '../../core/replace-file.ts'
+import { failedTo } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 
 const FILE = 'family.json'
@@ -72,9 +72,7 @@ export async function familyFolder(path: string): Promise<string | undefined> {
  */
 export async function readFamily(folder: string): Promise<Family> {
   const path = join(folder, FILE)
-  const content = await readEditedFile(path).catch((error: unknown) => {
-    throw storageError('read the family', path, error)
-  })
+  const content = await readEditedFile(path).catch(failedTo('read the family', path))
   const result = family.safeParse(parseStored('family', path, content))
   if (result.success) return result.data
   const [issue] = result.error.issues
@@ -89,9 +87,7 @@ export async function readFamily(folder: string): Promise<Family> {
 export async function writeFamily(folder: string, content: Family): Promise<void> {
   const path = join(folder, FILE)
   const json = `${JSON.stringify({ version: FORMAT_VERSIONS.family, ...family.parse(content) }, null, 2)}\n`
-  await replaceFile(path, temporary => writeFile(temporary, json, { flush: true })).catch((error: unknown) => {
-    throw storageError('write the family', path, error)
-  })
+  await saveFile(path, json, { what: 'write the family' })
 }
 
 export function invalidFamily(path: string, problem: string): MurmurError {

@@ -1,13 +1,13 @@
-import { readFile, rm, writeFile } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import * as z from 'zod'
 import { decodedCorpus } from '../../compute/data/decoded-corpus.ts'
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
 import { HASHES, type TextKind, textKindOf } from '../../compute/data/text-kind.ts'
 import { decodeBase64, encodeBase64 } from '../../core/base64.ts'
 import { refuseNewer } from '../../core/refuse-newer.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
-import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { readIfPresent } from '../../core/storage.ts'
+import { parseStored } from '../../core/stored-formats.ts'
+import { writeStored } from '../../core/stored-json.ts'
 import { invalidFamily } from './family-file.ts'
 
 const schema = z.object({
@@ -33,10 +33,7 @@ export async function noteTextKind(
   const corpus = await decodedCorpus(text, reading)
   const { costs, ...rest } = textKindOf(corpus)
   corpus.close()
-  const json = `${JSON.stringify({ version: FORMAT_VERSIONS['text-kind'], ...rest, costs: encodeBase64(costs) })}\n`
-  await replaceFile(path, temporary => writeFile(temporary, json)).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await writeStored('text-kind', path, { ...rest, costs: encodeBase64(costs) })
 }
 
 /**
@@ -45,10 +42,7 @@ export async function noteTextKind(
  */
 export async function readTextKind(model: string): Promise<TextKind | undefined> {
   const path = pathFor(model)
-  const content = await readFile(path, 'utf8').catch((error: unknown) => {
-    if (isErrno(error, 'ENOENT')) return undefined
-    throw storageError('read', path, error)
-  })
+  const content = await readIfPresent(path)
   if (content === undefined) return undefined
   const stored = parseStored('text-kind', path, content)
   try {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { renameFile } from '../../core/rename-file.ts'
-import { isErrno, storageError } from '../../core/storage.ts'
+import { ignoreErrno, storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS } from '../../core/stored-formats.ts'
 import type { Recorded } from '../../core/telemetry.ts'
 import type { RecordSink } from '../records/recorder.ts'
@@ -136,10 +136,7 @@ export class AuditLog implements RecordSink {
 }
 
 async function lastLine(path: string): Promise<string | undefined> {
-  const file = await open(path, 'r').catch(error => {
-    if (isErrno(error, 'ENOENT')) return undefined
-    throw error
-  })
+  const file = await open(path, 'r').catch(ignoreErrno('ENOENT'))
   if (!file) return undefined
   try {
     const { size } = await file.stat()

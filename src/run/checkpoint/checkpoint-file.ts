@@ -9,7 +9,7 @@ import { sharedFloats } from '../../core/parameters.ts'
 import type { RandomState } from '../../core/random.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
 import { requireFreeMemory } from '../../core/require-free-memory.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo, storageError } from '../../core/storage.ts'
 import { checkTag, formatTag } from '../../core/stored-formats.ts'
 import {
   elements,
@@ -216,9 +216,7 @@ async function readFromHeader<T>(
   path: string,
   read: (header: Awaited<ReturnType<typeof readHeader>>['header']) => T,
 ): Promise<T> {
-  const file = await open(path, 'r').catch((error: unknown) => {
-    throw storageError('read the checkpoint', path, error)
-  })
+  const file = await open(path, 'r').catch(failedTo('read the checkpoint', path))
   try {
     return read((await readHeader(file, path)).header)
   } finally {

@@ -1,7 +1,7 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { parseStored } from '../../core/stored-formats.ts'
+import { readOptional } from '../../core/stored-json.ts'
 import { type NamedSite, type Telemetry, warn } from '../../core/telemetry.ts'
 import type { WarningReason } from '../../core/warnings.ts'
 import { excludedBy } from '../../network/access/revocations.ts'
@@ -21,8 +21,7 @@ const fileOf = ({ root }: RunPaths): string => join(root, 'earlier-sites.json')
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export async function readEarlierSites(paths: RunPaths): Promise<NamedSite[]> {
-  const stored = parseStored('earlier-sites', fileOf(paths), await readFile(fileOf(paths), 'utf8').catch(() => ''))
-  return contents.safeParse(stored).data?.sites ?? []
+  return (await readOptional('earlier-sites', fileOf(paths), contents))?.sites ?? []
 }
 
 /** Tells the next run which other sites the model has learned from, in any round. */

@@ -8,7 +8,7 @@ import { refuseNewer } from '../../core/refuse-newer.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { replaceFile } from '../../core/replace-file.ts'
 import { makeRunFolder } from '../../core/run-folder.ts'
-import { isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { failedTo, ignoreErrno, isErrno, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
@@ -199,9 +199,7 @@ export class RunDirectory {
     const { invitations: path } = this.paths
     const text = invitations.map(line => `${line}\n`).join('')
     // Whoever reads them can join.
-    await writeFile(path, text, { mode: 0o600 }).catch(error => {
-      throw storageError('write the invitations', path, error)
-    })
+    await writeFile(path, text, { mode: 0o600 }).catch(failedTo('write the invitations', path))
   }
 
   /** Releases the lock. Idempotent. */
@@ -220,11 +218,7 @@ export class RunDirectory {
   }
 
   async #setAside(path: string, aside: string): Promise<void> {
-    try {
-      await renameFile(path, aside)
-    } catch (error) {
-      if (!isErrno(error, 'ENOENT')) throw storageError('rename', path, error)
-    }
+    await renameFile(path, aside).catch(ignoreErrno('ENOENT')).catch(failedTo('rename', path))
   }
 
   async #write(specification: RunSpecification): Promise<void> {

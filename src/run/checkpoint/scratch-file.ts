@@ -12,7 +12,7 @@ import {
 } from '../../core/long-vector.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { rawBytes } from '../../core/raw-bytes.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo } from '../../core/storage.ts'
 import { readAll } from '../../pretrained/huggingface/safetensors-file.ts'
 import { writeAll } from './checkpoint-file.ts'
 
@@ -86,8 +86,6 @@ class ScratchFile implements PagedVector {
   }
 
   async #use(task: (file: FileHandle) => Promise<void>): Promise<void> {
-    await this.#file.then(task).catch((error: unknown) => {
-      throw storageError('keep a temporary copy of the model in', this.#folder, error)
-    })
+    await this.#file.then(task).catch(failedTo('keep a temporary copy of the model in', this.#folder))
   }
 }

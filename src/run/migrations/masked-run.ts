@@ -5,7 +5,7 @@ import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { answerNeeded } from '../../core/question.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { replaceFile } from '../../core/replace-file.ts'
-import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
+import { failedTo, makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
 import { readHeader } from '../../pretrained/huggingface/safetensors-file.ts'
 import { listCheckpoints, stateFolderOf, writeCheckpoint } from '../checkpoint/checkpoint.ts'
 import { type PagedCheckpoint, readPagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
@@ -108,9 +108,7 @@ export async function migrateMaskedRuns(path: string, { migrate, isAlone, extern
 /** Notes that a directory which has just taken such a run holds nothing of its masked means, so that it never asks. */
 export async function markMaskedRun(directory: string, run: RunSpecification): Promise<void> {
   if (!maskedMeanOf(run)) return
-  await makeDirectory(asideOf(directory, run)).catch((error: unknown) => {
-    throw storageError('write', directory, error)
-  })
+  await makeDirectory(asideOf(directory, run)).catch(failedTo('write', directory))
 }
 
 /** Names the algorithms that have trained the run in a directory, for its report. */

@@ -7,7 +7,7 @@ import { madeOnce } from '../../core/made-once.ts'
 import { rememberedHash, rememberHash } from '../../core/remembered-hash.ts'
 import { renameFile } from '../../core/rename-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo, storageError } from '../../core/storage.ts'
 import { fileChunks, withGgufFile } from '../../pretrained/gguf/gguf-file.ts'
 import { INDEX_EXTENSION, SHARD_EXTENSION } from '../../pretrained/gguf/gguf-shards.ts'
 import { isSplit } from '../../pretrained/gguf/split-gguf.ts'
@@ -66,9 +66,7 @@ export class ModelCache {
   async add(file: string, sha256: string, signal: AbortSignal): Promise<void> {
     const merge = (partial: string): Promise<void> =>
       withGgufFile(file, merged =>
-        writeFile(partial, fileChunks(merged, file, signal)).catch((error: unknown) => {
-          throw storageError('write the model', partial, error)
-        }),
+        writeFile(partial, fileChunks(merged, file, signal)).catch(failedTo('write the model', partial)),
       )
     const make = (partial: string) =>
       isSplit(file) ? merge(partial) : copyFile(file, partial, constants.COPYFILE_FICLONE)

@@ -1,9 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
-import { replaceFile } from '../../core/replace-file.ts'
 import { makeDirectory, storageError } from '../../core/storage.ts'
-import { checkTag, FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { checkTag } from '../../core/stored-formats.ts'
+import { readOptional, writeStored } from '../../core/stored-json.ts'
 import { type ModelFile, modelFileSettings } from '../specification/model-file-settings.ts'
 import type { ModelCache } from './model-cache.ts'
 
@@ -45,11 +45,7 @@ export async function storeSources(
     if (source) sources[key] = { file, sha256, bytes, source }
   }
   if (JSON.stringify(sources) === JSON.stringify(kept)) return
-  const path = join(directory, FILE)
-  const json = JSON.stringify({ version: FORMAT_VERSIONS['model-sources'], ...sources }, null, 2)
-  await replaceFile(path, temporary => writeFile(temporary, `${json}\n`)).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await writeStored('model-sources', join(directory, FILE), sources)
 }
 
 /**
@@ -57,9 +53,7 @@ export async function storeSources(
  * run works without it while the cache has its models.
  */
 export async function readSources(directory: string): Promise<ModelSources> {
-  const path = join(directory, FILE)
-  const text = await readFile(path, 'utf8').catch(() => '')
-  return sourcesSchema.safeParse(parseStored('model-sources', path, text)).data ?? {}
+  return (await readOptional('model-sources', join(directory, FILE), sourcesSchema)) ?? {}
 }
 
 const noteOf = (cache: ModelCache, { file, sha256 }: ModelFile): string => cache.notePath('sources', [file, sha256])

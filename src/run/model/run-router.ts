@@ -1,11 +1,11 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import { BYTES_PER_EXPERT, routerHash } from '../../compute/data/routing/router.ts'
 import type { ExpertSettings } from '../../compute/models/expert-settings.ts'
 import { expertsOf } from '../../compute/models/registry.ts'
 import { createRouter } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { replaceFile } from '../../core/replace-file.ts'
+import { saveFile } from '../../core/replace-file.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
 import { checkTag } from '../../core/stored-formats.ts'
 import { listCheckpoints } from '../checkpoint/checkpoint.ts'
@@ -68,11 +68,7 @@ export async function storeRouter(
   if (kept) return kept
   const router = await find()
   requireRouter(router, model)
-  try {
-    await replaceFile(paths.router, temporary => writeFile(temporary, router, { flush: true }))
-  } catch (error) {
-    throw storageError('write the router', paths.router, error)
-  }
+  await saveFile(paths.router, router, { what: 'write the router' })
   return router
 }
 

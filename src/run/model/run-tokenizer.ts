@@ -1,4 +1,3 @@
-import { writeFile } from 'node:fs/promises'
 import {
   identifyTokenizerFile,
   openTokenizer,
@@ -10,9 +9,8 @@ import {
 import { parseTokenizer } from '../../compute/data/parse-tokenizer.ts'
 import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { isErrorCode } from '../../core/errors.ts'
-import { replaceFile } from '../../core/replace-file.ts'
+import { saveFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { storageError } from '../../core/storage.ts'
 import { ggufTokenizerJson } from '../../pretrained/gguf/gguf-tokenizer.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { folderTokenizer } from '../../pretrained/huggingface/folder-tokens.ts'
@@ -136,11 +134,7 @@ export async function storedTokenizer(paths: RunPaths, config: TokenizerConfig):
 }
 
 async function write(path: string, content: Uint8Array): Promise<void> {
-  try {
-    await replaceFile(path, temporary => writeFile(temporary, content, { flush: true }))
-  } catch (error) {
-    throw storageError('write the tokenizer', path, error)
-  }
+  await saveFile(path, content, { what: 'write the tokenizer' })
 }
 
 function ignoreInvalid(error: unknown): undefined {

@@ -1,10 +1,7 @@
-import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import type { PersonalDetails } from '../../core/personal-details.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { storageError } from '../../core/storage.ts'
-import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { readOptional, writeStored } from '../../core/stored-json.ts'
 
 const FILE = 'personal-details.json'
 
@@ -24,16 +21,10 @@ const recordSchema = z.object({
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export async function readPersonalDetails(directory: string): Promise<PersonalDetails | undefined> {
-  const path = join(directory, FILE)
-  return recordSchema.safeParse(parseStored('personal-details', path, await readFile(path, 'utf8').catch(() => '')))
-    .data
+  return await readOptional('personal-details', join(directory, FILE), recordSchema)
 }
 
 /** @throws MurmurError `STORAGE_FAILED` */
 export async function writePersonalDetails(directory: string, details: PersonalDetails): Promise<void> {
-  const path = join(directory, FILE)
-  const text = `${JSON.stringify({ version: FORMAT_VERSIONS['personal-details'], ...details }, null, 2)}\n`
-  await replaceFile(path, temporary => writeFile(temporary, text, { mode: 0o600 })).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await writeStored('personal-details', join(directory, FILE), details, 0o600)
 }

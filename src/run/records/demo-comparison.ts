@@ -1,9 +1,6 @@
-import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { replaceFile } from '../../core/replace-file.ts'
-import { storageError } from '../../core/storage.ts'
-import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
+import { readOptional, writeStored } from '../../core/stored-json.ts'
 
 const FILE = 'demo-comparison.json'
 
@@ -24,11 +21,7 @@ export type DemoComparison = z.output<typeof comparisonSchema>
  * @throws MurmurError `STORAGE_FAILED`
  */
 export async function writeDemoComparison(directory: string, comparison: DemoComparison): Promise<void> {
-  const path = join(directory, FILE)
-  const text = `${JSON.stringify({ version: FORMAT_VERSIONS.comparison, ...comparison })}\n`
-  await replaceFile(path, temporary => writeFile(temporary, text)).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await writeStored('comparison', join(directory, FILE), comparison)
 }
 
 /**
@@ -36,10 +29,8 @@ export async function writeDemoComparison(directory: string, comparison: DemoCom
  * @throws MurmurError `FORMAT_TOO_NEW`
  */
 export async function readDemoComparison(directory: string, model: string | null): Promise<DemoComparison | undefined> {
-  const path = join(directory, FILE)
   // The comparison only adds a sentence, so a file that cannot be read counts as absent.
-  const text = await readFile(path, 'utf8').catch(() => '')
-  const { data } = comparisonSchema.safeParse(parseStored('comparison', path, text))
+  const data = await readOptional('comparison', join(directory, FILE), comparisonSchema)
   return data?.model === model ? data : undefined
 }
 

@@ -1,4 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises'
+import { parseJson } from '../../core/parse-json.ts'
+import { ignoreErrno } from '../../core/storage.ts'
 
 const CHUNK = 64 * 1024
 const NEWLINE = 0x0a
@@ -8,10 +10,7 @@ const NEWLINE = 0x0a
  * missing files, pipes and devices as they are.
  */
 export async function repairLastLine(path: string): Promise<void> {
-  const file = await open(path, 'r+').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined
-    throw error
-  })
+  const file = await open(path, 'r+').catch(ignoreErrno('ENOENT'))
   if (!file) return
   try {
     const status = await file.stat()
@@ -20,7 +19,8 @@ export async function repairLastLine(path: string): Promise<void> {
     if (start === status.size) return
     const tail = Buffer.alloc(Math.min(status.size - start, CHUNK))
     await file.read(tail, 0, tail.length, start)
-    if (start + tail.length === status.size && isJson(tail.toString())) await file.write('\n', status.size)
+    if (start + tail.length === status.size && parseJson(tail.toString()) !== undefined)
+      await file.write('\n', status.size)
     else await file.truncate(start)
   } finally {
     await file.close()
@@ -38,13 +38,4 @@ export async function lastLineStart(file: FileHandle, size: number): Promise<num
     end = start
   }
   return 0
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
 }

@@ -1,10 +1,10 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as z from 'zod'
 import { MurmurError } from '../../core/errors.ts'
-import { replaceFile } from '../../core/replace-file.ts'
+import { saveFile } from '../../core/replace-file.ts'
 import type { RunReport } from '../../core/run-report.ts'
-import { storageError } from '../../core/storage.ts'
+import { failedTo, ignoreErrno } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { baselineSchema, reportSchema } from './report-schema.ts'
 
@@ -25,9 +25,7 @@ const ofRun = { run: z.string() }
 
 /** @returns undefined if there is no such file, null if it is damaged */
 async function read<T>(path: string, schema: z.ZodType<T>): Promise<T | null | undefined> {
-  const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw storageError('read', path, error)
-  })
+  const bytes = await readFile(path).catch(ignoreErrno('ENOENT', 'ENOTDIR')).catch(failedTo('read', path))
   if (!bytes) return undefined
   return schema.safeParse(parseStored('report', path, new TextDecoder().decode(bytes))).data ?? null
 }
@@ -71,9 +69,7 @@ export async function openReportStore(directory: string, run: string): Promise<R
   const write = async (name: string, content: object, mode?: number): Promise<void> => {
     const path = join(directory, name)
     const text = `${JSON.stringify({ version: FORMAT_VERSIONS.report, run, ...content })}\n`
-    await replaceFile(path, temporary => writeFile(temporary, text, { mode })).catch((error: unknown) => {
-      throw storageError('write', path, error)
-    })
+    await saveFile(path, text, { mode })
   }
   const report = await read(join(directory, REPORT), reportSchema.extend(ofRun))
   return {

@@ -1,4 +1,5 @@
 import { MurmurError } from '../../core/errors.ts'
+import { parseJson } from '../../core/parse-json.ts'
 import { requireVersion } from '../../core/stored-formats.ts'
 import { frozenModels } from './frozen-models.ts'
 import { canonicalSpecification } from './run-id.ts'
@@ -15,7 +16,8 @@ import { settingAt } from './unset-keys.ts'
 export function parseCanonical(text: string, what = 'the received run specification'): RunSpecification {
   const invalid = (problem: string): MurmurError => unusable(what, problem)
   if (new TextEncoder().encode(text).length > MAXIMUM_BYTES) throw invalid(`it is longer than ${MAXIMUM_BYTES} bytes`)
-  const value = parseJson(text, what)
+  const value = parseJson(text)
+  if (value === undefined) throw invalid('it is not JSON')
   requireVersion('specification', what, settingAt(value, 'version'))
   const result = checkStored(value)
   if ('problems' in result)
@@ -36,14 +38,6 @@ export function parseCanonical(text: string, what = 'the received run specificat
   if (model.kind === 'gpt' && model.router === '') throw invalid('the SHA-256 of its router is missing')
   if (!isSettled(result.specification)) throw invalid('its number of steps or its context is missing')
   return result.specification
-}
-
-function parseJson(text: string, what: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    throw unusable(what, 'it is not JSON')
-  }
 }
 
 function unusable(what: string, problem: string): MurmurError {

@@ -1,11 +1,10 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import * as z from 'zod'
 import { systemClock } from '../../../core/clock.ts'
 import { discard } from '../../../core/debug-log.ts'
 import { MurmurError } from '../../../core/errors.ts'
 import { MAX_SHARDS, type ParameterLayout } from '../../../core/layout.ts'
-import { replaceFile } from '../../../core/replace-file.ts'
-import { storageError } from '../../../core/storage.ts'
+import { saveFile } from '../../../core/replace-file.ts'
 import { parseStored } from '../../../core/stored-formats.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { fetchFile } from '../../transfer/file-protocol.ts'
@@ -69,9 +68,7 @@ export async function obtainDescription(
     for (const peer of new Set(candidates())) {
       const content = await valid(fetchFile({ transport, clock: systemClock }, peer, file, signal))
       if (!content) continue
-      await replaceFile(path, temporary => writeFile(temporary, content)).catch((error: unknown) => {
-        throw storageError('write', path, error)
-      })
+      await saveFile(path, content)
       return content
     }
   }

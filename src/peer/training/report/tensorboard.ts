@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import protobuf from 'protobufjs/minimal.js'
-import { makeDirectory, storageError } from '../../../core/storage.ts'
+import { failedTo, makeDirectory, storageError } from '../../../core/storage.ts'
 import type { Recorded } from '../../../core/telemetry.ts'
 import type { RecordSink } from '../../../run/records/recorder.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
@@ -47,9 +47,7 @@ export async function openEventFile(folder: string, onError: (error: unknown) =>
   const path = join(folder, `events.out.tfevents.${Math.floor(Date.now() / 1000)}.murmur.${randomUUID().slice(0, 8)}`)
   const file = await makeDirectory(folder)
     .then(() => open(path, 'wx'))
-    .catch((error: unknown) => {
-      throw storageError('write', path, error)
-    })
+    .catch(failedTo('write', path))
   const stream = file.createWriteStream().on('error', error => onError(storageError('write', path, error)))
   const begin = (time: number): protobuf.Writer =>
     protobuf.Writer.create()

@@ -1,5 +1,5 @@
 import { appendFile, readFile } from 'node:fs/promises'
-import { isErrno, storageError } from '../../../core/storage.ts'
+import { failedTo, isErrno, storageError } from '../../../core/storage.ts'
 import { checkTag } from '../../../core/stored-formats.ts'
 import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 
@@ -10,9 +10,7 @@ import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
 /** Notes that the peers of a run may get a model from this one. */
 export async function allowCopies({ models: path }: RunPaths, sha256: string): Promise<void> {
   if (await allowsCopies({ models: path }, sha256)) return
-  await appendFile(path, `${sha256}\n`).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await appendFile(path, `${sha256}\n`).catch(failedTo('write', path))
 }
 
 export async function allowsCopies({ models: path }: Pick<RunPaths, 'models'>, sha256: string): Promise<boolean> {
