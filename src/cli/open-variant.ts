@@ -1,5 +1,5 @@
 import prettyBytes from 'pretty-bytes'
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import { freeMemory, obtainableMemory } from '../core/free-memory.ts'
 import {
   type Family,
@@ -75,5 +75,3 @@ function named({ variants }: Family, name: string): Variant {
   if (found) return found
   throw usage(`Expected --variant to be one of ${variants.map(variant => variant.name).join(', ')}, got ${name}`)
 }
-
-const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

@@ -64,6 +64,9 @@ export class MurmurError extends Error {
   }
 }
 
+/** The error for an invalid argument or option. */
+export const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
+
 /** The error as plain data, for other threads and peers. */
 export interface ErrorData {
   code: ErrorCode

@@ -1,4 +1,4 @@
-import { access } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { sum } from 'd3-array'
 import { discard } from '../core/debug-log.ts'
@@ -106,11 +106,7 @@ export class RecordedCells {
 
   /** The record that an earlier run of the same cell and version wrote. @throws MurmurError `RECORD_INVALID`, `STORAGE_FAILED` */
   async recorded({ path }: Cell): Promise<CellRecord | undefined> {
-    const exists = await access(path).then(
-      () => true,
-      () => false,
-    )
-    if (!exists) return undefined
+    if (!existsSync(path)) return undefined
     const record = await readCellRecord(path)
     const { murmur, commit } = this.#init.versions
     if (record.versions.murmur === murmur && record.versions.commit === commit) return record

@@ -164,3 +164,19 @@ export async function receiveChunks(
   if (channel.receiveEach) return await channel.receiveEach(length, take, signal)
   for await (const chunk of channel.receiveBulk(length, signal)) take(chunk)
 }
+
+/** Receives exactly `length` raw bytes into a new buffer. */
+export async function receiveBytes(
+  channel: Channel,
+  length: number,
+  signal: AbortSignal,
+): Promise<Uint8Array<ArrayBuffer>> {
+  const bytes = new Uint8Array(length)
+  let at = 0
+  const store = (chunk: Uint8Array): void => {
+    bytes.set(chunk, at)
+    at += chunk.length
+  }
+  await receiveChunks(channel, length, store, signal)
+  return bytes
+}

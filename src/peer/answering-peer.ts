@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { systemClock } from '../core/clock.ts'
 import { withDeadline } from '../core/deadline.ts'
-import { isErrorCode, MurmurError } from '../core/errors.ts'
+import { isErrorCode, MurmurError, usage } from '../core/errors.ts'
 import { peerNameOf } from '../core/peer-name.ts'
 import { random } from '../core/random.ts'
 import { silentTelemetry, type Telemetry, warn } from '../core/telemetry.ts'
@@ -159,8 +159,4 @@ async function greet(transport: Transport, address: string, telemetry: Telemetry
     if (isErrorCode(error, 'INVITATION_MALFORMED') || isErrorCode(error, 'NOT_ADMITTED')) throw error
     warn(telemetry, 'inviter-unreachable', error)
   }
-}
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
 }

@@ -1,6 +1,6 @@
 import { type ChatMessage, plainChat } from '../compute/data/chat-template.ts'
 import type { SamplerInit } from '../compute/generate/sampler.ts'
-import { MurmurError } from '../core/errors.ts'
+import { usage } from '../core/errors.ts'
 import { AnswerText, type TextChunk } from './answer/answer-text.ts'
 import type { ServedModel } from './served-model.ts'
 
@@ -82,5 +82,3 @@ export function requireInteger(option: string, value: number, least: number): vo
   if (!Number.isInteger(value) || value < least)
     throw usage(`Expected \`${option}\` to be an integer >= ${least}, got ${value}`)
 }
-
-const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

@@ -1,6 +1,6 @@
 import { expertsOf } from '../../compute/models/registry.ts'
 import type { GgufWeightFormat } from '../../compute/weights/tensor-format.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import type { MayHoldExpert } from '../../pretrained/expert-mark.ts'
 import { describeForeignModel } from '../../pretrained/foreign-model.ts'
 import type { FloatDtype } from '../../pretrained/huggingface/write-files.ts'
@@ -166,5 +166,3 @@ async function writeLanguageModel(
   written.gguf = await writeGgufModel(context, gguf, model, weights === 'base' ? own : weights, context.staged)
   return written
 }
-
-const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { requireEngine } from '../../core/distribution.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
 import { BlockLender, type LendingOffer } from '../../exchange/lending/block-lender.ts'
 import { openLentBlocks } from '../../peer/answering/open-lent-blocks.ts'
@@ -91,8 +91,6 @@ async function openStage(command: CommandContext, checkpoint: OpenedCheckpoint, 
   )
   return { blocks, stage: name, offer: { model: id, trained, ...range, width: model.width, sequences, context } }
 }
-
-const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
 
 async function openPeer(
   path: string,

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { collectGarbage } from '../../core/collect-garbage.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { CostMeter } from '../../peer/training/cost/cost-meter.ts'
 import { parseInvitation } from '../../run/access/invitation.ts'
 import { ownDefaults, sharedChat } from '../../run/adapters/trained-chat.ts'
@@ -123,7 +123,6 @@ function refuse(given: Readonly<Record<string, unknown>>, lacking: string, reaso
 
 /** Checks the options of a server without a local model. @throws MurmurError `USAGE` for options that need one */
 function requireOthers({ larger, share, redact, redactNames, redactRules, adapter }: ServeOptions): void {
-  const usage = (message: string) => new MurmurError({ code: 'USAGE', message })
   if (!larger || share) {
     throw usage('Expected a model to serve, or `--larger` with an invitation to peers that have one')
   }

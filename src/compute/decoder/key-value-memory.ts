@@ -2,6 +2,7 @@ import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../core/errors.ts'
 import type { SharedPrefix } from '../../core/lent-blocks.ts'
 import { sharedFloats } from '../../core/parameters.ts'
+import { sizeOf } from '../engine/graph.ts'
 import type { Network } from './network.ts'
 
 type Kind = 'keys' | 'values'
@@ -51,8 +52,6 @@ export class KeyValueMemory {
     })
   }
 }
-
-const sizeOf = (shape: readonly number[]): number => shape.reduce((product, size) => product * size, 1)
 
 function memoryFor(length: number): Float32Array {
   try {

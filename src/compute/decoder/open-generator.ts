@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
 import type { Tokenizer } from '../data/tokenizer.ts'
 import type { CreateEngineInit } from '../engine/create-engine.ts'
@@ -100,8 +100,4 @@ export function requireContext(context: number, longest: number): void {
   if (context > longest) {
     throw usage(`Expected a context of at most ${longest} tokens, the model's own, got ${context}`)
   }
-}
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
 }

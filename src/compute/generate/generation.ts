@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { type Random, random } from '../../core/random.ts'
 import { hasPenalties, penalize } from './penalties.ts'
 import { withProbability } from './probabilities.ts'
@@ -71,8 +71,4 @@ export class Generation implements TokenReader<GeneratedToken> {
     this.tokens.push(token)
     return withProbability(own, token, this.#init.alternatives)
   }
-}
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import type { GenerationLimits } from './generation.ts'
 import { reviewed } from './probabilities.ts'
 import type { ReviewedToken } from './token-generator.ts'
@@ -37,8 +37,4 @@ export class Review implements TokenReader<ReviewedToken> {
   read(logits: Float32Array): ReviewedToken {
     return reviewed(logits.subarray(0, this.#symbols), this.#all[this.#next++]!)
   }
-}
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
 }

@@ -1,5 +1,6 @@
 import * as tf from '@tensorflow/tfjs-core'
 import { type LayersModel, type ModelCompileArgs, model } from '@tensorflow/tfjs-layers'
+import { sizeOf } from '../engine/graph.ts'
 import { type LayerWeight, layerWeights, type WeightPass, withWeights } from './layer-weights.ts'
 import type { ModuleExports } from './load-module.ts'
 import type { InputSpec, Measured, Model, ModelParameter, NamedTensors } from './model.ts'
@@ -250,5 +251,3 @@ const withoutGradient = (x: tf.Tensor): tf.Tensor =>
     const value = tf.clone(args[0] as tf.Tensor)
     return { value, gradFunc: (dy: tf.Tensor) => tf.zerosLike(dy) }
   })(x)
-
-const sizeOf = (shape: readonly number[]): number => shape.reduce((product, size) => product * size, 1)

@@ -1,3 +1,4 @@
+import { sizeOf } from '../engine/graph.ts'
 import { classifier } from './classifier.ts'
 import type { Cut, Model, ModelParameter, ModelPart, SliceOf } from './model.ts'
 
@@ -60,8 +61,6 @@ function* runs({ axis, shape, groups, from, to }: Cut): Generator<[number, { sta
   const count = sizeOf(shape.slice(0, axis)) * groups
   for (let i = 0; i < count; i++) yield [(i * units + from) * inner, { start: i * length, length }]
 }
-
-const sizeOf = (shape: readonly number[]): number => shape.reduce((product, size) => product * size, 1)
 
 /** What one peer computes under tensor parallelism, where several peers share each layer of a model. */
 export interface Slice {

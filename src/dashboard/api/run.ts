@@ -7,7 +7,7 @@ import type { AlertThresholds } from './alert.ts'
 
 /** `GET /api/run`: the run shown. */
 export interface RunInfo {
-  /** The release of murmur that serves this. */
+  /** The version of murmur that serves this. */
   version: string
   /** `live`: more records may come. `replay`: the run is over. */
   mode: 'live' | 'replay'

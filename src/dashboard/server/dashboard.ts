@@ -7,7 +7,7 @@ import { RunsService, type RunsServiceComponents } from './runs-service.ts'
 export interface DashboardInit extends Omit<HttpServerInit, 'port'> {
   /** The port to listen on; 0 means any free one. @default 8787 */
   port?: number
-  /** The release of murmur that serves. */
+  /** The version of murmur that serves. */
   version: string
   /** Folder of the page. @default the one beside this file's folder */
   page?: string

@@ -19,7 +19,7 @@ export interface RunServiceComponents {
 }
 
 export interface RunServiceInit {
-  /** The release of murmur that serves. */
+  /** The version of murmur that serves. */
   version: string
   /** What the run is called. @default its specification's name */
   title?: string

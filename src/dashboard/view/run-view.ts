@@ -26,7 +26,7 @@ export class RunView {
   readonly #version: string
   readonly #title: string | undefined
 
-  /** @param init the release of murmur that shows the run, and its title if that is not its specification's name */
+  /** @param init the version of murmur that shows the run, and its title if that is not its specification's name */
   constructor({ clock, source }: RunViewComponents, { version, title }: { version: string; title?: string }) {
     this.source = source
     this.#clock = clock

@@ -7,7 +7,7 @@ import { declareProtocol } from '../../core/protocols.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import { sendMessage } from '../../network/messages.ts'
 import { inTime, longRequest } from '../../network/request.ts'
-import { type Channel, type PeerId, receiveChunks } from '../../network/transport.ts'
+import { type Channel, type PeerId, receiveBytes } from '../../network/transport.ts'
 import type { SparseComponents } from './shared-sum.ts'
 import { mostBytes } from './update.ts'
 import type { SignedUpdate } from './update-store.ts'
@@ -141,19 +141,4 @@ export function sendBytes(channel: Channel, bytes: Uint8Array, signal: AbortSign
     for (let at = 0; at < bytes.length; at += WRITE_BYTES) yield bytes.slice(at, at + WRITE_BYTES)
   }
   return channel.sendBulk(copies(), signal)
-}
-
-export async function receiveBytes(
-  channel: Channel,
-  length: number,
-  signal: AbortSignal,
-): Promise<Uint8Array<ArrayBuffer>> {
-  const bytes = new Uint8Array(length)
-  let at = 0
-  const store = (chunk: Uint8Array): void => {
-    bytes.set(chunk, at)
-    at += chunk.length
-  }
-  await receiveChunks(channel, length, store, signal)
-  return bytes
 }

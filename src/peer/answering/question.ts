@@ -3,6 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { declareProtocol } from '../../core/protocols.ts'
 import { messages } from '../../network/messages.ts'
 import type { Channel } from '../../network/transport.ts'
+import { receiveBytes } from '../../network/transport.ts'
 import { MOST_TOKENS } from './offer.ts'
 
 /** The milliseconds after which a host that has no new token sends an empty chunk, to show that it is alive. */
@@ -87,12 +88,7 @@ export async function receiveTokens(
   { length, vocabulary }: { length: number; vocabulary: number },
   signal: AbortSignal,
 ): Promise<number[]> {
-  const bytes = new Uint8Array(length * Uint32Array.BYTES_PER_ELEMENT)
-  let filled = 0
-  for await (const chunk of channel.receiveBulk(bytes.length, signal)) {
-    bytes.set(chunk, filled)
-    filled += chunk.length
-  }
+  const bytes = await receiveBytes(channel, length * Uint32Array.BYTES_PER_ELEMENT, signal)
   const tokens = Array.from(new Uint32Array(bytes.buffer))
   const wrong = tokens.find(token => token >= vocabulary)
   if (wrong === undefined) return tokens

@@ -1,5 +1,5 @@
 import { systemClock as clock } from '../../core/clock.ts'
-import { isErrorCode, MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError, usage } from '../../core/errors.ts'
 import { warn } from '../../core/telemetry.ts'
 import { SigningKey } from '../../network/access/signatures.ts'
 import { addressesOf, formatInvitation, parseInvitation } from '../../run/access/invitation.ts'
@@ -36,7 +36,6 @@ export async function prepareToLead(
   },
   signal: AbortSignal,
 ): Promise<RoundEnd | undefined> {
-  const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
   const before = await readEnrolment(paths)
   if (init.public && (before || init.nextRound)) throw usage("Announcements need the run's key: leave out --public")
   if (!before) return undefined

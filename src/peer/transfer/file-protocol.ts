@@ -7,6 +7,7 @@ import { declareProtocol } from '../../core/protocols.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { inTime, longRequest } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import { receiveBytes } from '../../network/transport.ts'
 
 const headerOf = (largest: number) => z.strictObject({ bytes: z.int().min(1).max(largest) })
 
@@ -78,7 +79,9 @@ export async function fetchFile(
   const header = largest ? headerOf(largest) : protocol.schemas.header
   return await longRequest({ transport, clock }, protocol, { peer }, signal, async channel => {
     const { bytes } = await inTime(clock, protocol, peer, signal, inner => receiveMessage(channel, header, inner))
-    return await inTime(progressOf(clock, channel), protocol, peer, signal, inner => receive(channel, bytes, inner))
+    return await inTime(progressOf(clock, channel), protocol, peer, signal, inner =>
+      receiveBytes(channel, bytes, inner),
+    )
   })
 }
 
@@ -87,14 +90,4 @@ const progressOf = (clock: Clock, channel: Channel) =>
 
 function* chunksOf(content: Uint8Array): Generator<Uint8Array> {
   for (let start = 0; start < content.length; start += CHUNK) yield content.subarray(start, start + CHUNK)
-}
-
-async function receive(channel: Channel, bytes: number, signal: AbortSignal): Promise<Uint8Array> {
-  const content = new Uint8Array(bytes)
-  let filled = 0
-  for await (const chunk of channel.receiveBulk(bytes, signal)) {
-    content.set(chunk, filled)
-    filled += chunk.length
-  }
-  return content
 }

@@ -8,12 +8,8 @@ import { ggufTokens } from './gguf-tokens.ts'
  * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`, `STORAGE_FAILED`
  */
 export async function ggufTokenizerJson(path: string): Promise<Uint8Array> {
-  const file = await open(path, 'r').catch(failedTo('read the model', path))
-  try {
-    const { metadata } = await readGgufHeader(file, path)
-    const { tokenizer } = await ggufTokens(metadata, path)
-    return Buffer.from(JSON.stringify(tokenizer.json()))
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r').catch(failedTo('read the model', path))
+  const { metadata } = await readGgufHeader(file, path)
+  const { tokenizer } = await ggufTokens(metadata, path)
+  return Buffer.from(JSON.stringify(tokenizer.json()))
 }

@@ -18,17 +18,13 @@ export async function writeGguf(
   staged?: StagedFiles,
 ): Promise<void> {
   const write = async (temporary: string) => {
-    const file = await open(temporary, 'w')
-    try {
-      await file.writeFile(header)
-      for (const { pieces, format, bytes } of tensors) {
-        for await (const rows of pieces()) await writeRows(file, rows, format, signal)
-        await file.writeFile(padding(bytes))
-      }
-      await file.sync()
-    } finally {
-      await file.close()
+    await using file = await open(temporary, 'w')
+    await file.writeFile(header)
+    for (const { pieces, format, bytes } of tensors) {
+      for await (const rows of pieces()) await writeRows(file, rows, format, signal)
+      await file.writeFile(padding(bytes))
     }
+    await file.sync()
   }
   await (staged ? staged.write(path, write) : replaceFile(path, write)).catch(failedTo('write', path))
 }

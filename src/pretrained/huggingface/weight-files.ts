@@ -90,10 +90,6 @@ async function weightsFile(path: string): Promise<string> {
 }
 
 export async function withFile<T>(path: string, task: (file: FileHandle) => Promise<T>): Promise<T> {
-  const file = await open(path, 'r')
-  try {
-    return await task(file)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r')
+  return await task(file)
 }

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import {
   describePeft,
   otherBaseWarning,
@@ -83,7 +83,3 @@ const servedTokens = ({ tokenizer, chat, begins, ends }: ModelTokens): ServedTok
   begins,
   ends,
 })
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
-}

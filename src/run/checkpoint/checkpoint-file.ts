@@ -216,12 +216,8 @@ async function readFromHeader<T>(
   path: string,
   read: (header: Awaited<ReturnType<typeof readHeader>>['header']) => T,
 ): Promise<T> {
-  const file = await open(path, 'r').catch(failedTo('read the checkpoint', path))
-  try {
-    return read((await readHeader(file, path)).header)
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r').catch(failedTo('read the checkpoint', path))
+  return read((await readHeader(file, path)).header)
 }
 
 async function readOpenFile(file: FileHandle, path: string, expected: Reading): Promise<PagedCheckpoint> {

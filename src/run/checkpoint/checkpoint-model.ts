@@ -8,7 +8,7 @@ import type { ModelMemory } from '../../compute/models/model-memory.ts'
 import { createModel, dataKindOf, expertsOf } from '../../compute/models/registry.ts'
 import { isSequenceModel } from '../../compute/models/sequence-model.ts'
 import { openRun } from '../../compute/trainer/open-run.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { layoutModel } from '../../core/expert-layout.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { sharedFloats } from '../../core/parameters.ts'
@@ -139,8 +139,4 @@ async function openModel(
   const run = await openRun({ ...config, validationBatches: 1 })
   run.data.train.close()
   return run.model
-}
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
 }

@@ -194,14 +194,10 @@ async function refuseNewerCheckpoints(directory: string): Promise<void> {
 }
 
 async function writeTemporary(path: string, state: PagedCheckpoint): ReturnType<typeof writeCheckpointFile> {
-  const file = await open(path, 'w')
-  try {
-    const written = await writeCheckpointFile(file, state)
-    await file.sync()
-    return written
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'w')
+  const written = await writeCheckpointFile(file, state)
+  await file.sync()
+  return written
 }
 
 /** Removes what crashes have left half written: on a full disk, nothing else could be written. */

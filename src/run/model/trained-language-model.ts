@@ -6,7 +6,7 @@ import { expertsOf } from '../../compute/models/registry.ts'
 import { isSequenceModel } from '../../compute/models/sequence-model.ts'
 import { emptySoftPrompt } from '../../compute/models/soft-prompt.ts'
 import type { ExpertAccess, Trainer } from '../../compute/trainer/trainer.ts'
-import { MurmurError } from '../../core/errors.ts'
+import { usage } from '../../core/errors.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import { type GeneratorInit, generatorOf } from '../../pretrained/open-model.ts'
 import { type AnyModel, isStreamed, loadWhole, merged } from '../../pretrained/streamed-model.ts'
@@ -84,8 +84,4 @@ export async function followTraining(model: TrainedLanguageModel, init: Generato
     isStreamed(model) ? { ...init, isLive: true } : { ...init, weights: 'float32' },
   )
   return new NewestParameters({ generator, read: model.read })
-}
-
-function usage(message: string): MurmurError {
-  return new MurmurError({ code: 'USAGE', message })
 }

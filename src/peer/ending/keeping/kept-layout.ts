@@ -73,6 +73,6 @@ export async function obtainDescription(
     }
   }
   const message =
-    "No site described the run's model. Check that the run is still going, with a current release of murmur"
+    "No site described the run's model. Check that the run is still going, with a current version of murmur"
   throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
 }

@@ -10,6 +10,7 @@ import { float32 } from '../../../exchange/compression/float32.ts'
 import { receiveValues, sendValues } from '../../../exchange/compression/streaming.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import type { Channel } from '../../../network/transport.ts'
+import { receiveBytes } from '../../../network/transport.ts'
 import { measured, modelHash } from '../../../run/records/report-schema.ts'
 
 // The protocol by which all sites score the same snapshot of the model, a candidate for the best one. The proposer
@@ -150,14 +151,4 @@ export async function receiveCandidate(
   }
   if ((await hashLong(values, clock)) !== model)
     throw new MurmurError({ code: 'MESSAGE_INVALID', message: `${channel.peer} sent another model than it offered` })
-}
-
-async function receiveBytes(channel: Channel, length: number, signal: AbortSignal): Promise<Uint8Array> {
-  const bytes = new Uint8Array(length)
-  let filled = 0
-  for await (const chunk of channel.receiveBulk(length, signal)) {
-    bytes.set(chunk, filled)
-    filled += chunk.length
-  }
-  return bytes
 }

@@ -5,6 +5,7 @@ import type { ParameterLayout, Shard } from '../../../core/layout.ts'
 import { Semaphore } from '../../../core/semaphore.ts'
 import type { Refusal } from '../../../exchange/exactly-once/offer.ts'
 import type { Channel, PeerId, Transport } from '../../../network/transport.ts'
+import { receiveBytes } from '../../../network/transport.ts'
 import { ANSWER_TIMEOUT, transferTimeout } from '../../transfer/state-protocol.ts'
 import { ExpertSubjects } from './expert-subject.ts'
 import { FEEDBACK_PROTOCOL, feedbackEncoding, feedbackMessages } from './feedback-protocol.ts'
@@ -104,11 +105,5 @@ class FeedbackServer {
 
 async function receiveSigns(channel: Channel, { length }: Shard, signal: AbortSignal): Promise<Uint8Array> {
   await feedbackMessages.send(channel, { type: 'ready' }, signal)
-  const bytes = new Uint8Array(feedbackEncoding.encodedLength(length))
-  let received = 0
-  for await (const chunk of channel.receiveBulk(bytes.length, signal)) {
-    bytes.set(chunk, received)
-    received += chunk.length
-  }
-  return bytes
+  return await receiveBytes(channel, feedbackEncoding.encodedLength(length), signal)
 }

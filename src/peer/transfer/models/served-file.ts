@@ -21,12 +21,8 @@ export const servedFile = (path: string, bytes: number, select: Select = file =>
 
 /** Opens the file for one chunk only, so that a transfer that breaks off leaves nothing open. */
 async function readChunk(path: string, select: Select, position: number, length: number): Promise<Uint8Array> {
-  const file = await open(path, 'r')
-  try {
-    const chunk = new Uint8Array(length)
-    await readAll(select(file), chunk, position, path)
-    return chunk
-  } finally {
-    await file.close()
-  }
+  await using file = await open(path, 'r')
+  const chunk = new Uint8Array(length)
+  await readAll(select(file), chunk, position, path)
+  return chunk
 }
