@@ -1,11 +1,9 @@
-import { join } from 'node:path'
 import { dataUnit } from '../core/data-unit.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { isExpert } from '../core/expert-layout.ts'
 import { refuseExposure } from '../peer/connection/boundary.ts'
 import type { LaunchInit } from '../peer/launch.ts'
 import type { Listening } from '../peer/starting/setup/run-role.ts'
-import { lacksBestText } from '../run/checkpoint/delivered-model.ts'
 import { refuseFilesIfPrivate } from '../run/checkpoint/privacy-file.ts'
 import { runPaths } from '../run/checkpoint/run-directory.ts'
 import { readRedaction } from '../run/own-data/data-record.ts'
@@ -25,6 +23,7 @@ import {
 import { runFeatures } from '../run/specification/run-features.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../run/specification/sites.ts'
+import { bestText } from './best-text.ts'
 import { type CommandContext, commandName } from './command.ts'
 import type { ComputeOptions } from './compute-options.ts'
 import { costText } from './cost-text.ts'
@@ -305,18 +304,6 @@ function averagedText(times: number | undefined): string | undefined {
   if (times < 0.995) return `only ${formatPercent(times)} of the model was averaged during training`
   const count = Math.round(times)
   return `the whole model was averaged ${count === 1 ? 'once' : `${count} times`} during training`
-}
-
-/** Says which model the commands will take from the directory, where best/ is clearly better than the final one. */
-function bestText({ best, report }: PeerSummary, { model }: RunSpecification, directory: string): string | undefined {
-  const folder = join(directory, 'best')
-  if (report?.bestModel && !best?.isUsed) return lacksBestText(folder)
-  if (!best) return undefined
-  const found = `the model of step ${best.step}, in ${folder}, has a lower validation loss than the final one`
-  if (model.kind === 'external') return `${found}; to use it, pass that folder to murmur_mesh.load`
-  return best.isUsed
-    ? `${found}, so serve, export, generate and evaluate use it; for the final model, pass ${join(directory, 'checkpoints')}`
-    : `${found}; serve, export, generate and evaluate use the final model unless you pass that folder`
 }
 
 /**

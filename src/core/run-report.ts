@@ -54,9 +54,13 @@ export interface BestScore {
   /** The best model's validation loss. Like `finalLoss`, it is null without validation data. */
   loss: number | null
   finalLoss: number | null
-  /** The best model's accuracy. Like `finalAccuracy`, it is set only for classes and short answers. */
+  /** The best model's accuracy. Like `finalAccuracy`, it is set only for classes, short answers and the starting model. */
   accuracy?: number | undefined
   finalAccuracy?: number | undefined
+  /** The difference between two losses that chance can explain, given how little was measured. @default 0 */
+  noise?: number | undefined
+  /** Present if the best model is the one that the run began with. */
+  isStart?: true | undefined
   /** The site's weight in the mean of these numbers over all sites. */
   weight: number
   /** Whether the site could deliver the best model in place of the final one. */

@@ -308,10 +308,10 @@ export interface StateEvent {
   /** Names of the shards that the peer hosts from now on, where they have changed. */
   shards?: readonly string[]
   /**
-   * The step of the model in best/, given on stopping if that is clearly better than the final one. `isUsed` says
-   * whether commands take it by default.
+   * The step of the model in best/, given on stopping if that is clearly better than the final one, or is still the
+   * starting model (`isStart`). `isUsed` says whether commands take it by default.
    */
-  best?: { step: number; isUsed: boolean }
+  best?: { step: number; isUsed: boolean; isStart?: true | undefined }
 }
 
 export interface CheckpointEvent {

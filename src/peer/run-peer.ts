@@ -40,7 +40,6 @@ import { withPaths } from './member/with-paths.ts'
 import { createPeer, type Peer } from './peer.ts'
 import { isBeginning } from './progress/start-rule.ts'
 import { hasDeparted, readMetSites } from './rounds/enrolled-sites.ts'
-import { isEnrolled } from './rounds/enrolment.ts'
 import { adviseForm } from './shards/placement/advise-form.ts'
 import { ExpertAssignments } from './shards/placement/assign-experts.ts'
 import { refuseIfLeft, whenLeft } from './sites/left-file.ts'
@@ -253,11 +252,7 @@ async function buildPeer(
   { telemetry, onStatus }: { telemetry: Telemetry; onStatus: OnStatus },
 ): Promise<Peer> {
   const { specification, directory, transport } = peer
-  const checkpoints = checkpointStore(
-    trainer,
-    { ...peer, experts, isFinalSigned: isEnrolled(peer.directory.paths) },
-    telemetry,
-  )
+  const checkpoints = checkpointStore(trainer, { ...peer, experts }, telemetry)
   const { introducer, alone, joins, keeps, trains } = peer
   const moves = peer.movesTo && roomFor(trainer, specification, peer.movesTo, init.compute.memory)
   const departed = (await readMetSites(directory.paths)).filter(hasDeparted)

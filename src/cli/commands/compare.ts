@@ -30,14 +30,15 @@ export function addCompare(program: Command, run: Runner): void {
   addComputeOptions(command).action(run(compare))
 }
 
-async function compare(context: CommandContext, options: ArmOptions, path: string): Promise<void> {
+async function compare(context: CommandContext, options: ArmOptions, given: string): Promise<void> {
+  const path = await (await import('../../run/checkpoint/continued-run.ts')).chosenRun(given)
   const { runArms } = await import('../compare/run-arms.ts')
   const { ARM_LEGEND, armTables } = await import('../compare/arm-comparison.ts')
   const { armPath } = await import('../compare/arm-store.ts')
   const { SHARED_ROWS } = await import('../report/report-text.ts')
   const { table } = await import('../table.ts')
   const arms = await runArms(context, path, options)
-  const paths = { alone: armPath(path, 'alone'), together: path, personal: armPath(path, 'personal') }
+  const paths = { alone: armPath(path, 'alone'), together: given, personal: armPath(path, 'personal') }
   context.output.result({ ...arms, paths }, () =>
     [
       ...armTables(arms).flatMap(({ heading, titles, rows }) => [heading, ...table(titles, rows), '']),

@@ -4,6 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { addressOption } from '../address-option.ts'
 import { duration, peerId } from '../arguments.ts'
 import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { continuedDirectory } from '../latest-directory.ts'
 import { dataOption, modelOption, validationOption } from '../path-options.ts'
 import { addMigrateOption } from '../peer-options.ts'
 import type { StartOptions } from '../prepare-run.ts'
@@ -64,13 +65,18 @@ export function addInvite(program: Command, run: Runner): void {
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
   const place = path ?? options.directory ?? DEFAULT_DIRECTORY
   if (options.revoke !== undefined) {
-    const { lines, ...result } = await (await import('../steer.ts')).revoke(place, options.revoke, context.signal)
+    const { lines, ...result } = await (await import('../steer.ts')).revoke(
+      await continuedDirectory(context, place),
+      options.revoke,
+      context.signal,
+    )
     return context.output.result(result, () => lines.join('\n'))
   }
   const addresses = options.address && (await checked(options.address))
   const isPlanned = existsSync(place) ? !statSync(place).isDirectory() : addresses !== undefined
   const hasSettings = overridesOf(options).length > 0 || options.data !== undefined
-  const directory = isPlanned || hasSettings ? await createPlannedRun(context, options, path) : place
+  const directory =
+    isPlanned || hasSettings ? await createPlannedRun(context, options, path) : await continuedDirectory(context, place)
   const { output, clock } = context
   const { invite } = await import('../../peer/rounds/invite.ts')
   const expires = options.expires && Math.ceil(clock.date() / 1000) + options.expires

@@ -35,8 +35,9 @@ export function addReport(program: Command, run: Runner): void {
 async function showReport(
   { output, signal }: CommandContext,
   { html, force, internal = false }: ReportOptions,
-  path: string,
+  given: string,
 ): Promise<void> {
+  const path = await (await import('../../run/checkpoint/continued-run.ts')).chosenRun(given)
   const { readRunSpecification, runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const { readReport } = await import('../../run/records/report-files.ts')
   const { aloneText, notComparedText, partnersText, reportText } = await import('../report/report-text.ts')

@@ -48,7 +48,7 @@ export async function openFinishedRun(context: CommandContext, path: string): Pr
         : 'has not finished: let it end, or repeat its start or join command',
     )
   }
-  const run = await openCheckpoint(runPaths(await modelPath(context, path)).checkpoints, ({ message }) =>
+  const run = await openCheckpoint(await modelPath(context, runPaths(path).checkpoints), ({ message }) =>
     output.warn(message),
   )
   const { specification } = run

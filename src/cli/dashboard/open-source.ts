@@ -9,6 +9,7 @@ import { RunDirectorySource } from '../../dashboard/sources/run-directory-source
 import type { Source } from '../../dashboard/sources/source.ts'
 import { LEFT_PREFIX, ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
+import { continuedDirectory } from '../latest-directory.ts'
 import type { RoundsView } from '../rounds/rounds-view.ts'
 import { invitationFromEnvironment } from '../secrets.ts'
 
@@ -16,6 +17,11 @@ import { invitationFromEnvironment } from '../secrets.ts'
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
 const defaultPlace = (): string => invitationFromEnvironment() ?? DEFAULT_DIRECTORY
+
+/** Returns what a user means to look at: an invitation, or the directory in which the named run goes on. */
+export async function placeToShow(context: CommandContext, where = defaultPlace()): Promise<string> {
+  return (await isInvitation(where)) ? where : await continuedDirectory(context, where)
+}
 
 export interface OpenedSource {
   source: Source
@@ -32,7 +38,7 @@ export interface OpenedSource {
  */
 export async function openSource(
   { clock, signal }: Pick<CommandContext, 'clock' | 'signal'>,
-  where = defaultPlace(),
+  where: string,
   resources: AsyncDisposableStack,
   waitTimeout?: number,
 ): Promise<OpenedSource> {
@@ -97,7 +103,7 @@ export async function readDeparture(path: string | undefined): Promise<string | 
 /** The runs of a directory that has more than one; undefined for anything else. @throws MurmurError `STORAGE_FAILED` */
 export async function severalRuns(
   { clock }: Pick<CommandContext, 'clock'>,
-  where = defaultPlace(),
+  where: string,
 ): Promise<RunsDirectory | undefined> {
   if (await isInvitation(where)) return undefined
   const directory = new RunsDirectory({ clock }, where)

@@ -3,7 +3,7 @@ import { findEventFiles } from '../../dashboard/sources/find-event-files.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
 import type { Health } from '../../http/probes.ts'
 import type { CommandContext } from '../command.ts'
-import { openSource, readRounds, severalRuns } from './open-source.ts'
+import { openSource, placeToShow, readRounds, severalRuns } from './open-source.ts'
 import { serveDashboard } from './serve.ts'
 
 export interface ShowDashboardInit {
@@ -19,12 +19,13 @@ const ROUNDS_MS = 3000
 /** Serves what a run directory or an invitation leads to until the signal fires. */
 export async function showDashboard(
   context: CommandContext,
-  where: string | undefined,
+  given: string | undefined,
   { port: asked, host, waitTimeout }: ShowDashboardInit,
 ): Promise<void> {
   const { output, interrupt, signal } = context
   interrupt.describeStop('closing connections')
   await using resources = new AsyncDisposableStack()
+  const where = await placeToShow(context, given)
   const several = await severalRuns(context, where)
   let opened = new AsyncDisposableStack()
   resources.defer(() => opened.disposeAsync())

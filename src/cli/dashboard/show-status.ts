@@ -8,7 +8,7 @@ import { printable } from '../progress/line.ts'
 import { askSites } from '../rounds/ask-sites.ts'
 import { tableWithin } from '../table.ts'
 import { version } from '../version.ts'
-import { openSource, readDeparture, readRounds, severalRuns } from './open-source.ts'
+import { openSource, placeToShow, readDeparture, readRounds, severalRuns } from './open-source.ts'
 import { renderRuns } from './render-runs.ts'
 import { renderStatus } from './render-status.ts'
 
@@ -28,9 +28,10 @@ const PLAIN_COLUMNS = 160
 /** Shows what a run directory or an invitation leads to, once or until the signal fires. */
 export async function showStatus(
   context: CommandContext,
-  where: string | undefined,
+  given: string | undefined,
   { watch, listenMs }: ShowStatusInit,
 ): Promise<void> {
+  const where = await placeToShow(context, given)
   const several = await severalRuns(context, where)
   if (several) return await showRuns(several, watch, context)
   const { clock, output } = context

@@ -45,8 +45,8 @@ export async function checkRound(
   const change = (metric: Metric, before: number, after: number): string =>
     `${COLUMNS[metric].title} ${COLUMNS[metric].format(before)} -> ${COLUMNS[metric].format(after)}`
   // Notices about opening a checkpoint are left out, because the check reports only scores.
-  const open = ({ checkpoint }: FinishedRound) =>
-    streamLanguageModel(checkpoint, { fetchShards, audience: 'home' }, () => {}, context.signal)
+  const open = ({ delivered }: FinishedRound) =>
+    streamLanguageModel(delivered, { fetchShards, audience: 'home' }, () => {}, context.signal)
   const { run, path } = await open(candidate)
   if (!(await examplesToEvaluate({ ...run!, path }, options))) {
     const lossOf = async (kept: FinishedRound): Promise<number> =>
@@ -57,7 +57,7 @@ export async function checkRound(
       scores: change('validationLoss', before, after),
     }
   }
-  const compared = await compareModels(context, [candidate.checkpoint, serving.checkpoint], { ...options, answers: 0 })
+  const compared = await compareModels(context, [candidate.delivered, serving.delivered], { ...options, answers: 0 })
   if (compared.examples < LEAST_PAIRS) {
     const message = `Expected at least ${LEAST_PAIRS} examples in ${validation.join(', ')} to check a model, got ${compared.examples}`
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message })

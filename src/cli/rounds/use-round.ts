@@ -46,10 +46,10 @@ export async function useRound(
 async function runHook(
   { signal }: CommandContext,
   hook: string,
-  { checkpoint, round, model }: FinishedRound,
+  { delivered, round, model }: FinishedRound,
 ): Promise<void> {
   const command = startCommand(hook, {
-    MURMUR_MODEL: checkpoint,
+    MURMUR_MODEL: delivered,
     MURMUR_ROUND: String(round),
     MURMUR_MODEL_HASH: model,
   })

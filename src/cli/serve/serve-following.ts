@@ -23,10 +23,10 @@ export async function serveFollowing(context: CommandContext, root: string, opti
   resources.use(reportCost(context, cost, undefined))
   const replaceable = resources.use(new ReplaceableModel())
   let isListening = false
-  await followRounds(context, root, options, async ({ checkpoint, round, model: hash }) => {
+  await followRounds(context, root, options, async ({ delivered, round, model: hash }) => {
     await using opening = new AsyncDisposableStack()
     const room = { context: options.context, sequences: parallel }
-    const { opened, generator } = await openWriter(context, checkpoint, options, room, opening)
+    const { opened, generator } = await openWriter(context, delivered, options, room, opening)
     await replaceable.replace({ ...servedModel(opened, generator), alias, version: { round, hash } }, opening.move())
     collectGarbage()
     if (isListening) return

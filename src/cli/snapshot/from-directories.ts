@@ -4,6 +4,7 @@ import { expertsOf } from '../../compute/models/registry.ts'
 import { withExperts } from '../../run/checkpoint/checkpoint-experts.ts'
 import { withAllShards } from '../../run/checkpoint/checkpoint-shards.ts'
 import { openFromRun } from '../../run/checkpoint/complete-model.ts'
+import { chosenRun } from '../../run/checkpoint/continued-run.ts'
 import { meanState } from '../../run/checkpoint/mean-state.ts'
 import { isDirectory, openCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
@@ -21,7 +22,7 @@ export async function snapshotOfDirectories(
   { output, signal }: CommandContext,
   places: readonly string[],
 ): Promise<SwarmSnapshot> {
-  const paths = (await Promise.all(places.map(runsIn))).flat()
+  const paths = (await Promise.all(places.map(async place => runsIn(await chosenRun(place))))).flat()
   const [first = '', ...others] = paths
   const opened = await openCheckpoint(runPaths(first).checkpoints, ({ message }) => output.warn(message))
   const { router } = runPaths(first)

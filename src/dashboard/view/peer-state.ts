@@ -156,7 +156,7 @@ function modelNote({ summary }: PeerRecord): Pick<PeerState, 'modelNote'> {
   const sentences = [
     overfits && 'The model overfitted',
     best &&
-      `The model of step ${best.step}, in best/, ${best.isUsed ? 'is better and is used' : 'has a lower validation loss'}`,
+      `${best.isStart ? 'Training gained nothing. The starting model' : `The model of step ${best.step}`}, in best/, ${best.isUsed ? 'is better and is used' : 'has a lower validation loss'}`,
   ].filter(Boolean)
   return sentences.length > 0 ? { modelNote: sentences.join('. ') } : {}
 }

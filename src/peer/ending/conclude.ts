@@ -32,8 +32,6 @@ const ALL_ASKED = 32
 
 /** Milliseconds without a further result, after which a site of a large swarm asks for the rest. */
 const QUIET_MS = 30_000
-/** A final loss of this many times the first one is more than noise. */
-const WORSE = 1.1
 
 interface ConcludeInit
   extends Pick<SwarmMemberInit, 'specification' | 'name'>,
@@ -154,17 +152,6 @@ export async function conclude(
     warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
   }
   if (shards?.some(({ hash }) => hash === null)) warn(telemetry, 'parts-missing', `${shardNotes(shards)[0]} ${remedy}`)
-  const [first = Infinity, last = -Infinity] = [init.scores.before?.loss, init.scores.after?.loss]
-  if (isDistinct && !member.isLeftOut && roster.withData.length > 0 && last - first > (WORSE - 1) * Math.abs(first)) {
-    const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
-    const scores = roster.sites.flatMap(({ report }) => report?.result?.scores ?? [])
-    const improved = scores.filter(({ before, after }) => before && after && after.loss < before.loss)
-    const advice =
-      2 * improved.length > 1 + roster.withData.length
-        ? "It improved at most sites, so check this site's labels and how its data is prepared"
-        : "If the training loss fell, the model overfits: train for fewer steps, or stop early. Otherwise check the learning rate, and every site's labels, data and weight"
-    warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
-  }
   outcome.record(result)
   return result
 }

@@ -6,6 +6,7 @@ import { finishLeftOut } from '../ending/finish-left-out.ts'
 import type { Ending } from '../member/ending.ts'
 import { ENDS_ALONE, lingerMs } from '../member/ending.ts'
 import { buildReport, mergeReports, reportEvent } from '../training/report/build-report.ts'
+import { warnIfWorse } from '../training/report/warn-if-worse.ts'
 import { transferTimeout } from '../transfer/state-protocol.ts'
 import type { LocalSite } from './local-site.ts'
 
@@ -28,6 +29,7 @@ export async function endRun(site: LocalSite, signal: AbortSignal): Promise<void
   const ended = { ...init, ...progress, ending, scores, kept, shards, waitMs }
   const result = await conclude(components, member, ended, signal)
   const report = await writeReport(site, result, kept, version)
+  if (!member.isLeftOut) warnIfWorse({ ...components, ...progress }, scores, report)
   if (!member.isLeftOut) await keepers.handOver(report, { waitMs, save: checkpointing.save }, signal)
 }
 

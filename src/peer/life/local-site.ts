@@ -105,9 +105,16 @@ export class LocalSite {
     const { setAside, background: checkpoint } = this.checkpointing
     this.hosting = openHosting({ ...watched, ...progress, setAside, onHeardAll: () => this.#followSwarm() }, init)
     this.recovery = new Recovery({ ...site, checkpoint, setAside, onRollback: () => this.services.onRollback() }, init)
-    const incidents = new Incidents({ ...site, concerns: progress.comparison.concerns, scores: scorecard.scores })
+    const incidents = new Incidents({
+      ...site,
+      concerns: progress.comparison.concerns,
+      scores: scorecard.scores,
+      deliversBest: () => this.restorePoints.canDeliver,
+    })
+    // Only the first checkpoint of a continuing run has no progress of its own.
+    const firstStep = specification.parent && init.resumed && !init.resumed.progress ? init.resumed.step : 0
     this.restorePoints = new RestorePoints(
-      { ...site, recovery: this.recovery, incidents, candidates: common },
+      { ...site, recovery: this.recovery, incidents, candidates: common, firstStep },
       specification,
     )
     const steering: Steering = new Steering({ ...site, writer }, specification)

@@ -83,8 +83,11 @@ export async function serveAdopted(announcer: Announcer, transport: Transport, p
       adopted?.parameters === asked.parameters ? model === adopted.model : run === round?.run && !round.isOver
     const kept = (await storedRounds(paths.root)).filter(hasFinished).findLast(isAsked)
     // The checkpoint of a site that trained on must not pass for the common result.
-    if (!kept || (await resultOf(kept)).parameters !== asked.parameters) return undefined
-    return (await readPagedCheckpoint(kept.checkpoint, { runId: kept.run })).parameters
+    // An organizer that lacks the round's best model has signed the final one.
+    for (const delivered of kept ? new Set([kept.delivered, kept.checkpoint]) : [])
+      if ((await resultOf({ ...kept!, delivered })).parameters === asked.parameters)
+        return (await readPagedCheckpoint(delivered, { runId: kept!.run })).parameters
+    return undefined
   }
   let isSending = false
   await transport.handle(ADOPTED_PROTOCOL.id, (channel, outer) =>

@@ -152,7 +152,7 @@ async function expertNews(root: string): Promise<string> {
   if (!current || !hasSiteExperts(current.specification.model)) return ''
   const problems: string[] = []
   const note = (problem: unknown): void => void problems.push(`. ${messageOf(problem)}`)
-  await openForUse(current.checkpoint, note, { audience: 'home' }).catch(note)
+  await openForUse(current.delivered, note, { audience: 'home' }).catch(note)
   return problems.join('')
 }
 

@@ -3,6 +3,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { inheritRevocations } from '../../run/access/run-key.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import { deliveredState } from '../../run/checkpoint/delivered-model.ts'
 import { descentAfter, readHistory } from '../../run/checkpoint/descent.ts'
 import {
   changesOf,
@@ -91,7 +92,7 @@ export async function beginRound(
   await using locks = new AsyncDisposableStack()
   for (const each of new Set([paths.root, last.directory])) locks.adopt(await openRunDirectory(each), it => it.close())
   const source = runPaths(last.directory)
-  const { state } = (await latestPaged(runPaths(start.directory).checkpoints, { runId: start.run }))!
+  const { state } = (await deliveredState(start.directory, start.run))!
   const changes = changesOf(start.specification, asked)
   if (!isMoved) requireContinuable(start, changes)
   await openPrivacy(source, init.privacy)

@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import { deliveredState } from '../../run/checkpoint/delivered-model.ts'
 import { lineageOf, readHistory } from '../../run/checkpoint/descent.ts'
 import { inheritSites } from '../../run/checkpoint/earlier-sites.ts'
 import {
@@ -94,7 +95,7 @@ async function stateToCarryOver(
     start ? model === start : run === next.parent,
   )
   if (!source || hasOtherBase(source.specification, next)) return undefined
-  const found = await latestPaged(runPaths(source.directory).checkpoints, { runId: source.run })
+  const found = await deliveredState(source.directory, source.run)
   return found && stateFor(found.state, source.specification, next)
 }
 

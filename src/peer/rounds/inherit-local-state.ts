@@ -1,5 +1,6 @@
 import { copyFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { stateFolderOf } from '../../run/checkpoint/checkpoint.ts'
 import { type History, localStateSources } from '../../run/checkpoint/descent.ts'
 import { hasExpertFile, inheritExpert } from '../../run/checkpoint/expert-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
@@ -8,7 +9,8 @@ import type { RunSpecification } from '../../run/specification/schema.ts'
 export const LOOP_STATE = /^(local|state)(-\d+-of-\d+)?\.pt$/
 
 const loopFilesIn = async (folder: string): Promise<string[]> =>
-  (await readdir(folder)).filter(name => LOOP_STATE.test(name))
+  // Most models have no folder beside them.
+  (await readdir(folder).catch(() => [])).filter(name => LOOP_STATE.test(name))
 
 /**
  * Gives the folder of a new or fetched round the local state that belongs to its model: see `localStateSources`.
@@ -20,9 +22,13 @@ export async function inheritLocalState(
   { folder, checkpoint }: { folder: string; checkpoint?: string | undefined },
 ): Promise<void> {
   const sources = localStateSources(specification, history)
-  const withExpert = sources.find(kept => hasExpertFile(kept.checkpoint!))
-  if (checkpoint && withExpert) await inheritExpert(withExpert.checkpoint!, checkpoint)
-  for (const { directory } of sources) {
+  const withExpert = sources.find(kept => hasExpertFile(kept.delivered!))
+  if (checkpoint && withExpert) await inheritExpert(withExpert.delivered!, checkpoint)
+  // The state at the top of a round's folder is that of its final model.
+  const folders = sources.flatMap(kept =>
+    kept.delivered === kept.checkpoint ? kept.directory : [stateFolderOf(kept.delivered!), kept.directory],
+  )
+  for (const directory of folders) {
     const names = await loopFilesIn(directory)
     for (const name of names) await copyFile(join(directory, name), join(folder, name))
     if (names.length > 0) return

@@ -1,7 +1,7 @@
 import { systemClock as clock } from '../../core/clock.ts'
 import { hashLong } from '../../core/long-vector.ts'
 import type { PeerId } from '../../network/transport.ts'
-import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
+import { readPagedCheckpoint, readProgress } from '../../run/checkpoint/checkpoint-file.ts'
 import type { FinishedRound } from '../../run/checkpoint/stored-rounds.ts'
 import { maskedMeanOf } from '../../run/migrations/masked-run.ts'
 import { divisionOf } from '../../run/specification/division.ts'
@@ -9,11 +9,13 @@ import type { EnrolledSite } from './enrolled-sites.ts'
 import type { SiteResult } from './site-state.ts'
 
 /**
- * Returns what a site tells the others about a round that it has finished. The hash `parameters` is present only if the
- * model may be sent: sites can hold it whole, and it shows nothing that secure aggregation has hidden.
+ * Returns what a site tells the others about a round that it has finished. The hash `parameters` is that of the
+ * model which the round delivers. It is present only if that may be sent: sites can hold it whole, and it shows nothing that secure aggregation has hidden.
  */
-export async function resultOf({ round, run, model, checkpoint, specification }: FinishedRound): Promise<SiteResult> {
-  const { parameters, progress } = await readPagedCheckpoint(checkpoint, { runId: run })
+export async function resultOf(kept: FinishedRound): Promise<SiteResult> {
+  const { round, run, model, checkpoint, delivered, specification } = kept
+  const { progress } = await readProgress(checkpoint)
+  const { parameters } = await readPagedCheckpoint(delivered, { runId: run })
   const { finalMean, sharedWith = [], notSharedWith = [], missing = [] } = progress?.result ?? {}
   const mayTravel = !divisionOf(specification) && (!maskedMeanOf(specification) || finalMean)
   // A site that declined the final mean has trained the model all the same.

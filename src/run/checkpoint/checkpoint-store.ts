@@ -57,8 +57,6 @@ export interface StoreOf<State> {
     writeBest(state: ModelState & PeerProgress, isFinal?: boolean): Promise<unknown>
     read(which: 'best' | 'rollback'): Promise<(ModelState & Pick<PeerProgress, 'progress'>) | undefined>
     readonly siteState?: KeptSiteState | undefined
-    /** Whether an organizer of announced rounds signs the final model, so that the best one cannot replace it. @default false */
-    readonly isFinalSigned?: boolean | undefined
   }
   /** Stores the state of an outer optimizer, which belongs to the checkpoint of `step`. @default it is not stored */
   readonly outer?: {

@@ -5,9 +5,16 @@ import { sha256Of } from '../../core/sha256.ts'
 import { clearlyLowerLoss } from '../records/best-scores.ts'
 import { readReport } from '../records/report-files.ts'
 import { decimal } from '../records/report-table.ts'
-import { type FoundCheckpoint, latestCheckpoint } from './checkpoint.ts'
+import { type FoundCheckpoint, latestCheckpoint, latestPaged, listCheckpoints } from './checkpoint.ts'
+import { type PagedCheckpoint, readPagedCheckpoint, readProgress } from './checkpoint-file.ts'
+import { runPaths } from './run-directory.ts'
+import type { SavedProgress } from './saved-progress.ts'
 
 const hashOf = ({ state }: FoundCheckpoint): string => sha256Of(rawBytes(state.parameters))
+
+/** Whether a best model is the one that its run began with. Only that was never a candidate, and so lists no losses. */
+export const isStartingModel = (progress: SavedProgress | undefined): boolean =>
+  progress?.scored !== undefined && !progress.validation
 
 /**
  * Returns the model that a run directory delivers: the one in best/ (of the lowest validation loss) if the run's report
@@ -37,10 +44,41 @@ export async function deliveredModel(
   const reason = losses
     ? `, whose validation loss is ${decimal(losses.loss)} against the final model's ${decimal(losses.finalLoss)}`
     : ''
-  onNotice(
-    `Using the model of step ${best.state.step} in ${folder}${reason}; for the final model, pass ${join(directory, 'checkpoints')}`,
-  )
+  const which = isStartingModel(best.state.progress) ? 'starting model' : `model of step ${best.state.step}`
+  onNotice(`Using the ${which} in ${folder}${reason}; for the final model, pass ${join(directory, 'checkpoints')}`)
   return best
+}
+
+/**
+ * Returns the file in best/ that a run delivers in place of its final model, if any. It reads only headers, and says
+ * nothing of what is damaged or missing: `deliveredModel` does, when the model is opened.
+ * @param final the hash of the model that the directory's newest checkpoint has ended the run with
+ */
+export async function deliveredBest(directory: string, final: string | undefined): Promise<string | undefined> {
+  const report = final === undefined ? undefined : await readReport(directory).catch(() => undefined)
+  if (!report?.bestModel || report.model !== final) return undefined
+  const folder = join(directory, 'best')
+  const [best] = await listCheckpoints(folder)
+  const path = best && join(folder, best.name)
+  const found = path === undefined ? undefined : await readProgress(path).catch(() => undefined)
+  return found?.progress?.scored?.model === report.bestModel ? path : undefined
+}
+
+/**
+ * Returns the state that a later run goes on from: the newest checkpoint, with the parameters of the delivered model.
+ * `path` is that model's file, beside which the site's local state lies.
+ * @throws MurmurError see `latestPaged`
+ */
+export async function deliveredState(
+  directory: string,
+  run: string,
+): Promise<FoundCheckpoint<PagedCheckpoint> | undefined> {
+  const newest = await latestPaged(runPaths(directory).checkpoints, { runId: run })
+  const path = await deliveredBest(directory, newest?.state.progress?.result?.model)
+  if (!newest || !path) return newest
+  const { parameters } = await readPagedCheckpoint(path, { runId: run })
+  // The optimizer's state belongs to the final model.
+  return { ...newest, path, state: { ...newest.state, parameters, optimizer: {}, optimizerAge: 0 } }
 }
 
 export const lacksBestText = (folder: string): string =>

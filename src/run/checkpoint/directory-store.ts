@@ -6,6 +6,7 @@ import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, latestPaged, stateFolderOf, writeCheckpoint } from './checkpoint.ts'
 import type { StoreOf } from './checkpoint-store.ts'
+import { isStartingModel } from './delivered-model.ts'
 import { readExpert, writeExpert } from './expert-file.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
@@ -15,7 +16,6 @@ interface StoreInit {
   directory: RunDirectory
   specification: RunSpecification
   experts?: { router: Uint8Array } | undefined
-  isFinalSigned?: boolean
 }
 
 /**
@@ -24,7 +24,7 @@ interface StoreInit {
  */
 export function checkpointStore(
   trainer: PeerTrainer & Pick<Trainer, 'expert'>,
-  { directory, specification, experts, isFinalSigned }: StoreInit,
+  { directory, specification, experts }: StoreInit,
   telemetry: Telemetry,
 ): StoreOf<ModelState> {
   const { keep } = specification.checkpoint
@@ -57,9 +57,9 @@ export function checkpointStore(
     isPaged: true,
     kept: {
       siteState: siteState ?? foldersOf(expertState),
-      isFinalSigned,
       async writeBest(state, isFinal) {
-        await keepExpert('best', state.step, isFinal ? 'now' : 'scored')
+        const moment = isStartingModel(state.progress) ? 'first' : 'scored'
+        await keepExpert('best', state.step, isFinal ? 'now' : moment)
         const { path } = await writeCheckpoint(
           join(directory.paths.root, 'best'),
           { ...constant, ...state, ...bareState(state.step) },

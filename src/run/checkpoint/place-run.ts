@@ -10,8 +10,9 @@ import { readPersonalDetails, writePersonalDetails } from '../own-data/details-r
 import { OF_EXPERTS } from '../specification/request.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
-import { latestPaged, listCheckpoints, writeCheckpoint } from './checkpoint.ts'
+import { listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { PagedCheckpoint } from './checkpoint-file.ts'
+import { deliveredState } from './delivered-model.ts'
 import { descentAfter } from './descent.ts'
 import { inheritSites } from './earlier-sites.ts'
 import { inheritExpert } from './expert-file.ts'
@@ -51,8 +52,8 @@ export interface Continuation {
 }
 
 /**
- * Finds the directory for a run with these settings. A run with other settings continues the last one from its newest
- * checkpoint, as a run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See
+ * Finds the directory for a run with these settings. A run with other settings continues the last one from the model
+ * that it delivers, as a run of its own in the next directory: `runs/a`, `runs/a-2`, `runs/a-3`. See
  * docs/internals/decisions/changed-settings.md.
  * @param path the directory of the first run
  * @param isUnique whether a continuing run gets a random `origin.attempt`: see `newAttempt`
@@ -105,7 +106,7 @@ async function continueRun(
   requireContinuable(last, changes)
   const source = await openRunDirectory(last.directory)
   try {
-    const { state, path } = (await latestPaged(source.paths.checkpoints, { runId: run }))!
+    const { state, path } = (await deliveredState(last.directory, run))!
     requireUnfinished(last, state, asked)
     const { round, origin: before } = last.specification
     const origin = {

@@ -8,6 +8,7 @@ import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { listCheckpoints } from './checkpoint.ts'
 import { readProgress } from './checkpoint-file.ts'
+import { deliveredBest } from './delivered-model.ts'
 import { ROUNDS, readRunSpecification, runPaths } from './run-directory.ts'
 
 /**
@@ -21,11 +22,13 @@ export interface StoredRound {
   specification: RunSpecification
   /** The path of the round's newest checkpoint. */
   checkpoint: string | undefined
-  /** The hash of the round's final model; undefined until it has finished. */
+  /** The path of the model to use: the one in best/ if the round ended with that choice, or else `checkpoint`. */
+  delivered: string | undefined
+  /** The hash of the round's final model, which also names a round that delivers another; undefined until it has finished. */
   model: string | undefined
 }
 
-export type FinishedRound = StoredRound & { checkpoint: string; model: string }
+export type FinishedRound = StoredRound & { checkpoint: string; delivered: string; model: string }
 
 export const hasFinished = (kept: StoredRound): kept is FinishedRound => kept.model !== undefined
 
@@ -61,7 +64,8 @@ export async function readRound(
   const found = checkpoint === undefined ? undefined : await readProgress(checkpoint).catch(onUnreadable)
   const run = runId(specification)
   const model = found?.runId === run ? found.progress?.result?.model : undefined
-  return { round: specification.round ?? 1, directory: paths.root, run, specification, checkpoint, model }
+  const delivered = (await deliveredBest(paths.root, model)) ?? checkpoint
+  return { round: specification.round ?? 1, directory: paths.root, run, specification, checkpoint, delivered, model }
 }
 
 function unlessTooNew(error: unknown): undefined {
@@ -95,6 +99,10 @@ export async function currentRound(root: string): Promise<FinishedRound | undefi
     (present && counts(present) ? present : finished.findLast(counts))
   )
 }
+
+/** Returns the round whose model a directory gives to commands: the current one, or else the one under way. */
+export const offeredRound = async (root: string): Promise<StoredRound | undefined> =>
+  (await currentRound(root)) ?? (await readRound(root))
 
 /** @throws MurmurError `USAGE` if that round has not finished, or has been removed from the directory */
 export async function finishedRound(root: string, round: number): Promise<FinishedRound> {

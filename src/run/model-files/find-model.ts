@@ -3,13 +3,14 @@ import { dirname, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
+import { requireLatest } from '../checkpoint/continued-run.ts'
 import { ModelCache } from './model-cache.ts'
 import { readSources } from './model-sources.ts'
 
 /**
  * Returns the path of a model that the user names, ready to be opened: a Hub model is downloaded, and the base of the
  * user's own run is restored if the cache has lost it.
- * @throws MurmurError `STORAGE_FAILED` for a missing path; see `locateModel`
+ * @throws MurmurError `STORAGE_FAILED` for a missing path, `USAGE` for a run that has been continued elsewhere; see `locateModel`
  */
 export async function findModel(model: string, init: FetchInit): Promise<string> {
   const { path } = await locateModel(model, init)
@@ -19,6 +20,7 @@ export async function findModel(model: string, init: FetchInit): Promise<string>
     const message = `Could not open ${path}: no such file or folder (ENOENT)${hint}`
     throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path, cause: 'ENOENT' } })
   }
+  await requireLatest(path)
   await restoreBase(runDirectoryOf(resolve(path)), init)
   return path
 }

@@ -11,6 +11,31 @@ export function isClearlyHigher(loss: number, lowest: number, start: number = lo
   return loss - lowest > Math.max(CLEARLY.ofLoss * Math.abs(lowest), CLEARLY.ofFall * (start - lowest))
 }
 
+/** A difference of so many standard errors is no chance. Without a count, a measurement has `predictions` of them. */
+const CHANCE = { errors: 3, predictions: 100 }
+
+interface Measured {
+  loss: number
+  tokens: number
+  count?: number | undefined
+  metrics: Record<string, number | undefined>
+}
+
+/**
+ * Returns by how much the validation losses of two equally good models may differ. A single prediction's loss differs by
+ * about one nat. A loop that names no accuracy may have a loss of any unit, so there it is half the loss.
+ */
+export function lossNoise({ loss, tokens, count, metrics }: Measured): number {
+  const deviation = tokens > 0 || metrics.accuracy !== undefined ? 1 : Math.abs(loss) / 2
+  return (CHANCE.errors * deviation) / Math.sqrt(tokens || count || CHANCE.predictions)
+}
+
+/** Says, without a full stop, what lies in the folder of the best model. */
+export function bestModelText({ step, isStart }: Pick<BestScore, 'step' | 'isStart'>, folder: string): string {
+  const model = isStart ? 'training gained nothing: the starting model' : `the model of step ${step}`
+  return `${model}, in ${folder}, has a lower validation loss than the final one`
+}
+
 export interface BestLosses {
   loss: number
   finalLoss: number
@@ -50,6 +75,16 @@ export const isFinalMoreAccurate = (sites: readonly ReportedSite[]): boolean =>
   meanOf(sites, best => best.finalAccuracy) > meanOf(sites, best => best.accuracy)
 
 /**
+ * Whether chance may explain the best model's lead, while that model has gained nothing since the start. Delivering it
+ * would then give up all training for the sake of a few validation examples.
+ */
+function isLuckyStart(sites: readonly ReportedSite[], { loss, finalLoss }: BestLosses): boolean {
+  const noise = meanOf(sites, best => best.noise)
+  const gain = meanOf(sites, (best, { before }) => (best.isStart ? 0 : before && before.loss - loss))
+  return finalLoss - loss <= noise && !(gain > noise)
+}
+
+/**
  * Decides whether the run delivers the model of the lowest validation loss instead of the final one. Every site decides
  * this from the same rows of the report, so all deliver the same model.
  * @returns the hash of the best model, if all these sites offer it and it is clearly better than the final one
@@ -57,5 +92,6 @@ export const isFinalMoreAccurate = (sites: readonly ReportedSite[]): boolean =>
 export function agreedBest(sites: readonly ReportedSite[]): string | undefined {
   const model = sites[0]?.best?.model
   const isAgreed = sites.every(({ best, otherModel }) => best?.isOffered && best.model === model && !otherModel)
-  return isAgreed && clearlyLowerLoss(sites) && !isFinalMoreAccurate(sites) ? model : undefined
+  const losses = isAgreed && clearlyLowerLoss(sites)
+  return losses && !isFinalMoreAccurate(sites) && !isLuckyStart(sites, losses) ? model : undefined
 }

@@ -130,7 +130,7 @@ export const recordedSchema = z.discriminatedUnion('type', [
     detail: text.optional(),
     fraction: z.number().min(0).max(1).optional(),
     resumed: z.object({ step: count, tokens: count }).optional(),
-    best: z.object({ step: count, isUsed: z.boolean() }).optional(),
+    best: z.object({ step: count, isUsed: z.boolean(), isStart: z.literal(true).optional() }).optional(),
     shards: z.array(text).optional(),
   }),
   z.object({

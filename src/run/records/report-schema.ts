@@ -82,6 +82,8 @@ const bestSchema = z.object({
   finalLoss: measured.nullable(),
   accuracy: measured.optional(),
   finalAccuracy: measured.optional(),
+  noise: measured.min(0).optional(),
+  isStart: z.literal(true).optional(),
   weight: measured.positive(),
   isOffered: z.boolean(),
 })

@@ -154,9 +154,10 @@ function bestNotes({ sites, bestModel }: RunReport): string[] {
   const rose =
     losses &&
     `The validation loss rose from ${decimal(losses.loss)} in best/ to ${decimal(losses.finalLoss)} at the end`
+  const gain = sites.some(({ best }) => best?.isStart) ? 'Training gained nothing. ' : ''
   if (bestModel)
     return [
-      `${rose ?? 'The validation loss was lower before the end'}, so the run delivers the model in best/. The numbers after "->" are the final model's.`,
+      `${gain}${rose ?? 'The validation loss was lower before the end'}, so the run delivers the model in best/. The numbers after "->" are the final model's.`,
     ]
   if (!rose) return []
   const reason = isFinalMoreAccurate(sites) ? ', which is more accurate' : ''

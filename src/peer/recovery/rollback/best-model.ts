@@ -20,6 +20,8 @@ export interface Standing {
   losses: Losses
   /** For each site that did not score these parameters: its loss with an earlier best model. */
   presumed: Losses
+  /** Present for the run's starting model. It has no losses, because each site's `before` is its loss. */
+  isStart?: true | undefined
 }
 
 /** Returns a site's weight in the joint loss: its number of examples where the run weighs by those, or else 1. */
@@ -63,8 +65,12 @@ export class BestModel {
     const isMajority = scores.length > absent.filter(([peer]) => this.#init.isNeeded(peer)).length
     // The others' scores cannot be verified, so they must not make this site save a model that it finds useless.
     const own = scores.find(({ peer }) => peer === this.#init.self)
+    // The starting model is exempt: some site may always lose a little by the others' data, and all must decide alike.
     const isUseless =
-      !isFinal && own !== undefined && own.loss > Math.max(own.before ?? Infinity, this.#currentLoss(own))
+      !isFinal &&
+      !this.current.isStart &&
+      own !== undefined &&
+      own.loss > Math.max(own.before ?? Infinity, this.#currentLoss(own))
     if (!isMajority || isUseless || this.#excess(scores) > 0) return undefined
     return { losses, presumed: Object.fromEntries(absent.slice(-MOST_AUTHORS)) }
   }
@@ -81,6 +87,7 @@ export class BestModel {
    * model lacked its data, as the best one does.
    */
   #currentLoss({ peer, loss, before = loss }: SiteScore): number {
+    if (this.current?.isStart) return before
     return this.current?.losses[peer] ?? this.current?.presumed[peer] ?? (this.#init.isNeeded(peer) ? before : loss)
   }
 

@@ -36,6 +36,8 @@ interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'tel
   member: Pick<SwarmMember, 'hasText' | 'isLeftOut' | 'membership' | 'progress'>
   concerns: Concerns
   scores: SiteScores
+  /** Whether the run can end with its best model, so that overfitting does no harm. */
+  deliversBest(): boolean
 }
 
 /**
@@ -177,7 +179,7 @@ export class Incidents implements SiteService {
     this.note('rollback')
   }
 
-  /** Records the sites' concerns if they have changed, and warns of a new loss spike and once of overfitting. */
+  /** Records the sites' concerns if they have changed, and warns of a new loss spike and once of harmful overfitting. */
   #look(): void {
     const { concerns, clock, telemetry } = this.#c
     const [before, now] = [this.#concerns, concerns.standing.map(withAdvice)]
@@ -188,7 +190,7 @@ export class Incidents implements SiteService {
     const [earlier, spike] = [before, now].map(list => list.find(({ reason }) => reason === 'loss-spike'))
     if (spike && !earlier) warn(telemetry, 'loss-spike', spike.message)
     const overfitting = now.find(({ reason }) => reason === 'overfitting')
-    if (!overfitting || this.#hasWarnedOfOverfitting) return
+    if (!overfitting || this.#hasWarnedOfOverfitting || this.#c.deliversBest()) return
     this.#hasWarnedOfOverfitting = true
     warn(telemetry, 'overfitting', overfitting.message)
   }

@@ -5,7 +5,6 @@ import { hashLong, type LongSource, type LongVector, release } from '../../../co
 import { MOST_AUTHORS, type ModelVersion } from '../../../core/model-version.ts'
 import { sharedFloats } from '../../../core/parameters.ts'
 import { progressClock } from '../../../core/progress-clock.ts'
-import type { SiteScores } from '../../../core/run-report.ts'
 import { warn } from '../../../core/telemetry.ts'
 import { receiveMessage, sendMessage } from '../../../network/messages.ts'
 import { inTime } from '../../../network/request.ts'
@@ -59,9 +58,10 @@ interface ScoringComponents
   checkpoints: CheckpointStore
   candidates: Candidates
   member: SwarmMember
-  scores: SiteScores
-  /** Whether the site's local state may still be that of a model which it has given up. */
-  isRestoring(): boolean
+  /** Returns the site's validation loss before it trained. */
+  lossBefore(): number | undefined
+  /** Whether the site's local state may still be that of a model which it has given up, or is being saved. */
+  isBusy(): boolean
   /** Called with each candidate that counts. The candidate's parameters stay valid until the promise resolves. */
   onScored(candidate: Candidate, scores: readonly SiteScore[]): Promise<void>
 }
@@ -173,7 +173,7 @@ export class JointScoring {
   }
 
   get #isFree(): boolean {
-    return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut && !this.#c.isRestoring()
+    return !this.#current && !this.#trained.signal.aborted && !this.#c.member.isLeftOut && !this.#c.isBusy()
   }
 
   /**
@@ -288,10 +288,10 @@ export class JointScoring {
 
   /** Returns this site's score as a list of one, or an empty list if it has no finite validation loss. */
   #ownScore(evaluation: Evaluation | undefined): SiteScore[] {
-    const { transport, plan, scores } = this.#c
+    const { transport, plan } = this.#c
     if (!evaluation || !Number.isFinite(evaluation.loss)) return []
     const weight = weightOf(this.#run, plan.examples)
-    return [{ peer: transport.id, loss: evaluation.loss, weight, before: scores.before?.loss }]
+    return [{ peer: transport.id, loss: evaluation.loss, weight, before: this.#c.lossBefore() }]
   }
 
   /**

@@ -2,11 +2,13 @@ import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { abortable } from '../../../core/abortable.ts'
 import { alignStored } from '../../../core/aligned-layout.ts'
 import { hashLong, release } from '../../../core/long-vector.ts'
-import type { BestScore, RunReport } from '../../../core/run-report.ts'
+import type { BestScore, RunReport, SiteScores } from '../../../core/run-report.ts'
 import { type StateEvent, warn } from '../../../core/telemetry.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
+import { isStartingModel } from '../../../run/checkpoint/delivered-model.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
+import { bestModelText, lossNoise } from '../../../run/records/best-scores.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 import type { Candidates } from '../../member/common-model.ts'
@@ -19,6 +21,7 @@ import type { Recovery } from '../recovery.ts'
 import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
 import type { Incidents } from './incidents.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
+import { StartingModel } from './starting-model.ts'
 
 interface RestorePointsComponents
   extends SwarmMemberComponents,
@@ -29,7 +32,11 @@ interface RestorePointsComponents
   member: SwarmMember
   recovery: Recovery
   scorecard: Scorecard
+  /** See `StartingModel`. */
+  firstStep: number
 }
+
+const START: Standing = { losses: {}, presumed: {}, isStart: true }
 
 /**
  * Saves the best common model in best/, beside the last checkpoint, and goes back to an earlier model when the
@@ -44,6 +51,7 @@ export class RestorePoints implements SiteService {
   readonly #run: RunSpecification
   readonly #best: BestModel
   readonly #scoring: JointScoring
+  readonly #start: StartingModel
   /** The latest rollback order for which the site's local state has been set aside. */
   #reserved: { rollbacks: number; done?: Promise<void> }
   /** The number of restorations of the site's local state that are under way. */
@@ -61,12 +69,16 @@ export class RestorePoints implements SiteService {
       self: components.transport.id,
       isNeeded: peer => pace.sites !== 'replaceable' && !roster.get(peer)?.gone,
     })
+    this.#start = new StartingModel({
+      ...components,
+      save: start => this.#saveInTime(start, START).catch(this.#onFailure),
+    })
     this.#scoring = new JointScoring(
       {
         ...components,
-        scores: components.scorecard.scores,
+        lossBefore: () => this.#lossBefore(components.scorecard.scores),
         // `onRollback` comes only after the site has replaced its model, so that time counts too.
-        isRestoring: () => this.#restorations > 0 || !components.member.life.hasModel,
+        isBusy: () => this.#restorations > 0 || !components.member.life.hasModel || this.#start.isPending,
         onScored: (...scored) => this.#onScored(...scored),
       },
       run,
@@ -78,19 +90,31 @@ export class RestorePoints implements SiteService {
     return this.#ordered > this.#c.history.rollbacks
   }
 
+  /** Whether the run can end with its best model, as far as this site knows. */
+  get canDeliver(): boolean {
+    return this.#savesBest && this.#mayTell && this.#c.trainer.score !== undefined && !this.#scoring.wasTooCostly
+  }
+
+  /** Which candidate a site has saved depends on its scores, so a site that withholds them does not name it. */
+  get #mayTell(): boolean {
+    return this.#scoring.sharesScore || this.#c.roster.sites.length === 0
+  }
+
   async start({ signal, hasRolledBack }: ServiceStart): Promise<void> {
     if (hasRolledBack) this.onRollback()
     const { checkpoints, transport, trainer, scorecard } = this.#c
     const best = await checkpoints.kept?.read('best').catch(this.#onDamage)
     const { validation: losses, scored } = best?.progress ?? {}
+    const presumed = scored?.presumed ?? {}
     // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
     const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
-    if (best && losses)
-      this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed: scored?.presumed ?? {} }
+    if (best && losses) this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed }
+    else if (best && isStartingModel(best.progress)) this.#best.current = { step: best.step, ...START }
     if (scorecard.best?.model !== scored?.model) scorecard.best = undefined
     release(best?.parameters)
     this.#stopSignal = signal
     signal.addEventListener('abort', () => void this.#scoring.stop())
+    if (this.#savesBest && !best) await this.#start.capture().catch(this.#onFailure)
     if (this.#savesBest && trainer.score) await this.#scoring.start()
     this.#unwatch = transport.orders?.watch(() => void this.#obey().catch(this.#onDamage))
     await this.#obey().catch(this.#onDamage)
@@ -101,12 +125,18 @@ export class RestorePoints implements SiteService {
     this.#unwatch?.()
     this.#stopped.abort()
     await this.#scoring.stop()
+    this.#start.drop()
+    await this.#start.saving
     await this.#c.checkpoints.kept?.siteState?.dropCandidate().catch(this.#onFailure)
   }
 
   /** Called when a validation is due. Returns its result, if scoring a candidate for the best model gives that too. */
   onValidationDue(signal: AbortSignal): Promise<Evaluation | undefined> | undefined {
     return this.#savesBest && this.#c.trainer.score ? this.#scoring.propose(signal) : undefined
+  }
+
+  onValidation(evaluation: Evaluation | undefined): void {
+    this.#start.onValidation(evaluation, this.#stopped.signal)
   }
 
   onFinished(): void {
@@ -119,57 +149,78 @@ export class RestorePoints implements SiteService {
    */
   async finalScore(): Promise<BestScore | undefined> {
     await this.stop()
-    const { scorecard, roster, history, plan, member, checkpoints, transport } = this.#c
+    const { scorecard, history, plan, member, transport } = this.#c
     const { best, latest } = scorecard
-    // Which candidate a site has saved depends on its scores, so a site that withholds them does not name it.
-    const mayTell = this.#scoring.sharesScore || roster.sites.length === 0
-    if (!best || !mayTell || !this.#savesBest || member.isLeftOut) return undefined
+    if (!best || !this.#mayTell || !this.#savesBest || member.isLeftOut) return undefined
     const { model, step, loss, accuracy, rollbacks } = best
-    const finalAccuracy = this.#accuracyOf(latest)
+    const { isStart } = this.#best.current ?? {}
+    const finalAccuracy = this.#accuracyOf(latest, isStart)
     // A best model from before a rollback is not offered, unless it was the target: the organizer may have gone back
     // because of what it had learned.
-    const isAbandoned = rollbacks < history.rollbacks && !isTarget(transport.orders?.rollbackTarget?.(), model)
+    const isAbandoned =
+      !isStart && rollbacks < history.rollbacks && !isTarget(transport.orders?.rollbackTarget?.(), model)
     return {
       model,
       step,
       ...(loss !== null && latest ? { loss, finalLoss: latest.loss } : { loss: null, finalLoss: null }),
       ...(accuracy !== undefined && finalAccuracy !== undefined && { accuracy, finalAccuracy }),
+      ...(latest && { noise: lossNoise(latest) }),
+      ...(isStart && { isStart }),
       weight: weightOf(this.#run, plan.examples),
-      isOffered: !isAbandoned && !checkpoints.kept?.isFinalSigned,
+      isOffered: !isAbandoned,
     }
   }
 
   /** Saves the final model if it is the best. The sites that hold it have scored it for the report. */
   async onFinal({ sites, bestModel }: RunReport): Promise<void> {
     const { best } = this.#c.scorecard
-    if (best && best.model === bestModel) return this.#adviseBest(best.step, true)
+    if (best && best.model === bestModel) return this.#adviseBest(best.step, true, this.#best.current?.isStart)
     if (!this.#savesBest || this.#c.member.isLeftOut) return
     const scores = sites.flatMap(({ id, curve, examples, otherModel, before, after }) => {
       const loss = curve.at(-1)?.[1]
       const weight = weightOf(this.#run, examples)
-      return otherModel || !after || loss === undefined ? [] : { peer: id, loss, weight, before: before?.loss }
+      return otherModel || !after || loss === undefined
+        ? []
+        : { peer: id, loss, weight, before: this.#lossBefore({ before, curve }) }
     })
-    if (!this.#best.current && this.#scoring.wasTooCostly)
+    if ((this.#best.current?.isStart ?? !this.#best.current) && this.#scoring.wasTooCostly)
       this.advice.detail =
         'no best model was kept before the final one: sending one to all sites would have slowed the run'
     const standing = this.#best.judge(scores, { isFinal: true })
     if (standing) await this.#saveFinal(standing).catch(this.#onFailure)
-    const step = this.#best.stepIfBetter(scores)
-    if (step !== undefined) this.#adviseBest(step, false)
+    const { current } = this.#best
+    if (!current?.isStart) {
+      const step = this.#best.stepIfBetter(scores)
+      if (step !== undefined) this.#adviseBest(step, false)
+    } else if (!standing && scores.length > 0 && !this.#hasGainedAccuracy) this.#adviseBest(current.step, false, true)
   }
 
-  #adviseBest(step: number, isUsed: boolean): void {
-    const detail = `the model of step ${step}, in best/, has a lower validation loss than the final one`
-    this.advice = { detail, best: { step, isUsed } }
+  get #hasGainedAccuracy(): boolean {
+    const { best, latest } = this.#c.scorecard
+    return (this.#accuracyOf(latest, true) ?? -Infinity) > (best?.accuracy ?? Infinity)
+  }
+
+  #adviseBest(step: number, isUsed: boolean, isStart?: true): void {
+    const best = { step, isUsed, ...(isStart && { isStart }) }
+    this.advice = { detail: bestModelText(best, 'best/'), best }
+  }
+
+  /**
+   * Returns a site's loss before it trained. The report's `before` may be of more examples than a validation, so only
+   * the first validation can stand for the starting model against a candidate.
+   */
+  #lossBefore({ before, curve }: Pick<SiteScores, 'before' | 'curve'>): number | undefined {
+    return (this.#best.current?.isStart && curve[0]?.[1]) ?? before?.loss
   }
 
   /**
    * Returns the accuracy, if it is meaningful. Guessing the next token of free text says little, so only the accuracy
-   * of classes and short answers counts.
+   * of classes and short answers counts. Against the starting model any accuracy does: random weights may have a lower
+   * loss than a model that overfits, and are of no use.
    */
-  #accuracyOf(evaluation: Evaluation | undefined): number | undefined {
+  #accuracyOf(evaluation: Evaluation | undefined, isStart = false): number | undefined {
     const { scoresAnswers, hasLongAnswers } = this.#c.trainer.description
-    const counts = scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run)
+    const counts = isStart || (scoresAnswers ? !hasLongAnswers : !predictsTokens(this.#run))
     return counts && Number.isFinite(evaluation?.metrics.accuracy) ? evaluation?.metrics.accuracy : undefined
   }
 
@@ -244,7 +295,7 @@ export class RestorePoints implements SiteService {
 
   async #save(
     { parameters, model, step, version, evaluation, isFinal }: Candidate,
-    { losses, presumed }: Standing,
+    { losses, presumed, isStart }: Standing,
   ): Promise<void> {
     const { checkpoints, member, transport, scorecard } = this.#c
     const { sharesScore } = this.#scoring
@@ -260,14 +311,20 @@ export class RestorePoints implements SiteService {
       progress: {
         sites: [],
         modelVersion: version,
-        validation: shared(losses),
+        ...(!isStart && { validation: shared(losses) }),
         scored: { model, presumed: shared(presumed) },
       },
     }
     await checkpoints.kept?.writeBest(best, isFinal)
-    this.#best.current = { step, losses, presumed }
-    const loss = losses[transport.id] ?? null
-    scorecard.best = { model, step, loss, accuracy: this.#accuracyOf(evaluation), rollbacks: version.rollbacks }
+    this.#best.current = { step, losses, presumed, isStart }
+    const loss = (isStart ? evaluation?.loss : losses[transport.id]) ?? null
+    scorecard.best = {
+      model,
+      step,
+      loss,
+      accuracy: this.#accuracyOf(evaluation, isStart),
+      rollbacks: version.rollbacks,
+    }
     if (!sharesScore) scorecard.bestLoss = losses[transport.id] ?? presumed[transport.id]
     await scorecard.save()
   }

@@ -55,7 +55,7 @@ async function* earlierCheckpoints({ specification, directory }: Place, resumedS
   for (const { name, step } of await listCheckpoints(checkpoints))
     if (step <= resumedStep) yield join(checkpoints, name)
   for (const kept of localStateSources(specification, await readHistory(root)))
-    if (kept.directory !== root) yield kept.checkpoint!
+    if (kept.directory !== root) yield kept.delivered!
 }
 
 /** Warns if a site leaves a finished run with an expert that has made no step, as after fetching the final model. */

@@ -14,7 +14,11 @@ import { invalidModel } from '../../../pretrained/invalid-model.ts'
 import { readFields } from '../../../pretrained/read-fields.ts'
 import { requireBase } from '../../../run/adapters/open-adapter.ts'
 import { peftStart } from '../../../run/adapters/peft-start.ts'
+import { requireLatest } from '../../../run/checkpoint/continued-run.ts'
 import { openForUse } from '../../../run/checkpoint/model-use.ts'
+import { isDirectory } from '../../../run/checkpoint/open-checkpoint.ts'
+import { runPaths } from '../../../run/checkpoint/run-directory.ts'
+import { offeredRound, readRound } from '../../../run/checkpoint/stored-rounds.ts'
 
 /** Parameters to begin with, instead of random ones. */
 export interface FirstWeights extends MayHoldExpert {
@@ -45,7 +49,7 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
     return { path, warnings, read, siteExpert: peft.siteExpert }
   }
   if (await isGguf(path)) return await ggufWeights(path, model)
-  const weights = await openWeights(path)
+  const weights = await openWeights(await deliveredPath(path))
   weights.requireSameFunction(model)
   if (!base) return Object.assign(weights, await expertMarkOfWeights(weights.path))
   // The expert must be the one beside these very weights: a run directory may offer another model than its newest.
@@ -62,6 +66,14 @@ export async function openFirstWeights(path: string, run: Parameters<typeof peft
   const expert = { tensors: opened.state.tensors, values: opened.expert }
   for (const [name, values] of tensorValues(expert)) if (isB({ name })) values.set(values.map(value => value * factor))
   return { ...scaled, expert }
+}
+
+/** Returns the file of the model that a run directory delivers, unless that is its newest. Other paths stay as they are. */
+async function deliveredPath(path: string): Promise<string> {
+  if (!(await isDirectory(runPaths(path).checkpoints))) return path
+  await requireLatest(path)
+  const [offered, present] = [await offeredRound(path), await readRound(path)]
+  return offered?.delivered && offered.delivered !== present?.checkpoint ? offered.delivered : path
 }
 
 const isB = ({ name }: { name: string }): boolean => name.endsWith('.lora_B.weight')

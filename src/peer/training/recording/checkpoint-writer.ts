@@ -104,6 +104,8 @@ export class CheckpointWriter {
     const { clock, checkpoints, telemetry, member, scorecard } = this.#c
     const start = clock.now()
     this.#dueAt = start + CHECKPOINTS.ms
+    // Whoever follows the directory takes a finished run's model at once, so the report that names another comes first.
+    if (scorecard.report?.bestModel) await scorecard.save()
     const written = await this.#withState(taken, async frozen => {
       const state = loop ? await this.#withLoop(frozen, loop) : frozen
       const replaces = member.hasGoneBack && { replacesNewer: true }

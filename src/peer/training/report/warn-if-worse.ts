@@ -1,0 +1,27 @@
+import type { RunReport, SiteScores } from '../../../core/run-report.ts'
+import { type Telemetry, warn } from '../../../core/telemetry.ts'
+import { isClearlyHigher } from '../../../run/records/best-scores.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
+
+/**
+ * Warns a site for which the run delivers a worse model than it began with. The sites decide on that model together, so
+ * it may suit most of them, or they may have been unable to agree on a better one.
+ */
+export function warnIfWorse(
+  { telemetry, roster, pace }: Pick<RunProgress, 'roster' | 'pace'> & { telemetry: Telemetry },
+  { before, after, best, curve }: SiteScores,
+  { bestModel, sites }: RunReport,
+): void {
+  if (pace.sites === 'replaceable' || roster.withData.length === 0) return
+  const delivered = best?.model === bestModel ? best : undefined
+  // The best model was measured as the validations were, on fewer examples than the first and the final one.
+  const [first, last] = delivered ? [curve[0]?.[1], delivered.loss ?? undefined] : [before?.loss, after?.loss]
+  if (delivered?.isStart || first === undefined || last === undefined || !isClearlyHigher(last, first)) return
+  const improved = sites.filter(site => site.before && site.after && site.after.loss < site.before.loss)
+  const advice =
+    2 * improved.length > 1 + roster.withData.length
+      ? "It improved at most sites, so check this site's labels and how its data is prepared"
+      : "Check the learning rate, and every site's labels, data and weight"
+  const losses = `its validation loss rose from ${first.toFixed(3)} to ${last.toFixed(3)}`
+  warn(telemetry, 'model-worse', `The model got worse on this site's data: ${losses}. ${advice}`)
+}
