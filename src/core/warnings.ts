@@ -8,12 +8,12 @@ export const WARNINGS = {
       'Check learning rates and data. While the run lasts, `murmur rollback` returns to a kept model.',
     ],
     'model-worse': [
-      'The final model has a higher validation loss at this site than the starting model.',
-      "If the training loss fell, the model overfits: train for fewer steps, or use `--early-stopping`. Otherwise check the learning rate, and every site's labels, data and weight.",
+      'The model that the run delivers has a higher validation loss at this site than the starting model. It suits the other sites, or the sites could not agree on a better one.',
+      "Check the learning rate, and every site's labels, data and weight. The summary says if `best/` holds a better model.",
     ],
     overfitting: [
-      'The validation loss has risen well above its lowest value, while the training loss went on falling.',
-      'Train for fewer steps, use `--early-stopping`, or add data. `murmur stop` ends the run now, and `best/` holds the model with the lowest loss.',
+      'The validation loss has risen well above its lowest value, while the training loss went on falling. The run cannot go back by itself: its model is split or too large to send, or this site withholds its metrics.',
+      'Train for fewer steps, use `--early-stopping`, or add data. `murmur stop` ends the run now.',
     ],
     'served-badly': [
       'A site reports that the common model answers with labels that it never uses.',

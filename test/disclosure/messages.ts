@@ -173,8 +173,8 @@ export const FIELDS: Record<string, Classified> = {
     amount: 'examples delta weight',
     timing: 'waitedMs limitMs density period limit limitedBy',
     model: 'delivered isLow model hash',
-    decisions: 'stoppedAt otherModel missing bestModel isOffered',
-    candidates: 'best finalLoss accuracy finalAccuracy',
+    decisions: 'stoppedAt otherModel missing bestModel isOffered isStart',
+    candidates: 'best finalLoss accuracy finalAccuracy noise',
     validation:
       'before after loss exactMatch count metrics generated foreignLabels curve withoutExpert withoutExpert.loss withoutExpert.exactMatch',
     training: 'incidents kind step overfits',

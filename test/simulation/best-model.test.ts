@@ -2,6 +2,7 @@ import test from 'ava'
 import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
+import { isFinalMoreAccurate } from '../../src/run/records/best-scores.ts'
 import { overfitting } from '../support/overfitting.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
@@ -41,7 +42,8 @@ for (const [isSent, averaging] of [
     t.true(best.a!.length >= 4)
     t.deepEqual([best.b, best.c, best.d], Array(3).fill(best.a))
     // These sites share their validation data, so only equal parameters give equal losses.
-    for (const { hash, named, losses } of best.a!) t.deepEqual([named, losses], [hash, Array(4).fill(losses[0])])
+    for (const { hash, named, losses } of best.a!.slice(1))
+      t.deepEqual([named, losses], [hash, Array(4).fill(losses[0])])
     t.is(best.a!.at(-1)!.hash, result('a').model)
     t.is(
       all('a', 'transfer').some(({ protocol }) => protocol === 'candidate'),
@@ -62,20 +64,23 @@ test.serial('another site proposes when the first has died', async t => {
   t.deepEqual(best.b, best.c)
 })
 
-test.serial('a model that is too large to send competes only at the end, and the sites say so', async t => {
-  const { best, result, all } = await train({
-    model: { kind: 'mlp', hidden: [300, 300] },
-    averaging: { algorithm: 'pairwise', every: 10 },
-    steps: 12,
-  })
-  for (const id of Object.keys(SITES)) {
-    t.deepEqual(
-      best[id]!.map(({ hash }) => hash),
-      [result(id).model],
-    )
-    t.regex(all(id, 'state').find(({ state }) => state === 'stopping')!.detail!, /no best model was kept before/)
-  }
-})
+test.serial(
+  'a model that is too large to send competes only at the start and the end, and the sites say so',
+  async t => {
+    const { best, result, all } = await train({
+      model: { kind: 'mlp', hidden: [300, 300] },
+      averaging: { algorithm: 'pairwise', every: 10 },
+      steps: 12,
+    })
+    for (const id of Object.keys(SITES)) {
+      t.deepEqual(
+        best[id]!.map(({ hash }) => hash),
+        [best.a![0]!.hash, result(id).model],
+      )
+      t.regex(all(id, 'state').find(({ state }) => state === 'stopping')!.detail!, /no best model was kept before/)
+    }
+  },
+)
 
 for (const averaging of [
   { algorithm: 'pairwise', every: 4 },
@@ -84,11 +89,28 @@ for (const averaging of [
   test.serial(`sites that overfit all deliver the same best model: ${JSON.stringify(averaging)}`, async t => {
     const { best, all, result, warnings } = await train({ ...overfitting(3), averaging })
     for (const id of 'abcd') {
-      t.deepEqual(warnings(id), ['overfitting'])
+      t.deepEqual(warnings(id), [])
       t.is(result(id).remedy, null)
       t.is(all(id, 'report')[0]!.bestModel, best.a!.at(-1)!.hash)
       t.not(best[id]!.at(-1)!.hash, result(id).model)
       t.true(all(id, 'state').find(({ state }) => state === 'stopping')!.best!.isUsed)
+    }
+  })
+}
+
+for (const averaging of [
+  { algorithm: 'pairwise', every: 4 },
+  { algorithm: 'sparse' },
+  { algorithm: 'all-reduce', secure: true },
+]) {
+  test.serial(`sites that ruin the model all deliver the starting one: ${JSON.stringify(averaging)}`, async t => {
+    const { best, all } = await train({ averaging, steps: 12, optimizer: { kind: 'adamw', learningRate: 30 } })
+    for (const id of 'abcd') {
+      t.deepEqual(best[id], [best.a![0]])
+      // A model of random weights wins only if the trained one is no more accurate.
+      const { bestModel, sites } = all(id, 'report')[0]!
+      t.true(sites.every(site => site.best?.isStart))
+      t.is(bestModel, isFinalMoreAccurate(sites) ? undefined : best.a![0]!.hash)
     }
   })
 }

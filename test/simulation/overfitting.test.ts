@@ -34,20 +34,47 @@ const train = (sites: Record<string, VirtualLoop>) => trainLoops(sites, { 'evalu
 for (const [title, sites] of Object.entries<Record<string, VirtualLoop>>({
   'a lone loop': { a: validating(dipping) },
   'each loop of a swarm': { a: validating(dipping), b: validating(dipping) },
-  'each loop of a swarm that scores no candidates': {
-    a: validating(dipping, { kept: undefined }),
-    b: validating(falling, { kept: undefined }),
-  },
 })) {
-  test(`${title} warns once, before its end`, async t => {
+  test(`${title} delivers its best model, and needs no warning`, async t => {
     const { said, all } = await train(sites)
     for (const id of Object.keys(sites)) {
-      t.is(said(id, 'overfitting').length, 1)
-      t.true(said(id, 'overfitting')[0]!.at < all(id, 'step').at(-1)!.at)
-      t.like(all(id, 'report')[0], { bestModel: undefined, sites: [{ overfits: true }] })
+      t.deepEqual(said(id, 'overfitting'), [])
+      t.like(all(id, 'report')[0], { sites: [{ overfits: true }] })
+      t.truthy(all(id, 'report')[0]!.bestModel)
     }
   })
 }
+
+test('each loop of a swarm that scores no candidates warns once, before its end', async t => {
+  const { said, all } = await train({
+    a: validating(dipping, { kept: undefined }),
+    b: validating(falling, { kept: undefined }),
+  })
+  for (const id of 'ab') {
+    t.is(said(id, 'overfitting').length, 1)
+    t.true(said(id, 'overfitting')[0]!.at < all(id, 'step').at(-1)!.at)
+    t.like(all(id, 'report')[0], { bestModel: undefined, sites: [{ overfits: true }] })
+  }
+})
+
+const rising = (step: number): number => 1 + step / 20
+
+test('loops that only get worse all deliver the model that they began with', async t => {
+  const { said, all } = await train({ a: validating(rising), b: validating(rising) })
+  t.truthy(all('a', 'report')[0]!.bestModel)
+  for (const id of 'ab') {
+    t.is(all(id, 'report')[0]!.bestModel, all('a', 'report')[0]!.bestModel)
+    const { best } = all(id, 'state').find(({ state }) => state === 'stopping')!
+    t.deepEqual(best, { step: 0, isUsed: true, isStart: true })
+    t.deepEqual(said(id, 'model-worse'), [])
+  }
+})
+
+test('a site that withholds its metrics may have gained, so the final model is delivered, with a warning', async t => {
+  const { said, all } = await train({ a: validating(rising), b: validating(falling, { shareMetrics: false }) })
+  for (const id of 'ab') t.is(all(id, 'report')[0]!.bestModel, undefined)
+  t.is(said('a', 'model-worse').length, 1)
+})
 
 test('a site whose own loss rises while the joint one falls stays quiet', async t => {
   const { said } = await train({ a: validating(dipping), b: validating(falling) })

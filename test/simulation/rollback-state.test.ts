@@ -63,7 +63,8 @@ async function play(algorithm: Life['algorithm'], { disk, pause }: Timing) {
     machine.openDisk = dead => {
       const opened = openDisk(dead)
       Object.assign(opened.checkpoints.kept!, { siteState }).writeBest = async ({ progress }, isFinal) => {
-        if (!isFinal) best.push({ site, rollbacks: progress!.modelVersion!.rollbacks, state: scoredWith })
+        if (!isFinal && !progress!.scored!.isStart)
+          best.push({ site, rollbacks: progress!.modelVersion!.rollbacks, state: scoredWith })
       }
       const pauseReason = async () =>
         pause && played.now >= pause[0] && played.now < pause[1] ? 'on battery' : undefined

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { continuedDirectory } from '../latest-directory.ts'
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
 
@@ -66,19 +67,23 @@ export function addSteering(program: Command, run: Runner): void {
 }
 
 async function stop(context: CommandContext, _: object, directory: string): Promise<void> {
-  await (await import('../steer.ts')).stopRun(context, directory)
+  await (await import('../steer.ts')).stopRun(context, await continuedDirectory(context, directory))
 }
 
 async function rollback(context: CommandContext, { to }: { to?: string }, directory: string): Promise<void> {
-  await (await import('../steer.ts')).rollBack(context, directory, to)
+  await (await import('../steer.ts')).rollBack(context, await continuedDirectory(context, directory), to)
 }
 
 async function reset(context: CommandContext, { directory }: { directory: string }, shard: string): Promise<void> {
-  await (await import('../steer.ts')).resetShard(context, directory, shard)
+  await (await import('../steer.ts')).resetShard(context, await continuedDirectory(context, directory), shard)
 }
 
 async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {
-  const { lines, ...result } = await (await import('../steer.ts')).revoke(directory, site, context.signal)
+  const { lines, ...result } = await (await import('../steer.ts')).revoke(
+    await continuedDirectory(context, directory),
+    site,
+    context.signal,
+  )
   context.output.result(result, () => lines.join('\n'))
 }
 

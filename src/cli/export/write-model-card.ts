@@ -7,7 +7,6 @@ import { shareableReport } from '../../peer/disclosure/disclosure.ts'
 import { hashOfModel } from '../../peer/training/report/scorecard.ts'
 import { hubNameOf } from '../../pretrained/locate-model.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
-import { isStartingModel } from '../../run/checkpoint/delivered-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { algorithmsOf } from '../../run/migrations/masked-run.ts'
 import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
@@ -92,7 +91,7 @@ const expertText = (isIncluded: boolean): string =>
   `Each site trained an expert of its own beside the shared adapter, and scored the model with it. This export holds ${isIncluded ? "the shared adapter and one site's expert" : 'only the shared adapter, so only scores "without expert" are its own'}.`
 
 function bestText({ sites }: RunReport, model: string, { step, progress }: OpenedCheckpoint['state']): string {
-  const which = isStartingModel(progress) ? 'the model that the run began with' : `the model of step ${step}`
+  const which = progress?.scored?.isStart ? 'the model that the run began with' : `the model of step ${step}`
   const losses = clearlyLowerLoss(sites.filter(({ best }) => best?.model === model))
   const figures = losses ? `: ${decimal(losses.loss)}, against ${decimal(losses.finalLoss)} at the end` : ''
   return `This is ${which}, which had the run's lowest validation loss${figures}. The totals and the privacy guarantee below are those of the whole run, and the numbers after training are the final model's.`

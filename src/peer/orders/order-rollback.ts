@@ -4,7 +4,6 @@ import { endOf, rollbackOf, rollbacksIn } from '../../network/access/revocations
 import { readRevocations } from '../../run/access/run-key.ts'
 import { latestPaged, stateFolderOf, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
-import { isStartingModel } from '../../run/checkpoint/delivered-model.ts'
 import { bareState } from '../../run/checkpoint/model-state.ts'
 import { isDirectory } from '../../run/checkpoint/open-checkpoint.ts'
 import { targetOf } from '../../run/checkpoint/rollback-target.ts'
@@ -51,7 +50,7 @@ export async function orderRollback(
     )
   const { path, state } = found
   const { step, progress } = state
-  if (to === undefined && isStartingModel(progress))
+  if (to === undefined && progress?.scored?.isStart)
     refuse(
       `No better model than the starting one has been kept. Name it with --to ${best}, or one of ${paths.checkpoints}`,
     )

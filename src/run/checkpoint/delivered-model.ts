@@ -8,13 +8,8 @@ import { decimal } from '../records/report-table.ts'
 import { type FoundCheckpoint, latestCheckpoint, latestPaged, listCheckpoints } from './checkpoint.ts'
 import { type PagedCheckpoint, readPagedCheckpoint, readProgress } from './checkpoint-file.ts'
 import { runPaths } from './run-directory.ts'
-import type { SavedProgress } from './saved-progress.ts'
 
 const hashOf = ({ state }: FoundCheckpoint): string => sha256Of(rawBytes(state.parameters))
-
-/** Whether a best model is the one that its run began with. Only that was never a candidate, and so lists no losses. */
-export const isStartingModel = (progress: SavedProgress | undefined): boolean =>
-  progress?.scored !== undefined && !progress.validation
 
 /**
  * Returns the model that a run directory delivers: the one in best/ (of the lowest validation loss) if the run's report
@@ -44,7 +39,7 @@ export async function deliveredModel(
   const reason = losses
     ? `, whose validation loss is ${decimal(losses.loss)} against the final model's ${decimal(losses.finalLoss)}`
     : ''
-  const which = isStartingModel(best.state.progress) ? 'starting model' : `model of step ${best.state.step}`
+  const which = best.state.progress?.scored?.isStart ? 'starting model' : `model of step ${best.state.step}`
   onNotice(`Using the ${which} in ${folder}${reason}; for the final model, pass ${join(directory, 'checkpoints')}`)
   return best
 }

@@ -6,7 +6,6 @@ import { canonicalSpecification, runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { latestCheckpoint, latestPaged, stateFolderOf, writeCheckpoint } from './checkpoint.ts'
 import type { StoreOf } from './checkpoint-store.ts'
-import { isStartingModel } from './delivered-model.ts'
 import { readExpert, writeExpert } from './expert-file.ts'
 import { bareState, type ModelState } from './model-state.ts'
 import type { RunDirectory } from './run-directory.ts'
@@ -58,7 +57,7 @@ export function checkpointStore(
     kept: {
       siteState: siteState ?? foldersOf(expertState),
       async writeBest(state, isFinal) {
-        const moment = isStartingModel(state.progress) ? 'first' : 'scored'
+        const moment = state.progress?.scored?.isStart ? 'first' : 'scored'
         await keepExpert('best', state.step, isFinal ? 'now' : moment)
         const { path } = await writeCheckpoint(
           join(directory.paths.root, 'best'),

@@ -45,9 +45,11 @@ export const savedProgress = z.object({
   validation: z.record(z.string(), z.number()).optional(),
   /**
    * The hash of the parameters that were scored, and the losses that stand in for absent sites'. Only the best model
-   * has it.
+   * has it. `isStart` marks the model that the run began with.
    */
-  scored: z.object({ model: z.string(), presumed: z.record(z.string(), z.number()) }).optional(),
+  scored: z
+    .object({ model: z.string(), presumed: z.record(z.string(), z.number()), isStart: z.literal(true).optional() })
+    .optional(),
   /** Present if the checkpoint's parameters are a model that the sites share. */
   version: logCounts.optional(),
 })

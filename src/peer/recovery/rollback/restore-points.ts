@@ -5,7 +5,6 @@ import { hashLong, release } from '../../../core/long-vector.ts'
 import type { BestScore, RunReport, SiteScores } from '../../../core/run-report.ts'
 import { type StateEvent, warn } from '../../../core/telemetry.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
-import { isStartingModel } from '../../../run/checkpoint/delivered-model.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
 import { bestModelText, lossNoise } from '../../../run/records/best-scores.ts'
@@ -105,11 +104,10 @@ export class RestorePoints implements SiteService {
     const { checkpoints, transport, trainer, scorecard } = this.#c
     const best = await checkpoints.kept?.read('best').catch(this.#onDamage)
     const { validation: losses, scored } = best?.progress ?? {}
-    const presumed = scored?.presumed ?? {}
+    const { presumed = {}, isStart } = scored ?? {}
     // A crash between the two files leaves the loss of an earlier best model, which is nearer than none.
     const own = scorecard.bestLoss === undefined ? {} : { [transport.id]: scorecard.bestLoss }
-    if (best && losses) this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed }
-    else if (best && isStartingModel(best.progress)) this.#best.current = { step: best.step, ...START }
+    if (best && losses) this.#best.current = { step: best.step, losses: { ...own, ...losses }, presumed, isStart }
     if (scorecard.best?.model !== scored?.model) scorecard.best = undefined
     release(best?.parameters)
     this.#stopSignal = signal
@@ -311,8 +309,8 @@ export class RestorePoints implements SiteService {
       progress: {
         sites: [],
         modelVersion: version,
-        ...(!isStart && { validation: shared(losses) }),
-        scored: { model, presumed: shared(presumed) },
+        validation: shared(losses),
+        scored: { model, presumed: shared(presumed), ...(isStart && { isStart }) },
       },
     }
     await checkpoints.kept?.writeBest(best, isFinal)
