@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import { ANSWER_KEYS } from '../compute/data/files/read-settings.ts'
 import type { Fields } from '../compute/data/files/record-schema.ts'
 import { MurmurError } from '../core/errors.ts'
 import { completeReplacement } from '../peer/rounds/replace-run.ts'
@@ -16,6 +17,7 @@ import { currentRound, readRound } from '../run/checkpoint/stored-rounds.ts'
 import type { RunOrigin } from '../run/model-files/own-models.ts'
 import { founderData } from '../run/own-data/founder-data.ts'
 import type { RunHistory } from '../run/own-data/shared-specification.ts'
+import { isAnswer } from '../run/own-data/site-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
 import { bringsOwnData, dataFiles } from '../run/specification/data-files.ts'
 import { divisionOf } from '../run/specification/division.ts'
@@ -27,6 +29,7 @@ import { withRequest } from '../run/specification/request.ts'
 import { isSettled, type RunSpecification } from '../run/specification/schema.ts'
 import type { CommandContext } from './command.ts'
 import { fetchData } from './data/fetch-data.ts'
+import { readingOf } from './data/reading-option.ts'
 import { fetchModels, modelPath } from './fetch-models.ts'
 import { directoryOfHost, type TrainingOptions } from './peer-options.ts'
 import { showTokenising } from './progress/tokenising.ts'
@@ -52,7 +55,9 @@ export async function prepareRun(
   const { signal } = context
   const contents = await identifyContents(fetched, files.tokenizerFolder ?? '.', signal)
   const identified = await showTokenising(context.output, async onProgress => {
-    const init = { ...files, directory: origin.directory, history, signal, onProgress }
+    const { isAlone, partition, privacy, runKey, compute } = options
+    const founder = { isAlone, partition, privacy, runKey, compute }
+    const init = { ...files, ...founder, directory: origin.directory, history, signal, onProgress }
     const { unchanged, changed } = await requestedRun(contents, init)
     // The peer will take the stored run, whose examples need no counting.
     return unchanged ? contents : await settleRun(changed, init)
@@ -77,7 +82,7 @@ async function ownFiles(
   const named = {
     data: isDeepStrictEqual(local, dataFiles(given)) ? options.data : local,
     validation: options.validation,
-    reading: redaction && { redaction },
+    reading: { ...options.reading, ...(redaction && { redaction }) },
   }
   const asked = stored && bringsOwnData(given) ? await siteData(home.root, stored, named) : named
   // `founderData` fills in what was not named from the earlier runs in the directory.
@@ -98,7 +103,11 @@ async function ownFiles(
 export type StartOptions = SettingOptions &
   RedactionOptions &
   Pick<LeadOptions, 'trial'> &
-  Pick<TrainingOptions, 'directory' | 'data' | 'validation' | 'model' | 'rule' | 'weights' | 'privacy'>
+  Pick<OwnData, 'isAlone'> &
+  Pick<
+    TrainingOptions,
+    'directory' | 'data' | 'validation' | 'model' | 'rule' | 'weights' | 'privacy' | 'partition' | 'memory'
+  >
 
 /** Returns the command line's settings, on top of those that a PEFT adapter in --weights implies. */
 async function runOverrides(
@@ -128,7 +137,10 @@ export async function prepareStart(
   identified: RunSpecification
   own: OwnData & { directory: string; model?: string; rule?: string; runKey?: string; nextRound: boolean }
 }> {
-  const overrides = await runOverrides(context, given, options)
+  const settings = await runOverrides(context, given, options)
+  // An answer is this site's alone. As an override, it would change the stored run that a command names.
+  const answers = settings.filter(({ key }) => key.startsWith('data.') && isAnswer(key.slice('data.'.length)))
+  const overrides = settings.filter(each => !answers.includes(each))
   const load = (path: string | undefined): ReturnType<typeof loadSpecification> =>
     loadSpecification(path, {
       overrides,
@@ -163,7 +175,12 @@ export async function prepareStart(
   const directory = placed(loaded.directory)
   const continued = loaded.specification.base && (await baseOfWeights(options.weights))
   const origin = { path, overrides, directory, continued }
-  const { identified, files } = await prepareRun(context, loaded.specification, origin, options)
+  const { identified, files } = await prepareRun(context, loaded.specification, origin, {
+    ...options,
+    runKey,
+    reading: readingOf(ANSWER_KEYS, answers),
+    compute: { memory: options.memory },
+  })
   return { identified, own: { ...files, directory, model: loaded.model, rule: loaded.rule, runKey, nextRound } }
 }
 

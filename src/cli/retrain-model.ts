@@ -1,3 +1,4 @@
+import { CORPUS_PARTITIONS } from '../compute/data/peer-partition.ts'
 import { MurmurError } from '../core/errors.ts'
 import type { Recorded } from '../core/telemetry.ts'
 import type { NetworkInit } from '../peer/connection/open-transport.ts'
@@ -70,7 +71,8 @@ export async function trainInPlace(
     // Those who join only speed the training up, and the caller still has to write the model.
     quorum: init.quorum ?? 1,
     allowMissing: true,
-    reading: init.reading,
+    // These commands take no --set to answer with. Their data only restores a model, so leaving some out loses nothing.
+    reading: { hiddenRows: 'skip', maxSkipped: 1, ...init.reading },
     onReady: async ({ resumedStep }) => {
       if (resumedStep !== undefined) init.onResume?.(resumedStep)
     },
@@ -99,7 +101,8 @@ function specificationOf({ settings, model }: LanguageModel, init: RetrainInit):
       name: 'retraining',
       model: { ...settings, context },
       teacher,
-      data: { ...(!network && { partitions: 1 }), ...data },
+      // Those who join share one corpus, and need not keep pace.
+      data: { partitions: network ? CORPUS_PARTITIONS : 1, ...data },
       batch: BATCH,
       steps,
       optimizer: { kind: 'adamw', learningRate: RATE_BY_WIDTH / width },

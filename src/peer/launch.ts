@@ -434,7 +434,7 @@ export async function trainAlone(
   await migrateMaskedRuns(init.directory, { ...init, isAlone: true })
   const { router, files, ...own } = await openOwnRun(
     given,
-    { ...init, audience: 'home', sharedWith: 'nobody' },
+    { ...init, audience: 'home', isAlone: true, sharedWith: 'nobody' },
     resources,
     signal,
   )

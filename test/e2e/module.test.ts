@@ -20,7 +20,7 @@ test.serial('a custom model: every peer needs the same file', async t => {
   const run = {
     name: 'mine',
     model: { module: './my-model.ts' },
-    data,
+    data: { ...data, partitions: 4 },
     batch: 8,
     steps: 1_000_000_000,
     averaging: { every: 5 },

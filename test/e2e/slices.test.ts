@@ -11,7 +11,7 @@ test('two peers train slices of the same layers, and put them together afterward
   const yaml = await write('slices.yaml', {
     model: { layers: 2, width: 32, heads: 2, context: 32 },
     slices: 2,
-    data: { paths: [text] },
+    data: { paths: [text], partitions: 4 },
     steps: 40,
     optimizer: { learningRate: 0.01 },
   })

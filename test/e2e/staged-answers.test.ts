@@ -116,7 +116,7 @@ test.serial('a model from scratch generates and is evaluated through its host', 
   const model = { kind: 'gpt', layers: 2, width: 32, heads: 2, context: 32 }
   await writeFile(
     join(cwd, 'run.yaml'),
-    JSON.stringify({ model, stages: 2, data: { paths: ['text.txt'] }, evaluation: { batches: 2 } }),
+    JSON.stringify({ model, stages: 2, data: { paths: ['text.txt'], partitions: 4 }, evaluation: { batches: 2 } }),
   )
   await train(['run.yaml'], { b: [] })
   const hosts = [...(await lend('b', ...EXACT)).borrow, ...EXACT]

@@ -19,7 +19,7 @@ test('two peers train a model that is too large for each, and put it together af
   const yaml = await write('stages.yaml', {
     model: { layers: 4, width: 32, heads: 2, context: 32 },
     stages: 2,
-    data: { paths: [text] },
+    data: { paths: [text], partitions: 4 },
     steps: 40,
     optimizer: { learningRate: 0.01 },
   })
@@ -73,7 +73,7 @@ test('when the only host of a stage dies, another goes on from its copy', async 
   const yaml = await write('moves.yaml', {
     model: { layers: 2, width: 16, heads: 2, context: 16 },
     stages: 2,
-    data: { paths: [text] },
+    data: { paths: [text], partitions: 4 },
     steps: 1_000_000,
     heartbeat: { interval: 0.1, timeout: 3 },
   })
@@ -101,7 +101,13 @@ test('a stage without host or copy begins anew only by order, and then results a
   const { folder, text, write } = await runFolder(t)
   const model = { layers: 1, width: 16, heads: 2, context: 16 }
   const heartbeat = { interval: 0.5, timeout: 5 }
-  const yaml = await write('reset.yaml', { model, stages: 2, data: { paths: [text] }, steps: 1_000_000, heartbeat })
+  const yaml = await write('reset.yaml', {
+    model,
+    stages: 2,
+    data: { paths: [text], partitions: 4 },
+    steps: 1_000_000,
+    heartbeat,
+  })
   const spawn = (...args: string[]) => spawnMurmur(t, args, { cwd: folder })
   const first = spawn('start', yaml, '-d', 'a', ...NETWORK)
   const [invitation] = (await first.listening()).invitations

@@ -15,7 +15,7 @@ test('a run with a tokenizer.json: join without the file, evaluate, generate, ex
   const { folder, text, write } = await runFolder(t)
   const cache = { XDG_CACHE_HOME: join(folder, 'cache') }
   const spawn = (args: string[], cwd = folder) => spawnMurmur(t, args, { cwd, env: cache })
-  const data = { paths: [join(folder, 'text.txt')], tokenizer: { file: 'tokenizer.json' } }
+  const data = { paths: [join(folder, 'text.txt')], partitions: 4, tokenizer: { file: 'tokenizer.json' } }
   const yaml = await write('tokens.yaml', { data })
   const json = JSON.stringify(tinyTokenizerJson())
   writeFileSync(join(folder, 'tokenizer.json'), json)
@@ -69,7 +69,9 @@ test('Ctrl-C during tokenising stops at once and leaves no files', async t => {
   writeFileSync(join(folder, 'tokenizer.json'), JSON.stringify(tinyTokenizerJson()))
   const long = join(folder, 'long.txt')
   writeFileSync(long, tinyText(1_000_000).repeat(30))
-  const yaml = await write('tokens.yaml', { data: { paths: [long], tokenizer: { file: 'tokenizer.json' } } })
+  const yaml = await write('tokens.yaml', {
+    data: { paths: [long], partitions: 4, tokenizer: { file: 'tokenizer.json' } },
+  })
   const cache = join(folder, 'cache')
   const tokens = join(cache, 'murmuration', 'tokens')
   const seen = join(folder, 'seen.json')

@@ -28,7 +28,7 @@ export async function runFolder(t: ExecutionContext, changes: object = {}): Prom
       stringify({
         name: 'tiny',
         model: { layers: 1, width: 32, heads: 2, context: 32 },
-        data: { paths: [text] },
+        data: { paths: [text], partitions: 4 },
         batch: 4,
         steps: 1_000_000_000, // until it is stopped
         optimizer: { learningRate: 0.003 },

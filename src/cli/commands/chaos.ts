@@ -63,7 +63,7 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const { runId } = await import('../../run/specification/run-id.ts')
   const { readBaseline } = await import('../chaos/baseline.ts')
   const { newDirectory } = await import('../new-directory.ts')
-  const identified = await identifyFiles(fetched, '.', context.signal)
+  const identified = await identifyFiles(fetched, '.', context.signal, { isStored: !fetched.base })
   const specification = { ...identified, data: { ...identified.data, partitions: peers } }
   const known = baseline === undefined ? undefined : await readBaseline(baseline, { run: runId(specification), peers })
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')

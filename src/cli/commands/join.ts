@@ -57,9 +57,7 @@ export function addJoin(program: Command, run: Runner): void {
     'What `murmur start` printed (default: MURMUR_INVITATION, the file that MURMUR_INVITATION_FILE names, or what you paste when asked)',
   )
   command.option('--secure', 'Refuse a run without secure aggregation')
-  command.addOption(
-    setOption('How this site reads its own files: data.fields, data.columns or data.format; repeatable'),
-  )
+  command.addOption(setOption('How this site reads its own files, such as data.fields or data.hiddenRows; repeatable'))
   command.addOption(
     new Option('--no-train', 'Join without data or training, and hold the model for sites that are away').conflicts(
       'data validation model set privacy partition host ownText serve share hours mainsOnly cpuShare'.split(' '),
@@ -104,9 +102,9 @@ async function join(
   }
   const { joinPeer } = await import('../../peer/launch.ts')
   const { showPeer } = await import('../peer-session.ts')
-  const { readingOf } = await import('../data/reading-option.ts')
+  const { readingOf, SITE_KEYS } = await import('../data/reading-option.ts')
   const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'joiner')
-  const reading = { ...readingOf(['fields', 'columns', 'format'], options.set), redaction: chosen.redaction }
+  const reading = { ...readingOf(SITE_KEYS, options.set), redaction: chosen.redaction }
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
     if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')

@@ -10,7 +10,7 @@ export function addTrain(program: Command, run: Runner): void {
     name: 'train',
     summary: 'Train alone, without peers',
     description:
-      'Runs the training loop of a peer on one partition of the data. The same seed, thread count and machine give bit-identical parameters.',
+      'Runs the training loop of a peer on all of the data. The same seed, thread count and machine give bit-identical parameters.',
     examples: [
       ['murmur train', 'Train the default model on the default corpus'],
       [
@@ -32,7 +32,7 @@ async function train(
   const { trainAlone } = await import('../../peer/launch.ts')
   const { prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
-  const { identified, own } = await prepareStart(context, path, options)
+  const { identified, own } = await prepareStart(context, path, { ...options, isAlone: true })
   const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'founder')
   const weights = options.weights && (await modelPath(context, options.weights))
   await showPeer(

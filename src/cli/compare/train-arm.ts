@@ -76,8 +76,12 @@ export async function trainArm(
     if (event.type === 'warning' && !['weights-ignored', 'data-skipped', 'personal-details'].includes(event.reason))
       output.warn(event.message)
   }
-  await trainAlone(recipe, { ...init, isStored: true, skipsAnswers: true, sinks: [{ write }] }, signal).finally(() =>
-    view.stop(),
-  )
+  // An arm must train on what the run has trained on, so there is nothing to ask.
+  const reading = { hiddenRows: 'read' as const, ...init.reading, maxSkipped: 1 }
+  await trainAlone(
+    recipe,
+    { ...init, reading, isStored: true, skipsAnswers: true, sinks: [{ write }] },
+    signal,
+  ).finally(() => view.stop())
   signal.throwIfAborted()
 }

@@ -14,7 +14,8 @@ import type { Tokenizer } from '../../compute/data/tokenizer.ts'
 import { dataInit, longestContextOf } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isPersonal } from '../../core/personal-details.ts'
-import { dataConfig, type OwnData, TUNING_CONTEXT } from '../../peer/starting/setup/settle-run.ts'
+import { dataConfig, type OwnData } from '../../peer/starting/setup/settle-run.ts'
+import { TUNING_CONTEXT } from '../../peer/starting/setup/tuning-context.ts'
 import { tuningFormat } from '../../pretrained/tuning-format.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
 import { REDACT_ADVICE } from '../../run/own-data/note-details.ts'
@@ -145,7 +146,7 @@ function lengthWarnings(sizes: readonly number[]): string[] {
   const long = sizes.filter(size => size - 1 > TUNING_CONTEXT.examples).length
   if (long === 0) return []
   return [
-    `Training may skip ${plural(long, 'example')} longer than ${TUNING_CONTEXT.examples} tokens, the default context of fine-tuning: pass --base or --run to count with your model's tokenizer`,
+    `Training may skip ${plural(long, 'example')} longer than ${TUNING_CONTEXT.examples} tokens, if base or memory allow no longer context: pass --base or --run to count with your model's tokenizer`,
   ]
 }
 

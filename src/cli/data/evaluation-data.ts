@@ -10,7 +10,8 @@ import { type RunCheckpoint, splitOfRun } from './trained-examples.ts'
 
 export type EvaluationOptions = SiteData & Pick<SettingOptions, 'set'> & { from?: string[] }
 
-const readingIn = ({ set }: EvaluationOptions): TextInput['settings'] => readingOf(['fields', 'columns', 'system'], set)
+const readingIn = ({ set }: EvaluationOptions): TextInput['settings'] =>
+  readingOf(['fields', 'columns', 'system', 'hiddenRows'], set)
 
 /** The files on which `evaluate` measures a checkpoint, and how they are read. @throws MurmurError see `checkpointData` */
 export const evaluationData = (checkpoint: RunCheckpoint, options: EvaluationOptions): Promise<SiteData> =>

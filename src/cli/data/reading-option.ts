@@ -1,9 +1,13 @@
+import { ANSWER_KEYS } from '../../compute/data/files/read-settings.ts'
 import type { TextInput } from '../../compute/data/text-input.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
 import { parseSpecification } from '../../run/specification/parse.ts'
 
 type Reading = TextInput['settings']
+
+/** The keys of `data` that a joiner may set for its own files. */
+export const SITE_KEYS = ['fields', 'columns', 'format', ...ANSWER_KEYS] as const
 
 /**
  * Returns what `--set` says about reading files, in a command that cannot change the run.

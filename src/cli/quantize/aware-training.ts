@@ -51,7 +51,7 @@ export async function openAwareTraining(
     .then(() => identifyFiles(planned, process.cwd(), signal))
     .finally(() => rm(teacher, { force: true }).then(removeIfEmpty))
   const own = model.run && (await checkpointData({ ...model.run, path: model.path }, { data: init.data }))
-  const reading = { redaction: own?.reading?.redaction }
+  const reading = { redaction: own?.reading?.redaction, hiddenRows: own?.reading?.hiddenRows ?? 'skip' }
   const validation = await validationSet(await dataConfig(specification, { reading }), signal)
   // Edited data is split anew, so an earlier checkpoint may have trained on what is now held out.
   const attempt = sha256Of(JSON.stringify([runId(specification), validation])).slice(0, 16)

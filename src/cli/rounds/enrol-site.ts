@@ -11,7 +11,7 @@ import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { migrateMaskedRuns } from '../../run/migrations/masked-run.ts'
 import type { CommandContext } from '../command.ts'
-import { readingOf } from '../data/reading-option.ts'
+import { readingOf, SITE_KEYS } from '../data/reading-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
 import type { SettingOptions } from '../setting-options.ts'
 import type { StayOptions } from './round-options.ts'
@@ -38,7 +38,7 @@ export async function enrolSite(
   await migrateMaskedRuns(paths.root, options)
   const chosen = await chosenOptions(context, options, 'joiner')
   const own = {
-    reading: readingOf(['fields', 'columns', 'format'], options.set),
+    reading: readingOf(SITE_KEYS, options.set),
     external: options.run ? {} : undefined,
   }
   await openPrivacy(paths, options.privacy)

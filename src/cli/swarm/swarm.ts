@@ -200,6 +200,9 @@ export class Swarm {
   }
 }
 
+/** Nobody can answer a child's questions about its data, so it leaves out what is in doubt, and warns of what it loses. */
+const ANSWERS = ['--set', 'data.hiddenRows=skip', '--set', 'data.maxSkipped=1']
+
 /** Returns the options of a peer that shares this machine with others: one thread, and no shared GPU. */
 export function trainingArguments(
   { model, rule, data }: Pick<SwarmInit, 'model' | 'rule' | 'data'>,
@@ -211,7 +214,7 @@ export function trainingArguments(
     ...(model ? ['--model', model] : []),
     ...(rule ? ['--rule', rule] : []),
     // All peers are this user's own, so the data reaches nobody else.
-    ...(data.length > 0 ? ['--no-redact', '--data', ...data] : []),
+    ...(data.length > 0 ? ['--no-redact', ...ANSWERS, '--data', ...data] : []),
     ...['--directory', directory],
   ]
 }

@@ -2,6 +2,7 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Batch } from '../engine/engine.ts'
 import { type ClassSplit, splitTextByClass, textClasses } from './class-partition.ts'
 import { plural } from './files/invalid-data.ts'
+import { skippedFiles } from './omissions.ts'
 import type { OpenData, OpenDataInit } from './open-data.ts'
 import { type Documents, openDocuments } from './open-documents.ts'
 import { type Segment, type Split, splitText } from './partition.ts'
@@ -54,6 +55,7 @@ export async function documentData(
     skipped,
     warnings,
     details,
+    hidden,
     split,
     portionOf,
     validation: given,
@@ -81,6 +83,7 @@ export async function documentData(
       share: lengthOf(own) / tokens.length,
       warnings: [...new Set([...found.warnings, ...warnings])],
       skipped,
+      omissions: { read: 0, lost: 0, wholes: [], files: skippedFiles(found), hidden },
       details: sumDetails(details),
       describe: () => ({
         kind: 'text',
@@ -113,7 +116,8 @@ async function openWithValidation(
     const documents = await openDocuments(found.files, input, held)
     const skipped = documents.skipped + held.skipped
     const details = sumDetails(documents.details, held.details)
-    return { ...documents, validation, skipped, details, warnings: [...documents.warnings, ...held.warnings] }
+    const hidden = documents.hidden ?? held.hidden
+    return { ...documents, validation, skipped, details, hidden, warnings: [...documents.warnings, ...held.warnings] }
   } finally {
     tokens.close()
   }

@@ -3,6 +3,7 @@ import type { Random } from '../../core/random.ts'
 import type { Batch } from '../engine/engine.ts'
 import type { BatchSource } from './batches.ts'
 import { readIdx } from './idx.ts'
+import type { Omissions } from './omissions.ts'
 import type { Examples } from './open-data.ts'
 
 /** Labelled images, one byte a pixel, in memory. */
@@ -21,6 +22,7 @@ export interface LabelledImages {
   /** How many images at the start are the user's own validation set. @default 0 */
   heldOut?: number
   warnings?: readonly string[]
+  omissions?: Omissions
 }
 
 /**

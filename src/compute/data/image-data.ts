@@ -4,6 +4,7 @@ import { rawBytes } from '../../core/raw-bytes.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, PATH_FORM, path, settings } from '../../core/settings/setting.ts'
 import { splitByClass } from './class-partition.ts'
+import { maxSkipped } from './files/read-settings.ts'
 import { evenImageBatches, imageBatches, imageExamples, type LabelledImages, readImages } from './image-batches.ts'
 import { unseenImages, withHeldOut } from './images/held-out-images.ts'
 import { imageFormatSettings } from './images/image-format.ts'
@@ -44,6 +45,7 @@ const options = settings(
     alpha: alpha(),
     classesPerPartition: classesPerPartition(),
     validation: validation(),
+    maxSkipped: maxSkipped(),
   },
 )
   .superRefine(rejectOtherSkew)
@@ -72,6 +74,7 @@ export const imageData = configurable(options, config => async (first: OpenDataI
       share: own.length / (images.count - (images.heldOut ?? 0)),
       labels: () => own.map(index => config.classes?.[images.labels[index]!] ?? String(images.labels[index])),
       warnings: images.warnings,
+      omissions: images.omissions,
       describe: () => ({
         kind: 'images',
         shape: images.shape,

@@ -1,6 +1,7 @@
 import type { Batch } from '../engine/engine.ts'
 import type { BatchSource } from './batches.ts'
 import type { FoundPrompt } from './examples/site-prompt.ts'
+import type { Omissions } from './omissions.ts'
 import type { TokenizerPlace } from './open-tokenizer.ts'
 import type { DetailCount } from './personal/detail-counts.ts'
 import type { Redaction } from './personal/redaction.ts'
@@ -47,6 +48,7 @@ export interface OpenData {
   readonly lengths?: ExampleLengths | undefined
   /** Files and records that were left out, a line each. */
   readonly warnings?: readonly string[]
+  readonly omissions?: Omissions | undefined
   /** The personal details in the training and validation data, if that is text. */
   readonly details?: readonly DetailCount[]
   /** What the training examples have in common. */

@@ -33,6 +33,8 @@ export interface Documents {
   skipped: number
   warnings: string[]
   details?: DetailCount[] | undefined
+  /** The rows that a spreadsheet hides, and that were read unasked. */
+  hidden?: TokenNotes['hidden']
 }
 
 /**
@@ -55,6 +57,7 @@ export async function openDocuments(
     skipped: notes.empty?.count ?? 0,
     warnings: noteWarnings(notes),
     details: notes.details,
+    hidden: notes.hidden,
   }
   // Only documents of equal size need to be read.
   const isShared = new Map(held?.sizes.map(size => [size, false]))

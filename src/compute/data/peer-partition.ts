@@ -13,10 +13,13 @@ import type { Split, SplitInit } from './partition.ts'
 const DEFAULT_ALPHA = 0.1
 const DEFAULT_CLASSES = 2
 
+/** The partitions of a corpus that peers share. */
+export const CORPUS_PARTITIONS = 4
+
 export const partitions = () =>
-  count(65_536).default(4).register(keyDocumentation, {
+  count(65_536).default(CORPUS_PARTITIONS).register(keyDocumentation, {
     description:
-      'Number of partitions of the training data. Each peer trains on one: that of `--partition`, or else the least used. 1 if every peer brings text of its own.',
+      'Number of partitions of the training data. Each peer trains on one: that of `--partition`, or else the least used. The default holds for the built-in text and for a `partition` other than `iid`. Your own files, and `murmur train`, get 1.',
     unit: 'partitions',
   })
 

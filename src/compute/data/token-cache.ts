@@ -52,7 +52,7 @@ class TokenCache {
   readonly #path: string
 
   constructor(source: TokenSource, init: TokenCacheInit) {
-    const paths = source.files.map(({ path, split = '' }) => `${path}\0${split}`)
+    const paths = source.files.map(({ path, split = '', hiddenRows = '' }) => `${path}\0${split}${hiddenRows}`)
     const contents = source.files.map(
       ({ path, bytes }) => `${path}\0${bytes}\0${statSync(path, { throwIfNoEntry: false })?.mtimeMs}`,
     )

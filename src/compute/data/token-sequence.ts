@@ -41,6 +41,8 @@ export interface TokenNotes extends Partial<Record<Omission, { count: number; fi
   details?: DetailCount[] | undefined
   /** What the examples have in common. */
   prompt?: FoundPrompt | undefined
+  /** The first place of each class of which no example fits the context. */
+  lostClasses?: string[] | undefined
   /** The hash of each example's content. */
   hashes?: number[]
   /** The length of the documents' or examples' text in UTF-8. */

@@ -45,6 +45,7 @@ export interface TokenSource {
   write(file: DataFile, sink: TokenSink): Promise<void>
   /** What the examples have in common, once all files are written. */
   prompt?(): TokenNotes['prompt']
+  lostClasses?(): TokenNotes['lostClasses']
 }
 
 export interface TokenSink {
@@ -114,6 +115,7 @@ export async function tokenise(
     before += file.bytes
   }
   if (source.prompt) notes.prompt = source.prompt()
+  if (source.lostClasses) notes.lostClasses = source.lostClasses()
   return unread.size > 0 ? { ...notes, unread: [...unread] } : notes
 }
 
@@ -157,7 +159,7 @@ export function noteWarnings(
     reasoning &&
       `The chat template has no place for the reasoning_content of ${plural(reasoning.count, 'example')} (first: ${reasoning.first}); to train on it, put it into the content`,
     hidden &&
-      `Read ${plural(hidden.count, 'hidden row')} (first: ${hidden.first}); to leave out what a filter hides, copy the visible rows to a new workbook`,
+      `Read ${plural(hidden.count, 'hidden row')} (first: ${hidden.first}); --set data.hiddenRows=skip leaves them out`,
     joined &&
       `In ${plural(joined.count, 'record')}, a quoted cell seems to hold whole rows (first: ${joined.first}); if a quote is part of the text, double it and put its cell in quotes`,
     markers &&

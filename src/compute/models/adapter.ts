@@ -36,7 +36,8 @@ const options = settings(
       source: 'Dettmers et al. 2023, QLoRA, arXiv:2305.14314, section 4',
     }),
     context: z.int().min(0).max(65_536).default(64).register(keyDocumentation, {
-      description: 'Maximum sequence length. 0, as with `--base`: up to 1024 for examples, 128 for text.',
+      description:
+        'Maximum sequence length. 0, as with `--base`: 128 for text; 2048 for examples, or more if they need it.',
       unit: 'tokens',
     }),
     frozenA: z

@@ -79,6 +79,7 @@ export function assembleTrainer(
         data: description.summary,
         dataShare: data.share,
         dataWarnings: data.warnings,
+        omissions: data.omissions,
         ...(config.own.redaction && { details: data.details }),
         ...(config.own.data && data.prompt && { prompt: data.prompt }),
         epochSteps: epochSteps(data, meanBatch(config, data)),

@@ -6,6 +6,7 @@ import type { SliceHost } from '../../core/slice-host.ts'
 import type { StageHost } from '../../core/stage-host.ts'
 import type { StepScaling } from '../../core/step-scaling.ts'
 import type { FoundPrompt, PromptTraits } from '../data/examples/site-prompt.ts'
+import type { Omissions } from '../data/omissions.ts'
 import type { DetailCount } from '../data/personal/detail-counts.ts'
 import type { Measurement } from '../engine/measurement.ts'
 import type { PrivacyPlan } from '../privacy/privacy-plan.ts'
@@ -209,6 +210,8 @@ export interface TrainerDescription {
   dataShare: number
   /** Files and records that were left out, a line each. */
   dataWarnings?: readonly string[] | undefined
+  /** What the site's user is asked about before the first step. No other peer may get it. */
+  omissions?: Omissions | undefined
   /** The counts of personal details in this site's text. No other peer may get them. */
   details?: readonly DetailCount[] | undefined
   /** What a site's own examples have in common. No other peer may get it. */

@@ -33,7 +33,7 @@ import { type FirstWeights, openFirstWeights } from '../starting/setup/first-wei
 import { identifyContents } from '../starting/setup/identify-files.ts'
 import { requestedRun } from '../starting/setup/requested-run.ts'
 import type { RunPeerInit, RunRole } from '../starting/setup/run-role.ts'
-import { settleRun } from '../starting/setup/settle-run.ts'
+import { type OwnData, settleRun } from '../starting/setup/settle-run.ts'
 import { allowCopies } from '../transfer/models/allowed-copies.ts'
 import type { Announcement } from './announcement.ts'
 import { beginRound, type RoundRequest, recordData } from './begin-round.ts'
@@ -45,6 +45,7 @@ import { requireNoSharedExpert, withExpertMark } from './shared-experts.ts'
 export interface OwnRunInit
   extends FounderInit,
     RoundRequest,
+    Pick<OwnData, 'isAlone'>,
     SharingInit,
     Omit<ModelUse, 'expert'>,
     Pick<RunPeerInit, 'privacy' | 'hosts' | 'external' | 'migrate'> {

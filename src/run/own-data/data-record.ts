@@ -11,7 +11,7 @@ import { replaceFile } from '../../core/replace-file.ts'
 import { readIfPresent, storageError } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { migrateDataRecord, TEXT_CHANGES, type TextChange } from '../migrations/own-data.ts'
-import type { SiteData } from './site-data.ts'
+import { answersIn, type SiteData } from './site-data.ts'
 
 const FILE = 'own-data.json'
 
@@ -84,6 +84,10 @@ export async function readRedaction(directory: string): Promise<Redaction | unde
   const message = `${path} is damaged: restore it, or delete it and pass --data again, with --redact if this site used it`
   throw new MurmurError({ code: 'RECORD_INVALID', message, details: { path } })
 }
+
+/** Reads the site's answers to questions about its files. They too hold for every later run in the directory. */
+export const readAnswers = async (directory: string): Promise<SiteData['reading']> =>
+  answersIn((await readRecord(directory))?.reading)
 
 async function readRecord(directory: string): Promise<(DataRecord & { hasMoved: boolean }) | undefined> {
   const path = join(directory, FILE)

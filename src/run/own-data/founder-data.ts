@@ -8,9 +8,9 @@ import { mayBePromised, mayHaveOwnFiles } from '../migrations/own-data.ts'
 import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { absolutePath, type DataRecord, readDataRecord, readRedaction } from './data-record.ts'
+import { absolutePath, type DataRecord, readAnswers, readDataRecord, readRedaction } from './data-record.ts'
 import type { RunHistory } from './shared-specification.ts'
-import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
+import { answersIn, type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 import { siteData } from './stored-data.ts'
 
 export interface FounderInit extends SiteData {
@@ -41,9 +41,10 @@ export async function founderData(given: RunSpecification, init: FounderInit): P
   const earlier = await earlierRuns(init.directory)
   const redaction = earlier.at(-1)?.record?.reading?.redaction ?? (await readRedaction(init.directory))
   const columns = given.data.kind === 'text' && given.data.columns
+  const answers = { ...(await readAnswers(earlier.at(-1)?.directory ?? init.directory)), ...answersIn(given.data) }
   const asked = withRemembered(init, {
     data: written?.length ? written : undefined,
-    reading: { ...(redaction && { redaction }), ...(columns && { columns }) },
+    reading: { ...answers, ...(redaction && { redaction }), ...(columns && { columns }) },
   })
   const same = earlier.findLast(run => hasSameData(run, given, asked.data))
   const origin = same ?? (init.isStored ? { directory: init.directory, specification: given } : undefined)

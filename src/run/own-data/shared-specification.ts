@@ -11,7 +11,7 @@ import { bringsOwnData, dataFiles } from '../specification/data-files.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { ModelFile } from '../specification/model-file-settings.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { type SiteData, withReading } from './site-data.ts'
+import { isAnswer, type SiteData, withReading } from './site-data.ts'
 
 /** The runs that a start may resume or continue. Their paths are known to their members, and part of their ids. */
 export interface RunHistory {
@@ -73,7 +73,7 @@ async function sharedData(
   own: SiteData,
   { sameData }: RunHistory,
 ): Promise<RunSpecification['data']> {
-  const data = withoutColumns(local.data)
+  const data = withoutOwnKeys(local.data)
   const paths = own.data ?? dataFiles(local)
   const isShipped = [...paths, ...dataFiles(local)].every(path => path === shippedText)
   if (sameData ? !bringsOwnData(sameData) : isShipped) return data
@@ -83,11 +83,13 @@ async function sharedData(
   return { ...images, images: name }
 }
 
-/** Drops the founder's `columns`: another site's tables may have a header, or their columns in another order. */
-function withoutColumns(data: RunSpecification['data']): RunSpecification['data'] {
-  if (data.kind !== 'text') return data
-  const { columns: _, ...shared } = data
-  return shared
+/**
+ * Drops the founder's `columns`, since another site's tables may have a header, or their columns in another order. Its
+ * answers go too: each site gives its own.
+ */
+function withoutOwnKeys(data: RunSpecification['data']): RunSpecification['data'] {
+  const shared = Object.entries(data).filter(([key]) => key !== 'columns' && !isAnswer(key))
+  return Object.fromEntries(shared) as RunSpecification['data']
 }
 
 async function contentOf(

@@ -1,4 +1,5 @@
 import type { ReadSettings } from '../../compute/data/files/data-file.ts'
+import { ANSWER_KEYS } from '../../compute/data/files/read-settings.ts'
 import { mergeFields } from '../../compute/data/files/record-schema.ts'
 import { placeholderContent } from '../../compute/data/own-placeholder.ts'
 import type { Redaction } from '../../compute/data/personal/redaction.ts'
@@ -17,10 +18,17 @@ export interface SiteData {
 /** Returns the run's data settings as they apply at one site. */
 export function withReading<Data extends RunSpecification['data']>(data: Data, reading: ReadSettings = {}): Data {
   const given = Object.entries(reading).filter(([, value]) => value !== undefined)
-  if (data.kind !== 'text') return data
+  if (data.kind !== 'text') return reading.maxSkipped === undefined ? data : { ...data, maxSkipped: reading.maxSkipped }
   const fields = mergeFields(data.fields, reading.fields)
   return { ...data, ...Object.fromEntries(given), ...(fields && { fields }) }
 }
+
+/** Returns the site's answers to questions about its files, from settings that may hold some. */
+export function answersIn(settings: object = {}): Pick<ReadSettings, (typeof ANSWER_KEYS)[number]> {
+  return Object.fromEntries(Object.entries(settings).filter(([key, value]) => isAnswer(key) && value !== undefined))
+}
+
+export const isAnswer = (key: string): boolean => ANSWER_KEYS.some(each => each === key)
 
 /**
  * Fills in `trainLabels`, since whoever fine-tunes on labelled texts wants the labels. That default stays out of the

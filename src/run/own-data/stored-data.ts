@@ -6,7 +6,7 @@ import { foundersFiles } from '../migrations/founder-files.ts'
 import { dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import { readDataRecord, readRedaction } from './data-record.ts'
+import { readAnswers, readDataRecord, readRedaction } from './data-record.ts'
 import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 
 // A stored or received specification may name any file of this machine, whose text could then be read out of the weights. Every command
@@ -16,7 +16,8 @@ import { type SiteData, withLabelDefault, withRemembered } from './site-data.ts'
 export async function siteData(directory: string, specification: RunSpecification, given: SiteData): Promise<SiteData> {
   const record = await readDataRecord(directory, runId(specification))
   const redaction = await readRedaction(directory)
-  return withLabelDefault(specification, withRemembered(given, record ?? { reading: redaction && { redaction } }))
+  const reading = { ...(await readAnswers(directory)), ...(redaction && { redaction }) }
+  return withLabelDefault(specification, withRemembered(given, record ?? { reading }))
 }
 
 /** A model whose stages or slices have been merged has another run id than the run for which its files are recorded. */

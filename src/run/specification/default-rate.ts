@@ -1,3 +1,4 @@
+import { type ModelConfig, transformerOf } from '../../compute/models/registry.ts'
 import type { OptimizerConfig } from '../../compute/optim/registry.ts'
 
 interface RateSettings {
@@ -27,6 +28,18 @@ export function defaultRate(
   if (kind === 'sgd') return undefined
   const factor = noiseFactor(run.batch * context, run)
   return Number(((factor * RATE_BY_WIDTH[kind]) / width).toPrecision(2))
+}
+
+/** The learning rate times the width of a model that begins with trained weights, for Muon and AdamW alike. */
+const TUNING_RATE_BY_WIDTH = 0.1
+
+/**
+ * Returns the peak learning rate of a transformer that begins with trained weights; undefined for any other model.
+ * docs/internals/decisions/measured-defaults.md#training has the measurements.
+ */
+export function tuningRate(run: Pick<RateSettings, 'optimizer'> & { model: ModelConfig }): number | undefined {
+  const { width } = transformerOf(run.model) ?? {}
+  return width && run.optimizer.kind !== 'sgd' ? Number((TUNING_RATE_BY_WIDTH / width).toPrecision(2)) : undefined
 }
 
 /**

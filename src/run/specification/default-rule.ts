@@ -11,8 +11,14 @@ export interface Facts {
     /** The files of `--data`. */
     data?: readonly string[] | undefined
   }
+  /** The run's first parameters are known. */
+  weights?: { isPretrained: boolean }
   /** The founder's data has been found. */
-  data?: { hasSites: boolean }
+  data?: {
+    hasSites: boolean
+    /** Whether nobody else would train on a part of it that the founder left out. */
+    isUnshared?: boolean
+  }
   /** The founder's data has been opened, for a run with `epochs`. An example has `tokens` on average. */
   size?: { tokens: number; epochs: number | 'auto'; epochSteps: number }
   /** The founder's examples have been counted, for a run with `epochs`. */

@@ -1,10 +1,11 @@
 // Every default that depends on another setting or on a fact stands in the table below. Constant ones stand beside their settings.
+import { CORPUS_PARTITIONS } from '../../compute/data/peer-partition.ts'
 import { defaultCopyShare, SHARED_UNITS } from '../../compute/models/expert-settings.ts'
 import { hasSiteExperts, mixtureOf, transformerOf } from '../../compute/models/registry.ts'
 import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
 import { defaultAveraging } from './default-algorithm.ts'
-import { defaultRate, longestWarmup, rateOfLength, stepsOfImages } from './default-rate.ts'
+import { defaultRate, longestWarmup, rateOfLength, stepsOfImages, tuningRate } from './default-rate.ts'
 import { type DefaultRule, type Facts, when } from './default-rule.ts'
 import { LEAST_STEPS, leastStepsOfLora, stepsOfEpochs } from './epoch-steps.ts'
 import { hasFrozenA, PRIVATE_MOMENTUM, PRIVATE_RUN, PRIVATE_TIMEOUT, privateRate } from './private-defaults.ts'
@@ -57,6 +58,14 @@ function rateOfAdapter({ model, optimizer, steps }: RunSpecification): number | 
   return hasFrozenA(model) ? privateRate(steps) : model.virtualTokens ? PROMPT_RATE : ADAPTER_RATE
 }
 
+function rateOf(run: RunSpecification): number | undefined {
+  const transformer = transformerOf(run.model)
+  return transformer ? defaultRate(transformer, run) : (rateOfAdapter(run) ?? fittedRate(run))
+}
+
+/** Whether the run's rate is the one for trained weights, which those from scratch never equal. */
+export const hasTuningRate = (run: RunSpecification): boolean => run.optimizer.learningRate === tuningRate(run)
+
 function leastSteps(run: RunSpecification, { epochSteps }: NonNullable<Facts['count']>): number {
   const isShort = runFeatures(run).lora && !hasFrozenA(run.model)
   return run.sites?.leastSteps ?? (isShort ? leastStepsOfLora(epochSteps) : LEAST_STEPS)
@@ -87,7 +96,7 @@ const isFragments = ({ averaging }: RunSpecification): boolean => averaging.algo
 export const DEFAULTS: readonly DefaultRule[] = [
   // Fine-tuning. A context of 0 is filled in from the base.
   { stage: 'file', key: 'model.context', value: (_, { isFineTuning }) => when(isFineTuning, 0) },
-  { stage: 'file', key: 'data.partitions', value: (_, { isFineTuning }) => when(isFineTuning, 1) },
+  { stage: 'file', key: 'data.partitions', value: (_, { isFineTuning }) => (isFineTuning ? 1 : CORPUS_PARTITIONS) },
   // The run names the founder's files, so that a joiner without --data is told to bring some.
   { stage: 'file', key: 'data.paths', value: (_, { isFineTuning, data }) => when(isFineTuning, data) },
   {
@@ -154,14 +163,7 @@ export const DEFAULTS: readonly DefaultRule[] = [
   },
 
   // The optimizer and its schedule.
-  {
-    stage: 'file',
-    key: 'optimizer.learningRate',
-    value: run => {
-      const transformer = transformerOf(run.model)
-      return transformer ? defaultRate(transformer, run) : (rateOfAdapter(run) ?? fittedRate(run))
-    },
-  },
+  { stage: 'file', key: 'optimizer.learningRate', value: rateOf },
   {
     stage: 'file',
     key: 'optimizer.beta1',
@@ -176,6 +178,25 @@ export const DEFAULTS: readonly DefaultRule[] = [
         : Math.min(constantWarmup(run), TIMED_WARMUP),
   },
 
+  {
+    stage: 'weights',
+    key: 'optimizer.learningRate',
+    value: (run, { isPretrained }) => when(isPretrained, tuningRate(run)),
+  },
+
+  // Another `partition` than `iid` asks for a corpus to be cut.
+  {
+    stage: 'data',
+    key: 'data.partitions',
+    value: ({ data }, { isUnshared }) => when(isUnshared && data.partition === 'iid', 1),
+  },
+  // With `tokens`, the partitions stand for the number of peers, and so decide each one's steps.
+  {
+    stage: 'data',
+    key: 'optimizer.learningRate',
+    value: run => when(run.tokens !== undefined && !hasTuningRate(run), rateOf(run)),
+  },
+  { stage: 'data', key: 'schedule.warmup', value: run => fittedWarmup(run, stepsOfImages(run)) },
   {
     stage: 'data',
     key: 'sites',

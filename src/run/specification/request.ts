@@ -12,9 +12,9 @@ const CHOOSER = new RegExp(`\\.(${CHOOSERS.join('|')})$`)
 /** The hashes of the files that a run pins. */
 const HASHES = ['base', 'teacher', 'data.tokenizer', 'model', 'averaging'].map(section => `${section}.sha256`)
 
-/** Files are compared by their contents, wherever they lie, and a run's place among the rounds is no setting. */
+/** Files are compared by their contents, wherever they lie, and neither a site's answers nor a run's round are settings. */
 const NOT_COMPARED =
-  /^(data\.(paths|images|labels)|(base|teacher|data\.tokenizer|model|averaging)\.(file|module|sha256|bytes|index)|model\.router|round|parent|ancestors|origin)(\.|$)/
+  /^(data\.(paths|images|labels|hiddenRows|maxSkipped)|(base|teacher|data\.tokenizer|model|averaging)\.(file|module|sha256|bytes|index)|model\.router|round|parent|ancestors|origin)(\.|$)/
 
 /**
  * Counts what a program has changed in a parsed specification as written. Call it before murmur itself completes the

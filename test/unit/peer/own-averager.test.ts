@@ -91,7 +91,7 @@ for (const value of ['NaN', '1e9'])
 function experimentOf(...rules: object[]): Experiment {
   const run = {
     model: { layers: 1, width: 16, heads: 2, context: 8 },
-    data: { paths: [text] },
+    data: { paths: [text], partitions: 4 },
     evaluation: { batches: 1 },
     steps: 8,
     schedule: { warmup: 0 },

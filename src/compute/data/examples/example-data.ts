@@ -3,6 +3,7 @@ import type { Random } from '../../../core/random.ts'
 import type { BatchSource } from '../batches.ts'
 import { listSome, plural } from '../files/invalid-data.ts'
 import { columnsRead } from '../files/record-schema.ts'
+import { type Omissions, skippedFiles } from '../omissions.ts'
 import type { Examples, OpenData, OpenDataInit } from '../open-data.ts'
 import { batchOrder, describePartition, fingerprint, hasLabelSkew, splitInit } from '../peer-partition.ts'
 import { sumDetails } from '../personal/detail-counts.ts'
@@ -50,13 +51,25 @@ export async function exampleData(
     const ofValidation = own ? own.skipped + set.sizes.length - split.train.length : 0
     const skipped = set.skipped + ofValidation
     const details = sumDetails(set.notes.details, own?.notes.details)
-    return { ...viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init), skipped, details }
+    const omissions = { ...omissionsOf(set, found), hidden: set.notes.hidden ?? own?.notes.hidden }
+    const view = viewOf({ set, heldSet: own ?? set, ...split, warnings }, found, input, init)
+    return { ...view, skipped, details, omissions }
   } catch (error) {
     set.close()
     throw error
   } finally {
     own?.close()
   }
+}
+
+/** Records that are rated as bad are left out on purpose, so they are no loss. */
+function omissionsOf({ sizes, notes }: ExampleSet, found: TextFiles): Omissions {
+  const { tooLong, empty, shortened, rejected, counts, lostClasses = [] } = notes
+  const cut = shortened?.count ?? 0
+  const lost = cut + (tooLong?.count ?? 0) + (empty?.count ?? 0)
+  const emptied = lost > 0 && !rejected ? found.files.filter((_, i) => counts[i] === 0) : []
+  const wholes = [...emptied.map(({ path }) => path), ...lostClasses.map(place => `the class in ${place}`)]
+  return { read: sizes.length - cut, lost, wholes, files: skippedFiles(found) }
 }
 
 const byHash = (hashes: Float64Array): Uint32Array =>

@@ -9,6 +9,7 @@ import type { TextFormat } from '../text-format.ts'
 import type { TextInput } from '../text-input.ts'
 import type { Omission } from '../token-sequence.ts'
 import type { TokenSink, TokenSource } from '../tokenise.ts'
+import { AnswerTally } from './answer-tally.ts'
 import { ConversationEncoder, type Example } from './encode-conversation.ts'
 import { PromptTally } from './prompt-tally.ts'
 import { type Conversation, contentHash, readExamples } from './read-examples.ts'
@@ -20,7 +21,7 @@ const GROUP = { examples: 256, characters: 100_000, ms: 5000 }
  * The version of rendering, which is part of the key of cached tokens. Raise it when a template would render the same
  * conversation differently, or the notes change.
  */
-const RENDERING = 3
+const RENDERING = 4
 
 interface Encoded extends Example {
   notes: Omission[]
@@ -46,6 +47,7 @@ export async function exampleSource(
   }
   const encode = await encoderOf(input, context)
   const prompts = new PromptTally(settings.system)
+  const answers = new AnswerTally()
   return {
     files,
     redaction: settings.redaction,
@@ -63,10 +65,14 @@ export async function exampleSource(
     async write(file, sink) {
       for await (const group of inGroups(readExamples(file, settings, sink.onRead))) {
         for (const example of group) prompts.add(example)
-        for (const [i, encoded] of encodeGroup(group, encode).entries()) await writeExample(group[i]!, encoded, sink)
+        for (const [i, encoded] of encodeGroup(group, encode).entries()) {
+          if (encoded.needed || encoded.tokens.length > 0) answers.add(group[i]!, !encoded.needed)
+          await writeExample(group[i]!, encoded, sink)
+        }
       }
     },
     prompt: () => prompts.found,
+    lostClasses: () => answers.lost,
   }
 }
 

@@ -26,13 +26,17 @@ export interface ReadSettings {
   columns?: string[] | undefined
   /** `text` takes JSON and CSV files for plain text, as in a corpus of source code. */
   format?: 'text' | undefined
+  /** What becomes of the rows that a spreadsheet hides. @default they are read and counted, so that training can ask */
+  hiddenRows?: 'skip' | 'read' | undefined
+  /** The share of the examples that may be lost without a question. It changes nothing in how files are read. */
+  maxSkipped?: number | undefined
   /** Whether a record with `text` is an example if it also has an answer, such as `label`. */
   trainLabels?: boolean | undefined
   /** How `readExamples` and `readDocuments` treat personal details. @default nothing is scanned */
   redaction?: Redaction | undefined
 }
 
-export interface DataFile extends CorpusDocument, RowMarks {
+export interface DataFile extends CorpusDocument, RowMarks, Pick<ReadSettings, 'hiddenRows'> {
   format: 'text' | 'json' | 'csv' | 'parquet' | 'xlsx' | 'binary'
   compression?: 'gzip' | 'zstd' | undefined
   encoding?: Encoding | undefined
@@ -56,7 +60,8 @@ type OnRead = (bytes: number) => void
 export async function sniffFile(document: CorpusDocument, settings: ReadSettings): Promise<DataFile> {
   const raw = await headOf(document)
   if (startsWith(raw, 'PAR1')) return { ...document, format: 'parquet' }
-  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name)) return { ...document, format: 'xlsx' }
+  if (startsWith(raw, 'PK\x03\x04') && /\.xls[xm]$/i.test(document.name))
+    return { ...document, format: 'xlsx', hiddenRows: settings.hiddenRows }
   const isZstd = startsWith(raw, '\x28\xb5\x2f\xfd') || startsWith(raw, '\x50\x2a\x4d\x18')
   const compression = startsWith(raw, '\x1f\x8b') ? 'gzip' : isZstd ? 'zstd' : undefined
   const head = compression ? await headOf({ ...document, compression }) : raw
@@ -179,7 +184,7 @@ export async function* readRawRecords(
 }
 
 async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: OnRead): AsyncGenerator<RawRecord> {
-  const { path, format, encoding } = file
+  const { path, format, encoding, hiddenRows } = file
   const recognises = (names: readonly string[]): boolean => schemaFor(names, settings) !== undefined
   const divides = (names: readonly string[]): boolean => areSplits(names, path, settings)
   if (format === 'json') return yield* jsonRecords(readText(file, onRead), { path, recognises, divides })
@@ -200,7 +205,7 @@ async function* parsedRecords(file: DataFile, settings: ReadSettings, onRead?: O
   try {
     const records =
       format === 'xlsx'
-        ? xlsxRecords(source, { path, recognises, named, divides })
+        ? xlsxRecords(source, { path, recognises, named, divides, hiddenRows })
         : parquetRecords(source, { path, onRead, select })
     for await (const record of records) {
       requireWithinLimits(record.value, record.place)

@@ -50,6 +50,9 @@ interface Unusable {
 
 const OTHER_ENCODING = 'binary or not UTF-8'
 
+/** The reasons for which a file that may hold data is skipped, the most telling first. */
+export const LOST_REASONS = ['Arrow', 'spreadsheet', 'one large object', OTHER_ENCODING, 'unknown fields']
+
 /**
  * Looks at the start of each file. One that cannot be trained on is refused if the user named it, and skipped if a folder holds it.
  * @throws MurmurError `DATA_INVALID`, `CORPUS_MISSING`
@@ -66,9 +69,7 @@ export async function surveyFiles(documents: readonly CorpusDocument[], settings
     if ('error' in found) skip(document, found)
     else usable.push(found)
   }
-  const [lost] = ['Arrow', 'spreadsheet', 'one large object', OTHER_ENCODING, 'unknown fields'].flatMap(wanted =>
-    skipped.filter(({ reason }) => reason === wanted),
-  )
+  const [lost] = LOST_REASONS.flatMap(wanted => skipped.filter(({ reason }) => reason === wanted))
   if (isDataSet(usable, skipped)) {
     for (const file of usable.filter(isCard))
       skip(file, {
@@ -147,7 +148,15 @@ async function rowMarks(
   if (!(schema.rating || namesSplit(first, schema))) return {}
   // Not imported, because browser peers bundle this too.
   const changed = file.file?.lastModified ?? process.getBuiltinModule('node:fs').statSync(file.path).ctimeMs
-  const key = JSON.stringify([file.path, file.bytes, changed, schema, settings.fields, settings.columns])
+  const key = JSON.stringify([
+    file.path,
+    file.bytes,
+    file.hiddenRows,
+    changed,
+    schema,
+    settings.fields,
+    settings.columns,
+  ])
   const marks = knownMarks.get(key) ?? (await surveyRows(readRawRecords(file, settings), schema, file.path))
   if (knownMarks.size < MOST_KNOWN) knownMarks.set(key, marks)
   return marks

@@ -9,6 +9,7 @@ interface XlsxInit {
   path: string
   recognises: Recognises
   named?: NamedColumns | undefined
+  hiddenRows?: 'skip' | 'read' | undefined
   /** Whether sheets of these names are splits. */
   divides(names: readonly string[]): boolean
 }
@@ -27,7 +28,7 @@ interface Table {
  */
 export async function* xlsxRecords(
   source: Pick<Corpus, 'bytes' | 'read'>,
-  { path, recognises, named, divides }: XlsxInit,
+  { path, recognises, named, divides, hiddenRows }: XlsxInit,
 ): AsyncGenerator<RawRecord> {
   const { xlsxSheets } = await import('./xlsx-sheets.ts')
   const sheets = (await xlsxSheets(source, path)).filter(({ rows }) => rows.size > 0)
@@ -42,7 +43,10 @@ export async function* xlsxRecords(
   const isDivided = divides(tables.map(({ sheet }) => sheet.name))
   for (const table of tables) {
     const split = isDivided ? (splitOfName(table.sheet.name) ?? unnamed) : 'train'
-    for (const record of recordsOf(table, path, unread)) yield { ...record, split }
+    for (const record of recordsOf(table, path, unread)) {
+      if (record.doubt && hiddenRows === 'skip') continue
+      yield { ...record, split, ...(hiddenRows && { doubt: undefined }) }
+    }
   }
 }
 

@@ -2,13 +2,14 @@ import prettyBytes from 'pretty-bytes'
 import { MurmurError } from '../../../core/errors.ts'
 import { obtainableMemory } from '../../../core/free-memory.ts'
 import { sha256Of } from '../../../core/sha256.ts'
-import type { CorpusDocument } from '../corpus-document.ts'
+import type { CorpusDocument, SkippedFile } from '../corpus-document.ts'
 import { invalidData, listSome, plural } from '../files/invalid-data.ts'
 import { skipWarnings } from '../files/survey-files.ts'
 import type { LabelledImages } from '../image-batches.ts'
+import type { Omissions } from '../omissions.ts'
 import type { OpenDataInit } from '../open-data.ts'
 import { decodeImage } from './decode-image.ts'
-import { classOf, eachImage, findImages, noImages } from './find-images.ts'
+import { classOf, eachImage, findImages, type ImageFiles, noImages } from './find-images.ts'
 import type { ImageFormat } from './image-format.ts'
 import { type ImageHeader, uprightSize } from './image-header.ts'
 import type { ImageShape } from './resize.ts'
@@ -71,7 +72,23 @@ export async function readImageFolders(
     labels: Uint16Array.from(labels),
     heldOut: start,
     warnings,
+    omissions: omissionsOf(
+      sets.at(-1)!,
+      count - start,
+      new Set(Array.from(present, label => classes[label]!.normalize())),
+    ),
   }
+}
+
+const IMAGE_NAME = /\.(png|jpe?g|jfif|gif|bmp|webp|tiff?|hei[cf]|avif|dcm|p[bgp]m)$/i
+
+/** Copies are no loss, and neither are the notes and thumbnail caches that lie among images. */
+function omissionsOf({ files, skipped }: ImageFiles, read: number, present: ReadonlySet<string>): Omissions {
+  const isLost = ({ path, reason }: SkippedFile): boolean =>
+    IMAGE_NAME.test(path) && !/^(duplicate|also in)/.test(reason)
+  const lost = new Set(skipped.filter(isLost).map(({ path }) => path))
+  const affected = new Set(files.filter(({ path }) => lost.has(path)).map(classOf))
+  return { read, lost: lost.size, wholes: Array.from(affected.difference(present), name => `the class ${name}`) }
 }
 
 function labeller(classes: readonly string[]): (file: CorpusDocument) => number {

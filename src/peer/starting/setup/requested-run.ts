@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isErrorCode } from '../../../core/errors.ts'
+import { answerNeeded } from '../../../core/question.ts'
 import { type PlacedRun, runsFrom } from '../../../run/checkpoint/place-run.ts'
 import { runPaths } from '../../../run/checkpoint/run-directory.ts'
 import { readRequest } from '../../../run/checkpoint/stored-request.ts'
@@ -8,10 +9,13 @@ import { dataChange, dataFingerprint } from '../../../run/own-data/data-fingerpr
 import { readDataRecord } from '../../../run/own-data/data-record.ts'
 import type { RunHistory } from '../../../run/own-data/shared-specification.ts'
 import { bringsOwnData, dataFiles } from '../../../run/specification/data-files.ts'
+import { hasTuningRate } from '../../../run/specification/default-table.ts'
 import { pinsSameFiles, type Request, requestOf, withModelOf } from '../../../run/specification/request.ts'
+import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { runFeatures } from '../../../run/specification/run-features.ts'
 import { runId } from '../../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { isUnset } from '../../../run/specification/unset-keys.ts'
 import type { ExternalModel } from '../../external/external-trainer.ts'
 import { withPinnedModel } from '../../external/founded-model.ts'
 import { type OwnData, settleRun } from './settle-run.ts'
@@ -20,6 +24,8 @@ interface RequestInit extends OwnData {
   directory: string
   history: RunHistory
   external?: ExternalModel | undefined
+  /** Set if the run begins with given weights. */
+  weights?: unknown
   signal: AbortSignal
 }
 
@@ -53,11 +59,29 @@ export async function requestedRun(asked: RunSpecification, init: RequestInit): 
     ({ specification }) => pinsSameFiles(specification, given) && (!needsMasks || runFeatures(specification).secure),
   )
   const same = await sameSettings(given, open, init)
-  return {
-    unchanged: same && (await hasSameData(same, given, init)) ? same.specification : undefined,
-    changed: last ? withModelOf(given, last.specification, last.request) : given,
-    last,
-  }
+  const unchanged = same && (await hasSameData(same, given, init)) ? same.specification : undefined
+  // A later round or an extension goes on from the same weights, whether or not its command still names them.
+  const weights = { isPretrained: last ? hasTuningRate(last.specification) : init.weights !== undefined }
+  const changed = resolveDefaults(last ? withModelOf(given, last.specification, last.request) : given, { weights })
+  if (unchanged && !last && weights.isPretrained && isUnset(changed, 'optimizer.learningRate'))
+    confirmRate(unchanged, changed)
+  return { unchanged, changed, last }
+}
+
+/**
+ * Asks before pretrained weights go into a run that was created without them, as by `murmur invite`. Its rate would
+ * spoil them, but another rate makes another run.
+ * @throws MurmurError `ANSWER_NEEDED`
+ */
+function confirmRate(stored: RunSpecification, asked: RunSpecification): void {
+  if (!hasTuningRate(asked) || hasTuningRate(stored)) return
+  throw answerNeeded({
+    situation:
+      'This run was created without --weights, so its learning rate is for training from scratch. With another rate it needs new invitations: give `murmur invite` that rate too.',
+    question: 'Use the rate for fine-tuning?',
+    flag: `--learning-rate ${asked.optimizer.learningRate}`,
+    otherwise: `--learning-rate ${stored.optimizer.learningRate}`,
+  })
 }
 
 const hasTrained = ({ specification }: PlacedRun, { history }: RequestInit): boolean =>

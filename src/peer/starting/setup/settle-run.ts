@@ -3,12 +3,14 @@ import { surveyImages } from '../../../compute/data/images/survey-images.ts'
 import { epochSteps } from '../../../compute/data/open-data.ts'
 import type { TokenizerConfig } from '../../../compute/data/open-tokenizer.ts'
 import { shippedText } from '../../../compute/data/shipped-text.ts'
+import { openText } from '../../../compute/data/text-data.ts'
 import { formatOfModel } from '../../../compute/data/text-format.ts'
 import { findTextFiles } from '../../../compute/data/text-input.ts'
 import type { TokeniseInit } from '../../../compute/data/tokenise.ts'
-import { openPartition } from '../../../compute/trainer/open-run.ts'
+import { dataInit, openPartition } from '../../../compute/trainer/open-run.ts'
 import type { TrainerConfig } from '../../../compute/trainer/trainer-config.ts'
 import { MurmurError } from '../../../core/errors.ts'
+import { memoryLimit } from '../../../core/free-memory.ts'
 import { describeGguf } from '../../../pretrained/gguf/open-gguf.ts'
 import type { DescribedModel } from '../../../pretrained/load-model.ts'
 import { tuningFormat } from '../../../pretrained/tuning-format.ts'
@@ -18,28 +20,32 @@ import { type TrainerMachine, trainerConfig } from '../../../run/model/trainer-s
 import { cachedModelPath, describeBase } from '../../../run/model-files/cached-model-path.ts'
 import { withReading } from '../../../run/own-data/site-data.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
+import { hasFrozenA } from '../../../run/specification/private-defaults.ts'
 import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { isSettled, type RunSpecification } from '../../../run/specification/schema.ts'
-
-/**
- * The default context of an adapter, in tokens. An example costs only its own length, but every window of a document
- * costs the whole context.
- */
-export const TUNING_CONTEXT = { examples: 1024, documents: 128 }
+import { confirmData } from './confirm-data.ts'
+import { contextOfExamples, TUNING_CONTEXT } from './tuning-context.ts'
 
 /** Where the data of the peer that starts a run is. */
-export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading'> &
+export type OwnData = Pick<TrainerMachine, 'data' | 'validation' | 'reading' | 'privacy'> &
   TokeniseInit & {
     tokenizerFolder?: string | undefined
     /** Whether the run exists already, and so retains its rules. */
     isStored?: boolean | undefined
+    /** Whether no other peer can join, so that even the built-in text is not shared. */
+    isAlone?: boolean | undefined
+    /** The partition that the user has named. */
+    partition?: number | undefined
+    /** Set if other peers start the same run by themselves. */
+    runKey?: string | undefined
+    compute?: { memory?: number | undefined } | undefined
   }
 
 /**
  * Completes a new run's specification with what depends on the founder's base and data: the classes and size of images,
  * an adapter's context, and `steps` for `epochs`.
  * @param written the specification as its user wrote it, with the hashes of its files
- * @throws MurmurError see `openPartition`
+ * @throws MurmurError see `openPartition`, `confirmData`
  */
 export async function settleRun(written: RunSpecification, own: OwnData): Promise<RunSpecification> {
   const given = withSites(await withImageFormat(await withScaleOfA(written), own), own)
@@ -49,6 +55,8 @@ export async function settleRun(written: RunSpecification, own: OwnData): Promis
   if (epochs === undefined) return specification
   const data = await openPartition(config, 0, { signal: own.signal, onProgress: own.onProgress })
   data.train.close()
+  // The trainer's start asks too. Here, nothing has been written yet, and the answer can still change the steps.
+  if (!own.isStored) confirmData(data, config.data)
   const tokens = data.lengths?.mean ?? ('context' in config.model ? config.model.context : 1)
   const sized = resolveDefaults(specification, {
     size: { tokens, epochs, epochSteps: epochSteps(data, config.batch) },
@@ -67,11 +75,14 @@ async function withScaleOfA(run: RunSpecification): Promise<RunSpecification> {
 }
 
 /**
- * Decides whether sites bring their own data. They do, unless the run's file names one corpus and cuts it into
- * partitions.
+ * Decides whether sites bring their own data, and so train on all of it. They do, unless the run's file names one corpus
+ * and cuts it into partitions.
  */
-function withSites(run: RunSpecification, own: OwnData): RunSpecification {
-  const namesFiles = (own.data ?? dataFiles(run)).some(path => path !== shippedText)
+function withSites(given: RunSpecification, own: OwnData): RunSpecification {
+  const namesFiles = (own.data ?? dataFiles(given)).some(path => path !== shippedText)
+  // Whoever names a partition expects several.
+  const isUnshared = (namesFiles || (own.isAlone && own.partition === undefined)) && given.model.kind !== 'external'
+  const run = resolveDefaults(given, { data: { hasSites: false, isUnshared: isUnshared && !own.isStored } })
   const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
   const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
   return resolveDefaults(run, { data: { hasSites: isOwn && !own.isStored } })
@@ -92,9 +103,10 @@ async function withImageFormat(given: RunSpecification, own: OwnData): Promise<R
  */
 export async function dataConfig(
   specification: RunSpecification,
-  { data, validation, reading, tokenizerFolder = '.' }: OwnData,
+  own: OwnData,
   tokenizer?: TokenizerConfig,
 ): Promise<TrainerConfig> {
+  const { data, validation, reading, tokenizerFolder = '.' } = own
   const { base, teacher, data: text } = specification
   const source = teacher?.template ? teacher : base
   const described = source && (await describeBase(source))
@@ -104,23 +116,39 @@ export async function dataConfig(
       ? await findTokenizer(text.tokenizer, { directory: tokenizerFolder }, specification)
       : undefined
   const format = described && (source === base ? await tuningFormat(described) : formatOfModel(described))
-  return {
-    ...config,
-    model: await withContext({ ...specification, data: withReading(text, reading) }, described, data),
-    own: { ...config.own, tokenizerContent, format },
-  }
+  const complete = { ...config, own: { ...config.own, tokenizerContent, format } }
+  return { ...complete, model: await withContext(specification, complete, described, own) }
 }
 
 async function withContext(
-  { model, data }: RunSpecification,
+  { model, data: shared, stages, batch }: RunSpecification,
+  config: TrainerConfig,
   base: DescribedModel | undefined,
-  paths: OwnData['data'],
+  own: OwnData,
 ): Promise<RunSpecification['model']> {
+  const data = withReading(shared, own.reading)
   if (model.kind !== 'adapter' || model.context > 0 || data.kind !== 'text' || !base) return model
-  const { content } = await findTextFiles({ paths: paths ?? data.paths, directory: process.cwd() }, data)
+  const { content } = await findTextFiles({ paths: own.data ?? data.paths, directory: process.cwd() }, data)
   const { virtualTokens = 0 } = model
   const longest = Number(base.settings.context)
-  if (virtualTokens < longest) return { ...model, context: Math.min(TUNING_CONTEXT[content], longest - virtualTokens) }
-  const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
-  throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
+  const allowed = longest - virtualTokens
+  if (allowed <= 0) {
+    const message = `Expected \`adapter.virtualTokens\` to be below ${longest}, the base's context, got ${virtualTokens}`
+    throw new MurmurError({ code: 'SPECIFICATION_INVALID', message })
+  }
+  const usual = Math.min(TUNING_CONTEXT[stages && content === 'examples' ? 'stages' : content], allowed)
+  // Under privacy no single example may decide a setting. Peers that share a key must agree, whatever their data.
+  const isFixed = own.privacy || hasFrozenA(model) || own.runKey !== undefined
+  if (content === 'documents' || usual === allowed || isFixed) return { ...model, context: usual }
+  const text = await openText(data, dataInit(config, 0, { signal: own.signal, onProgress: own.onProgress }))
+  const limits = { allowed, ...sizeOf(base), batch, memory: own.compute?.memory ?? memoryLimit() }
+  return { ...model, context: await contextOfExamples(text, usual, limits) }
+}
+
+function sizeOf({ settings, outlined }: DescribedModel): { width: number; layers: number } {
+  if (!outlined) return { width: Number(settings.width), layers: Number(settings.layers) }
+  const { layers } = outlined.outline
+  // A block's first linear layer reads the model's width.
+  const { shape, inputsAxis } = layers[0]!
+  return { width: shape[inputsAxis]!, layers: new Set(layers.map(({ block }) => block)).size }
 }

@@ -11,6 +11,7 @@ import type { ExternalTrainer } from '../../external/external-trainer.ts'
 import { openExternal, serveAdapterList } from '../../external/open-external.ts'
 import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 import { openRunModels } from '../../transfer/models/run-models.ts'
+import { confirmData } from './confirm-data.ts'
 import { restoreExpert } from './first-expert.ts'
 import { loadWeights, resume } from './first-state.ts'
 import { openTrainer } from './open-trainer.ts'
@@ -44,6 +45,11 @@ export async function startBuiltIn(
   resources.defer(() => trainer.close())
   await serveAdapterList(peer, trainer)
   const resumed = await resume(trainer, directory, runId(specification), telemetry)
+  // A site that has trained on these files was asked before its first step, and goes on as it read them.
+  if (!resumed?.step || peer.dataWarning) {
+    const { omissions, dataWarnings: warnings } = trainer.description
+    confirmData({ omissions, warnings }, config.data)
+  }
   await storeFormerShards(directory.paths, specification, trainer, resumed?.hosts)
   if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
   await restoreExpert(trainer, peer, resumed, telemetry)

@@ -68,6 +68,12 @@ test("a peer with some classes keeps the run's labels, and one with another clas
   await t.throwsAsync(imageData({ images: 'a', labels: 'b' })(dataInit('images')), { message: /began on IDX files/ })
 })
 
+test('images that cannot be read count as lost, and copies and notes do not', async t => {
+  const readable = { 'ant/1.png': grey(10), 'ant/2.png': grey(20), 'ant/copy.png': grey(10), 'ant/notes.txt': 'a' }
+  const { omissions } = await open({ ...readable, 'ant/3.gif': 'GIF89a', 'bee/1.gif': 'GIF89a' })
+  t.deepEqual(omissions, { read: 2, lost: 2, wholes: ['the class bee'] })
+})
+
 test('every file that is left out or changed is reported, and none leaks into validation', async t => {
   const huge = grey(1)
   huge.writeUInt32BE(2 ** 30, 16)

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
-import { trainAlone } from '../../../../../src/peer/launch.ts'
+import { createRun, trainAlone } from '../../../../../src/peer/launch.ts'
 import { storedRuns } from '../../../../../src/run/checkpoint/place-run.ts'
 import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
 import { runId } from '../../../../../src/run/specification/run-id.ts'
@@ -12,8 +12,8 @@ const FILE = 'model: {layers: 1, width: 16, heads: 1}\ndata: {tokenizer: bytes}\
 const parsed = (more = '', file = FILE): RunSpecification => parseSpecification(file + more)
 const longer = (steps: number, more = ''): RunSpecification => parsed(more, FILE.replace('steps: 2', `steps: ${steps}`))
 
-async function train(directory: string, run: RunSpecification): Promise<RunSpecification[]> {
-  const init = { directory, compute: { backend: 'cpu', threads: 1 } as const, sinks: [] }
+async function train(directory: string, run: RunSpecification, weights?: string): Promise<RunSpecification[]> {
+  const init = { directory, weights, compute: { backend: 'cpu', threads: 1 } as const, sinks: [] }
   await trainAlone(run, init, new AbortController().signal)
   return await storedRuns(directory)
 }
@@ -57,4 +57,20 @@ test('a forgotten --secure does not resume an earlier run without masks', async 
   await train(directory, parsed())
   await train(directory, longer(3, 'averaging: {secure: true}'))
   await t.throwsAsync(train(directory, parsed()), { message: /has finished 3 steps/ })
+})
+
+test('trained weights get a rate for fine-tuning, which stays when the command no longer names them', async t => {
+  const [first, directory] = [join(folderWith({}), 'run'), join(folderWith({}), 'run')]
+  const rates = (runs: RunSpecification[]): number[] => runs.map(({ optimizer }) => optimizer.learningRate)
+  t.deepEqual(rates(await train(first, parsed())), [0.19])
+  await train(directory, parsed(), first)
+  await train(directory, parsed())
+  t.deepEqual(rates(await train(directory, longer(4))), [0.0063, 0.0063])
+  t.deepEqual(rates(await train(folderWith({}), parsed('optimizer: {learningRate: 0.1}'), first)), [0.1])
+})
+
+test('weights for a run that was created without them are a question', async t => {
+  const directory = join(folderWith({}), 'run')
+  await createRun(parsed(), { directory }, new AbortController().signal)
+  await t.throwsAsync(train(directory, parsed(), 'pretrained'), { message: /--learning-rate 0\.0063; if not.* 0\.19/ })
 })
