@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { type Command, Option } from 'commander'
+import { requireApart } from '../compute/data/find-documents.ts'
 import type { PrivacyOptions } from '../compute/privacy/privacy-settings.ts'
 import type { NetworkInit } from '../peer/connection/open-transport.ts'
 import type { JoinInit, LaunchInit, StartInit } from '../peer/launch.ts'
@@ -145,6 +146,7 @@ export function trainingInit<Options extends TrainingOptions>(
   defaultDirectory: string,
 ): Options & Pick<LaunchInit, 'directory' | 'compute'> {
   const { directory = defaultDirectory, model } = options
+  requireApart([...(options.data ?? []), ...(options.validation ?? [])], directory)
   return { ...options, directory, compute: computeInit(options), model: model && resolve(model) }
 }
 
