@@ -8,7 +8,7 @@ from opacus.optimizers import DPOptimizer
 from support import LOCAL, events, train_step
 
 import murmur_mesh
-from murmur_mesh import MurmurWarning
+from murmur_mesh import MurmurError, MurmurWarning
 from murmur_mesh._training import Training
 
 
@@ -26,8 +26,7 @@ def said(model, optimizer, **options):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         with closing(Unconnected(model, optimizer, options)) as training:
-            training.privacy.check_seed()
-            training.privacy.check_seed()
+            training.privacy.check_update()
     return [str(each.message) for each in caught]
 
 
@@ -39,23 +38,42 @@ def secret_seed():
 
 
 @pytest.mark.parametrize("has_generator", [False, True])
-def test_a_fixed_seed_is_warned_of_with_the_line_that_mends_it(has_generator):
-    torch.manual_seed(0)
+def test_sites_with_one_seed_draw_other_noise_and_batches(has_generator):
+    def drawn(is_private):
+        torch.manual_seed(0)
+        model, generator = torch.nn.Linear(8, 1), torch.Generator() if has_generator else None
+        assert (
+            said(model, private(model, generator=generator) if is_private else torch.optim.SGD(model.parameters()))
+            == []
+        )
+        return torch.randn(8, generator=generator), torch.rand(8)
+
+    assert not any(map(torch.equal, drawn(True), drawn(True)))
+    assert all(map(torch.equal, drawn(False), drawn(False)))
+
+
+def test_a_seed_that_is_fixed_after_joining_stops_the_update():
     model = torch.nn.Linear(8, 1)
-    assert said(model, torch.optim.SGD(model.parameters())) == []
-    optimizer = private(model, generator=torch.Generator() if has_generator else None)
-    (warning,) = said(model, optimizer)
-    exec(warning.split("`")[1], {"torch": torch, "optimizer": optimizer})
-    assert said(model, optimizer) == []
+    optimizer, before = private(model), model.weight.detach().clone()
+    with murmur_mesh.start(model, optimizer, **LOCAL) as swarm:
+        torch.manual_seed(0)
+        with pytest.raises(MurmurError, match=r"Add `torch.seed\(\)`"):
+            train_step(model, optimizer)
+        assert torch.equal(model.weight, before)
+        torch.seed()
+        optimizer.zero_grad()
+        swarm.step(train_step(model, optimizer))
 
 
-def test_the_sender_hears_of_tensors_without_noise_until_it_declares_them():
+def test_tensors_without_noise_must_be_declared():
     model = torch.nn.Sequential(torch.nn.Identity(), torch.nn.Linear(8, 1))
     model[0].register_buffer("largest", torch.rand(8))
     model[0].register_buffer("mask", torch.ones(4, 4).tril().bool())
     optimizers = [private(model, torch.optim.SGD([model[1].weight])), torch.optim.SGD([model[1].bias])]
-    (warning,) = said(model, optimizers)
-    assert "get 1.bias, 0.largest without" in warning
+    with pytest.raises(MurmurError, match=r"get 1\.bias without"):
+        said(model, optimizers)
+    (warning,) = said(model, optimizers, roles={"1.bias": "trained"})
+    assert "get 0.largest without" in warning
     assert said(model, optimizers, local="0.largest", roles={"1.bias": "trained"}) == []
 
 

@@ -4,11 +4,12 @@ See docs/guides/privacy.md.
 """
 
 import gc
+from collections.abc import Callable
 from typing import Any
 
 import torch
 
-from ._errors import warn
+from ._errors import MurmurError, warn
 from ._model import Entry
 from ._optimizer import WatchedOptimizer
 from ._optimizer_state import updated_by
@@ -27,14 +28,17 @@ class Privacy:
         self._watched = watched
         self._undeclared = [entry for entry in entries if entry.role != "local" and not roles.of([entry.name])]
         self._wrappers: list[Any] = watched.noisy if watched else []
-        self._has_searched = self._has_warned_of_seed = False
+        self._has_searched = False
         self._share_loss = options.pop("share_loss", None)
         if self.is_private or not self.records_loss:
             # False also keeps `compare` out of pages that are sent on.
             options.setdefault("share_metrics", self.records_loss)
         self.may_evaluate = self.records_loss or bool(options.get("share_metrics"))
         if self.is_private:
-            self._warn_of_tensors()
+            self._warn_of_buffers()
+            # Most scripts seed at their top, to build the model. Nothing secret has been drawn yet.
+            for reseed in self._known_seeds().values():
+                reseed()
 
     @property
     def is_private(self) -> bool:
@@ -65,34 +69,46 @@ class Privacy:
                 "Opacus was attached after this site had joined. Its losses are withheld from now on, but what it "
                 "has sent is outside the guarantee: call make_private first, and pass its optimizer to start or join"
             )
-            self._warn_of_tensors()
+            self._warn_of_buffers()
         return self.is_private
 
-    def check_seed(self) -> None:
-        """Called before each update, because trainers seed when they begin, and some loops in every epoch."""
-        exposed = [each for each in self._wrappers if not getattr(each, "secure_mode", False)]
-        if self._has_warned_of_seed or not exposed:
+    def check_update(self) -> None:
+        """Refuses an update that would void the guarantee. Some loops seed in every epoch, so each one is checked."""
+        if not self._watched or not self.is_private:
             return
-        own = [generator for each in exposed if (generator := getattr(each, "generator", None))]
-        lines = ["optimizer.generator.seed()"] if any(map(_is_known, own)) else []
-        # Batches come from the global generator even where the noise has its own.
-        lines += ["torch.seed()"] if _is_known(torch.default_generator) else []
-        if lines:
-            self._has_warned_of_seed = True
-            warn(
+        if lines := self._known_seeds():
+            raise MurmurError(
                 "Opacus draws its noise or batches from a fixed seed. A partner that knows or guesses the seed can "
-                f"repeat them, which voids the guarantee. Add `{'; '.join(lines)}` just before the training loop"
+                f"repeat them, which voids the guarantee. Add `{'; '.join(lines)}` after setting the seed"
             )
-
-    def _warn_of_tensors(self) -> None:
-        assert self._watched
         plain = self._watched.updated.difference(*map(updated_by, self._wrappers))
-        if names := [entry.name for entry in self._undeclared if entry.get() in plain or _may_hold_data(entry)]:
-            more = f" and {len(names) - 3} more" if len(names) > 3 else ""
-            warn(
-                f"Other sites get {', '.join(names[:3])}{more} without Opacus's noise. Keep what comes from your data "
-                f"at home with local=[{names[0]!r}] at every site, and name the rest in roles="
-            )
+        if plain and (names := [entry.name for entry in self._undeclared if entry.get() in plain]):
+            raise MurmurError(_without_noise(names))
+
+    def _known_seeds(self) -> dict[str, Callable[[], object]]:
+        """The calls that would replace guessable seeds, by how a script writes them."""
+        exposed = [each for each in self._wrappers if not getattr(each, "secure_mode", False)]
+        own = [each.generator for each in exposed if getattr(each, "generator", None) and _is_known(each.generator)]
+        calls: dict[str, Callable[[], object]] = {}
+        if own:
+            calls["optimizer.generator.seed()"] = lambda: [each.seed() for each in own]
+        # Batches come from the global generator even where the noise has its own.
+        if exposed and _is_known(torch.default_generator):
+            calls["torch.seed()"] = torch.seed
+        return calls
+
+    def _warn_of_buffers(self) -> None:
+        """Most buffers, such as a table of positions, hold no data, and only the script's author can tell."""
+        if names := [entry.name for entry in self._undeclared if _may_hold_data(entry)]:
+            warn(_without_noise(names))
+
+
+def _without_noise(names: list[str]) -> str:
+    more = f" and {len(names) - 3} more" if len(names) > 3 else ""
+    return (
+        f"Other sites get {', '.join(names[:3])}{more} without Opacus's noise. Keep what comes from your data "
+        f"at home with local=[{names[0]!r}] at every site, and name the rest in roles="
+    )
 
 
 def _is_known(generator: torch.Generator) -> bool:

@@ -105,7 +105,7 @@ class Steps:
         if self._turns.preemption:
             self._turns.preemption.exit_together()
         self._connection.notice_opacus()
-        self._training.privacy.check_seed()
+        self._training.privacy.check_update()
         if self._awaits_quorum and not self._connection.has_trained:
             # Joiners with the same weights then need not fetch them. Nobody can come while the invitation is unknown.
             self._awaits_quorum = False
