@@ -1,5 +1,4 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { basename } from 'node:path'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
@@ -21,6 +20,7 @@ import { fetchFile, serveFile } from '../transfer/file-protocol.ts'
 import { baseTokens } from './base-tokens.ts'
 import { ExternalHost } from './external-host.ts'
 import type { ExternalTrainer } from './external-trainer.ts'
+import { matchBase } from './match-base.ts'
 import {
   matchBaseTokens,
   matchFixed,
@@ -103,7 +103,8 @@ export async function openExternal(
   requireSameConstants(list, own)
   const copies = matchFixed(list, own)
   if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
-  warnOfOtherBase(trainer, specification, telemetry)
+  const otherBase = specification.base && trainer.base && matchBase(specification.base.file, trainer.base)
+  if (otherBase) warn(telemetry, 'base-differs', otherBase)
   await serveFile({ transport, clock: systemClock }, 'tensors', content)
   const { root } = place.directory.paths
   const need = new MemoryNeed(telemetry, {
@@ -199,19 +200,4 @@ async function fetchList(
   }
   const message = "No peer sent the list of the run's tensors: is the run still going?"
   throw new MurmurError({ code: 'STATE_UNAVAILABLE', message })
-}
-
-/**
- * Warns if the loop's base has another name than the run's. A built-in peer may hold a quantized file of the same
- * model, so only names can be compared.
- */
-function warnOfOtherBase({ base: own }: ExternalTrainer, { base }: RunSpecification, telemetry: Telemetry): void {
-  if (!own || !base) return
-  const stem = (name: string): string =>
-    basename(name.replace(/@[^:]*/, ''))
-      .toLowerCase()
-      .replace(/^.*:|([.-](i?q\d\w*|b?f\d\d))?\.gguf$/g, '')
-  if (stem(own) === stem(base.file)) return
-  const message = `The run fine-tunes ${base.file} and this peer ${own}: unless these are one model, averaging harms the adapter`
-  warn(telemetry, 'base-differs', message)
 }
