@@ -55,19 +55,23 @@ export interface MeasuredExamples extends ExampleScore {
   weights: string
 }
 
-/** Measures a model on every example of some files. @throws MurmurError see `openExamples`, `openScorer` */
+/**
+ * Measures a model on every example of some files, except those whose hashes are in `without`.
+ * @throws MurmurError see `openExamples`, `openScorer`
+ */
 export async function evaluateExamples(
   command: CommandContext,
   model: AnyModel,
-  init: ExampleFiles & AnswerOptions & Partial<AnswerChoice>,
+  init: ExampleFiles & AnswerOptions & Partial<AnswerChoice> & { without?: ReadonlySet<number> },
 ): Promise<MeasuredExamples & { skipped: number }> {
   const set = await openExamples(command, model, init)
   try {
-    const { hashes, found } = init
+    const { hashes, found, without } = init
     for (const warning of hashes ? [] : [...found.warnings, ...set.warnings]) command.output.warn(warning)
-    const view = hashes ? commonExamples([set], hashes).views[0]! : set
+    const wanted = without?.size ? (hashes ?? set.notes.hashes!).filter(hash => !without.has(hash)) : hashes
+    const view = wanted ? commonExamples([set], wanted).views[0]! : set
     const measured = await measureExamples(command, model, view, { ...chooseAnswers(model, view, init), ...init })
-    return { ...measured, skipped: hashes ? hashes.length - view.sizes.length : set.skipped }
+    return { ...measured, skipped: (hashes?.length ?? set.sizes.length + set.skipped) - view.sizes.length }
   } finally {
     set.close()
   }

@@ -47,7 +47,7 @@ export function addEvaluate(program: Command, run: Runner): void {
     name: 'evaluate',
     summary: "Measure a model's validation loss and metrics",
     description:
-      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are evaluated in full, with exact match or, for long answers, chrF. Several models are compared on the same examples. A pretrained model is evaluated on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
+      "Uses the run's validation set, which is the same on every machine that has the same data. Files of examples in --data are evaluated in full, but for a few that the run trained on, with exact match or, for long answers, chrF. Several models are compared on the same examples. A pretrained model is evaluated on --data, by default Moby-Dick. To compare models with different tokenizers, compare their bits per byte.",
     examples: [
       ['murmur evaluate runs/murmuration', 'Evaluate the newest checkpoint of a run'],
       ['murmur evaluate runs/murmuration --show', "Read its answers beside the base's"],
@@ -249,12 +249,12 @@ async function reportExamples(
   const examples = named ?? (checkpoint && needsDecoder ? await heldOutExamples(context, checkpoint) : undefined)
   if (!examples && options.answers) context.output.warn('--answers has no effect without examples')
   if (!examples) return false
-  const { warnOfTrained } = await import('../data/trained-examples.ts')
-  if (checkpoint && named) await warnOfTrained(context, checkpoint, examples.found.files, examples.settings)
+  const { trainedAmong } = await import('../data/trained-examples.ts')
+  const without = new Set(checkpoint && named ? await trainedAmong(context, checkpoint, examples) : [])
   if (options.batches) context.output.warn('--batches has no effect: files of examples are measured whole')
   const { evaluateExamples } = await import('../evaluate-examples.ts')
   const model = await open()
-  const score = await evaluateExamples(context, model, { ...options, ...examples, show: 0 })
+  const score = await evaluateExamples(context, model, { ...options, ...examples, without, show: 0 })
   report(context.output, { ...score, checkpoint: model.path, step: model.step, isText: true })
   if (!options.weights && !options.borrow && score.weights === 'float32' && options.backend !== 'pytorch')
     context.output.line(

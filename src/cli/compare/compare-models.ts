@@ -8,7 +8,7 @@ import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import type { CommandContext } from '../command.ts'
 import { type EvaluationOptions, examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
-import { type RunCheckpoint, warnOfTrained } from '../data/trained-examples.ts'
+import { type RunCheckpoint, trainedAmong } from '../data/trained-examples.ts'
 import {
   type AnswerOptions,
   chooseAnswers,
@@ -57,12 +57,18 @@ export async function compareModels(
   // Warnings about a run's own files were already given when it trained.
   const warnings = files.hashes ? [] : [files.found, ...sets].flatMap(each => each.warnings)
   for (const warning of new Set(warnings)) context.output.warn(warning)
-  const { hashes, views } = commonExamples(sets, files.hashes ?? sets[0]!.notes.hashes!)
+  const readable = commonExamples(sets, files.hashes ?? sets[0]!.notes.hashes!).hashes
+  const unseen = new Set(readable)
+  for (const { name, run } of candidates)
+    for (const hash of run ? await trainedAmong(context, run, files, { only: unseen, name }) : []) unseen.delete(hash)
+  const { hashes, views } = commonExamples(
+    sets,
+    readable.filter(hash => unseen.has(hash)),
+  )
   const choice = chooseAnswers(candidates[0]!.model, views[0]!, options)
   const scores: (MeasuredExamples & { model: string })[] = []
-  for (const [i, { name, model, run }] of candidates.entries()) {
+  for (const [i, { name, model }] of candidates.entries()) {
     context.output.line(`Evaluating ${name} ...`)
-    if (run) await warnOfTrained(context, run, files.found.files, files.settings, { only: new Set(hashes), name })
     scores.push({ ...(await measureExamples(context, model, views[i]!, { ...options, ...choice })), model: name })
   }
   if (first?.specification.sites) context.output.line(SHARED_ROWS)

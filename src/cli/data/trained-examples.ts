@@ -12,28 +12,35 @@ import { showTokenising } from '../progress/tokenising.ts'
 
 export type RunCheckpoint = Pick<OpenedCheckpoint, 'path' | 'specification' | 'tokenizer'>
 
-/** Says how many of the examples in some files are also in this site's training data. @throws MurmurError `DATA_INVALID` */
-export async function warnOfTrained(
+/**
+ * Returns the hashes of the examples in some files that a run's score must leave out, because this site trained on
+ * them. Files that consist mostly of those are the training data, which the user means to measure, and lose nothing.
+ * @throws MurmurError `DATA_INVALID`
+ */
+export async function trainedAmong(
   context: CommandContext,
   checkpoint: RunCheckpoint,
-  files: readonly DataFile[],
-  settings: ReadSettings,
+  { found, settings }: { found: { files: readonly DataFile[] }; settings: ReadSettings },
   { only, name }: { only?: ReadonlySet<number>; name?: string } = {},
-): Promise<void> {
+): Promise<number[]> {
   const trained = await trainedHashes(context, checkpoint)
-  let [seen, all] = [0, 0]
-  for (const file of trained.size > 0 ? files : []) {
+  const seen: number[] = []
+  let all = 0
+  for (const file of trained.size > 0 ? found.files : []) {
     for await (const example of readExamples(file, settings)) {
       const hash = contentHash(example)
       if (only && !only.has(hash)) continue
       all++
-      if (trained.has(hash)) seen++
+      if (trained.has(hash)) seen.push(hash)
     }
   }
-  if (seen > 0)
-    context.output.warn(
-      `${seen} of these ${all} examples were trained on${name ? ` by ${name}` : ''}, so the scores overstate how the model does on new data`,
-    )
+  if (seen.length === 0) return []
+  const isTestSet = 2 * seen.length < all
+  const effect = isTestSet ? 'they are left out' : 'the scores overstate how the model does on new data'
+  context.output.warn(
+    `${seen.length} of these ${all} examples were trained on${name ? ` by ${name}` : ''}, so ${effect}`,
+  )
+  return isTestSet ? seen : []
 }
 
 /** How this site's data was split for a run; undefined if it has none. @throws MurmurError see `checkpointData`, `openPartition` */

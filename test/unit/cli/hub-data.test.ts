@@ -1,7 +1,7 @@
-import { globSync, statSync } from 'node:fs'
+import { globSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { folderWith, inputs } from '../../support/data-files.ts'
+import { fileWith, folderWith, inputs } from '../../support/data-files.ts'
 import { type Files, filesIn, listen, MockHub, REPOSITORY } from '../../support/mock-hub.ts'
 import { murmurInProcess } from '../../support/murmur-in-process.ts'
 
@@ -48,6 +48,15 @@ test.serial('a Hub data set is trained and evaluated by its splits, and trained 
   t.notRegex(tested.stderr, /were trained on/)
   const { stderr } = await murmur('evaluate', run, '--data', join(inputs, 'meaning/lists.csv'), ...CPU)
   t.regex(stderr, /8 of these 12 examples were trained on/)
+  const lines = (name: string): string[] =>
+    readFileSync(join(inputs, 'meaning/splits', name), 'utf8')
+      .trim()
+      .split('\n')
+  const overlapping = fileWith('new.jsonl', [...lines('test.jsonl'), lines('train.jsonl')[0]].join('\n'))
+  for (const more of [[], [base]]) {
+    const { stdout } = await murmur('evaluate', run, ...more, '--data', overlapping, '--json', ...CPU)
+    t.like(JSON.parse(stdout), { examples: 2, skipped: 1 })
+  }
 })
 
 test.serial('subsets are chosen by the user, and only a complete download is used offline', async t => {
