@@ -37,6 +37,11 @@ test.serial("training beats rounding, and the loss is the file's on the run's va
   t.deepEqual(readdirSync(dirname(path)), ['out.gguf'])
 })
 
+test.serial('training that does harm is left out of the file', async t => {
+  const { loss, training } = await quantize(run, '--steps', '3', '--learning-rate', '0.5')
+  t.is(loss.after, training!.roundedLoss)
+})
+
 test.serial('a run with `quantization` validates the model that its file will hold', async t => {
   const aware = folderWith({})
   const { validationLoss } = await train(yaml({ steps: 30, quantization: 'int4' }), '-d', aware)

@@ -53,16 +53,27 @@ export async function quantizeModel(
     sequenceLoss(decoder, examples, signal, done => onProgress(`measuring the loss ${phase}`, done))
   try {
     const before = await measure('before')
+    const write = async (): Promise<number> => {
+      await writeGguf(path, planned, signal)
+      await readGgufParameters(path, memory)
+      return await measure('after')
+    }
     let training: QuantizedModel['training']
+    const original = aware && memory.parameters.slice()
     if (aware) {
       fakeQuantize(model.model, weights, memory, memory)
       training = { steps, learningRate: aware.learningRate, roundedLoss: await measure('of rounding alone') }
       onProgress('training', 0)
       await aware.train({ ...init, onProgress: step => onProgress(`training, step ${step} of ${steps}`, step / steps) })
     }
-    await writeGguf(path, planned, signal)
-    await readGgufParameters(path, memory)
-    const after = await measure('after')
+    let after = await write()
+    if (original && training && !(after <= training.roundedLoss)) {
+      init.onWarning?.(
+        `Training did worse than rounding alone, so the file is only rounded: try a --learning-rate below ${training.learningRate}`,
+      )
+      memory.parameters.set(original)
+      after = await write()
+    }
     await aware?.remove()
     return {
       path,
