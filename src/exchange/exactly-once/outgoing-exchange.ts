@@ -1,8 +1,8 @@
 import { settledDeadline, withDeadline } from '../../core/deadline.ts'
+import { debug } from '../../core/debug-log.ts'
 import { asError } from '../../core/errors.ts'
 import { progressClock } from '../../core/progress-clock.ts'
 import { uuid } from '../../core/random.ts'
-import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import { type ExchangeReport, exchangeEvent } from '../exchange-event.ts'
@@ -140,7 +140,7 @@ export class OutgoingExchange {
     try {
       return await this.#askAgain(cause, signal, question)
     } catch (error) {
-      if (!(error instanceof ExchangeRefused)) this.#warn()
+      if (!(error instanceof ExchangeRefused)) debug.state?.('exchange-in-doubt %s', this.#subject.partner)
       throw error
     }
   }
@@ -196,14 +196,6 @@ export class OutgoingExchange {
     this.#bytesSent += channel.bytesSent
     this.#bytesReceived += channel.bytesReceived
     this.#init.onBytes(channel)
-  }
-
-  #warn(): void {
-    warn(
-      this.#components.telemetry,
-      'exchange-in-doubt',
-      `Peer ${this.#subject.partner} did not answer whether it applied exchange ${this.id}`,
-    )
   }
 }
 

@@ -1,5 +1,5 @@
+import { debug } from '../../core/debug-log.ts'
 import { remember } from '../../core/remember.ts'
-import { warn } from '../../core/telemetry.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
 import type { StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents } from '../averager.ts'
@@ -196,11 +196,7 @@ export class Responder {
   #unknown(peer: PeerId, id: string): CommitAnswer {
     const reason = this.#refused.get(id)
     if (reason) return { type: 'refused', reason }
-    warn(
-      this.#components.telemetry,
-      'commit-unknown',
-      `Peer ${peer} committed exchange ${id}, which is not prepared here: neither side applies it`,
-    )
+    debug.state?.('commit-unknown %s', peer)
     return { type: 'unknown' }
   }
 }

@@ -140,7 +140,7 @@ test('a receiver that took a share and then cannot be asked: the sender takes it
   )
   t.is(outcome, 'broken')
   t.is(after.weight, 2.5)
-  t.true(swarm.peers[0]!.events.some(event => event.type === 'warning' && event.reason === 'exchange-in-doubt'))
+  t.false(swarm.peers[0]!.events.some(event => event.type === 'warning'))
   await swarm.stop()
 })
 

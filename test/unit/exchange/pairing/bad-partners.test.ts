@@ -155,7 +155,6 @@ test('a delta is applied for its own initiator only, and only while it is prepar
     b!.host.initial.map(value => value / 2),
   )
   t.is(b!.averager.counters.served, 1)
-  t.is(b!.events.filter(event => event.type === 'warning' && event.reason === 'commit-unknown').length, 1)
   await pair.stop()
 })
 

@@ -58,7 +58,7 @@ test('a partner that dies at the commit does not keep the others waiting for a l
   t.teardown(swarm.stop)
   void swarm.peers[0]!.averager.exchange('shard-0')
   await clock.advance(10_000)
-  t.like(swarm.peers[0]!.events[0], { reason: 'exchange-in-doubt' })
+  t.like(swarm.peers[0]!.events[0], { type: 'exchange', role: 'initiator', partner: 'peer-001' })
   swarm.introduce()
   const outcome = swarm.peers[2]!.averager.exchange('shard-0')
   await clock.advance(1000)
