@@ -98,12 +98,6 @@ async function quantize(context: CommandContext, options: QuantizeOptions, sourc
     onWarning: (message: string) => output.warn(message),
   }
   const quantized = await quantizeModel(model, init, signal).finally(() => view.stop())
-  const { loss, training } = quantized
-  if (training && !(loss.after <= training.roundedLoss)) {
-    output.warn(
-      `Rounding alone gives a lower loss: leave out --steps, or try a --learning-rate below ${training.learningRate}`,
-    )
-  }
   output.result({ ...quantized, ...mark }, () => describe(quantized))
 }
 
