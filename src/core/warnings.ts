@@ -85,13 +85,13 @@ export const WARNINGS = {
     'partition-shared': ['Two peers train on one partition while another is unused.', 'Restart one of them.'],
     'weights-ignored': [
       '`--weights` has no effect, because the run resumes from its checkpoint.',
-      'Use a new directory to start from those weights.',
+      'Nothing, if the run began with those weights. Otherwise use a new directory.',
     ],
     'weights-differ': [
       "The model of `--weights` differs from the run's in a way that does not prevent loading.",
       'Check that the difference is intended.',
     ],
-    'base-differs': ["This site's base has another name than the run's.", 'Make sure that both are the same model.'],
+    'base-differs': ["This site's base has another name than the run's, and one of them is a local folder or file.", 'Make sure that both are the same model.'],
     'tensors-differ': [
       'Frozen weights or constants differ between sites, so they do not hold one model.',
       'Load the same base everywhere, or name the tensors in `local=`.',
@@ -186,14 +186,6 @@ export const WARNINGS = {
     'updates-refused': [
       "A setting refused more than half of a site's updates, so the model holds less of that site's data.",
       "Relax or remove `averaging.staleness` if the message names it. Otherwise compare that site's setup.",
-    ],
-    'exchange-in-doubt': [
-      'A partner did not say whether it applied an exchange.',
-      'Nothing, unless it recurs. Then check that link.',
-    ],
-    'commit-unknown': [
-      'A partner committed an exchange that this peer had given up. Neither applies it.',
-      'Nothing, unless it recurs. Then check that link.',
     ],
     'exchange-cut-short': ['An exchange failed while averaging was being stopped.', 'Nothing.'],
     'update-failed': ['A sparse update could not be made.', 'Mend what the message names, if it recurs.'],
