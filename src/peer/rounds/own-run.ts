@@ -39,7 +39,7 @@ import type { Announcement } from './announcement.ts'
 import { beginRound, type RoundRequest, recordData } from './begin-round.ts'
 import { confirmStart } from './confirm-start.ts'
 import { completeReplacement } from './replace-run.ts'
-import { copiedRoundAt, storedRoundAt } from './round-weights.ts'
+import { copiedRoundAt, requireSameWeights, storedRoundAt } from './round-weights.ts'
 import { requireNoSharedExpert, withExpertMark } from './shared-experts.ts'
 
 export interface OwnRunInit
@@ -148,6 +148,7 @@ export async function openOwnRun(
     foreignWeights,
     announced,
   })
+  if (!begun) await requireSameWeights(init.directory, foreignWeights)
   // A first run from given weights gets another id than one with the same settings from random weights.
   const branches = isUnique && weights !== undefined && last === undefined
   const first = branches ? { ...asked, origin: { attempt: newAttempt() } } : asked

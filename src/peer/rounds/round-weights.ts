@@ -6,7 +6,7 @@ import { currentRound, storedRounds } from '../../run/checkpoint/stored-rounds.t
 import { readEvents } from '../../run/records/read-events.ts'
 import { beginsWithText } from '../starting/setup/first-state.ts'
 
-// Decides what `--weights` means for a later round, which must start from a model of its own series of runs.
+// Decides what `--weights` means for a directory that holds a model, which goes on from its own series of runs.
 
 /** Returns the folder of the stored round that a path lies in, if it does. */
 export function storedRoundAt(root: string, path: string): string | undefined {
@@ -44,5 +44,28 @@ export async function requireFirstWeights(root: string, path: string | undefined
       if (event.type === 'state' && event.detail === beginsWithText(path)) return
   }
   const message = `A later round starts from a model of its own run, and ${path} is none: give --weights a folder below ${join(root, ROUNDS)} or a copy of that run directory, leave it out, or start a new run in another --directory`
+  throw new MurmurError({ code: 'USAGE', message, details: { path } })
+}
+
+/**
+ * Refuses `--weights` that a stored run would ignore, if its events show that it began otherwise. First weights that
+ * are no longer in their place may have moved to this one.
+ * @throws MurmurError `USAGE`
+ */
+export async function requireSameWeights(root: string, path: string | undefined): Promise<void> {
+  const { events } = runPaths(root)
+  if (path === undefined || !existsSync(events)) return
+  const prefix = beginsWithText('')
+  let hasModel = false
+  for await (const event of readEvents(events)) {
+    hasModel ||= event.type === 'checkpoint'
+    if (event.type !== 'state') continue
+    // The beginning may lie in another directory, or be lost in a compacted log.
+    if (!hasModel && (event.resumed || 'merged' in event)) return
+    const first = event.detail?.startsWith(prefix) && event.detail.slice(prefix.length)
+    if (first && (resolve(first) === resolve(path) || !existsSync(first))) return
+  }
+  if (!hasModel) return
+  const message = `The run in ${root} did not begin with ${path}: leave out --weights to go on with it, or start from these weights in another --directory`
   throw new MurmurError({ code: 'USAGE', message, details: { path } })
 }
