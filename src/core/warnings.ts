@@ -91,7 +91,10 @@ export const WARNINGS = {
       "The model of `--weights` differs from the run's in a way that does not prevent loading.",
       'Check that the difference is intended.',
     ],
-    'base-differs': ["This site's base has another name than the run's, and one of them is a local folder or file.", 'Make sure that both are the same model.'],
+    'base-differs': [
+      "This site's base has another name than the run's, and one of them is a local folder or file.",
+      'Make sure that both are the same model.',
+    ],
     'tensors-differ': [
       'Frozen weights or constants differ between sites, so they do not hold one model.',
       'Load the same base everywhere, or name the tensors in `local=`.',
