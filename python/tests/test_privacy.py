@@ -1,5 +1,6 @@
 import warnings
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 import torch
@@ -19,6 +20,9 @@ def private(model, optimizer=None, **more):
 
 
 class Unconnected(Training):
+    def __init__(self, model, optimizer, options):
+        super().__init__(model, optimizer, options, Path)
+
     close = Training.unhook
 
 
