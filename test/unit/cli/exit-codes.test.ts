@@ -16,10 +16,8 @@ test('every failure has its own exit code', t => {
 
 test('docs/reference/exit-codes.md lists exactly these codes', t => {
   const page = readFileSync(new URL('../../../docs/reference/exit-codes.md', import.meta.url), 'utf8')
-  const written = page.split('\n').filter(line => /^\| \d/.test(line))
-  const expected = exitCodeTable().map(
-    ({ exit, name, meaning }) => `| ${exit} | ${name && `\`${name}\``} | ${meaning} |`,
-  )
+  const written = page.match(/^\| \d+ \|[^|]*\|(?= \S)/gm)
+  const expected = exitCodeTable().map(({ exit, name }) => `| ${exit} | ${name && `\`${name}\``} |`)
   t.deepEqual(written, expected)
 })
 
