@@ -7,17 +7,17 @@ import { requirePlainCompute } from '../../../../src/compute/trainer/shard-train
 import type { TrainerConfig } from '../../../../src/compute/trainer/trainer-config.ts'
 import { requireCombinable } from '../../../../src/core/combinations/conflicts.ts'
 import { FEATURES, type Feature } from '../../../../src/core/combinations/features.ts'
-import { combinationsReference } from '../../../../src/core/combinations/reference.ts'
 import { checkSpecification } from '../../../../src/run/specification/check.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { obstacleOf } from '../../../../src/web/peer/describe-run.ts'
+import { combinationsReference } from '../../../docs/combinations-page.ts'
 import { processFolder } from '../../../support/tiny-text.ts'
 import { tinyTrainerConfig } from '../../../support/tiny-trainer.ts'
 
 const page = readFileSync(new URL('../../../../docs/reference/combinations.md', import.meta.url), 'utf8')
 
 test('docs/reference/combinations.md is up to date', t => {
-  const command = `node -e 'import("./src/core/combinations/reference.ts").then(d => require("fs").writeFileSync("docs/reference/combinations.md", d.combinationsReference()))'`
+  const command = `node -e 'import("./test/docs/combinations-page.ts").then(d => require("fs").writeFileSync("docs/reference/combinations.md", d.combinationsReference()))'`
   t.is(page, combinationsReference(), `Write it again: ${command}`)
 })
 

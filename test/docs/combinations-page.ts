@@ -1,7 +1,7 @@
-import { ALGORITHM_NAMES, type AlgorithmName, traitsOf } from './algorithms.ts'
-import { conflictsOf } from './conflicts.ts'
-import { FEATURES, type Feature } from './features.ts'
-import { RULES } from './rules.ts'
+import { ALGORITHM_NAMES, type AlgorithmName, traitsOf } from '../../src/core/combinations/algorithms.ts'
+import { conflictsOf } from '../../src/core/combinations/conflicts.ts'
+import { FEATURES, type Feature } from '../../src/core/combinations/features.ts'
+import { RULES } from '../../src/core/combinations/rules.ts'
 
 /** The features that form the rows of the table. Rules between other features are listed below it. */
 const ROWS: readonly Feature[] = [
