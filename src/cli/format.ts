@@ -1,6 +1,6 @@
 import prettyBytes from 'pretty-bytes'
 import prettyMilliseconds from 'pretty-ms'
-import { score } from '../browser/format.ts'
+import { count, score } from '../browser/format.ts'
 import type { TokenizerConfig } from '../compute/data/open-tokenizer.ts'
 import { metricTitle } from '../dashboard/page/figures.ts'
 
@@ -15,11 +15,7 @@ export function formatDuration(ms: number): string {
 
 /** Formats a count briefly, such as "950", "12.3k" or "4.56M". */
 export function formatCount(value: number): string {
-  if (!Number.isFinite(value)) return String(value)
-  if (Math.abs(value) < 1000) return String(Math.round(value))
-  const [scaled, unit] =
-    Math.abs(value) < 999_500 ? [value / 1e3, 'k'] : Math.abs(value) < 999.5e6 ? [value / 1e6, 'M'] : [value / 1e9, 'G']
-  return `${scaled.toPrecision(3)}${unit}`
+  return Number.isFinite(value) ? count(value) : String(value)
 }
 
 /** Formats a number with three significant digits, and without an exponent for large values: "0.0123", "1230". */

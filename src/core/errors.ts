@@ -80,10 +80,6 @@ export function errorToData(error: unknown, fallback: ErrorCode): ErrorData {
   return { code: fallback, message: messageOf(error), details: {} }
 }
 
-export function errorFromData(data: ErrorData): MurmurError {
-  return new MurmurError(data)
-}
-
 export function isErrorCode(error: unknown, code: ErrorCode): error is MurmurError {
   return error instanceof MurmurError && error.code === code
 }

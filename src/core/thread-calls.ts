@@ -1,5 +1,5 @@
 import type { Arena } from './arena.ts'
-import { type ErrorCode, type ErrorData, errorFromData, errorToData, MurmurError } from './errors.ts'
+import { type ErrorCode, type ErrorData, errorToData, MurmurError } from './errors.ts'
 import type { Thread, ThreadEnd, ThreadPort } from './thread.ts'
 import { type Listener, type Packed, pack, unpack } from './thread-values.ts'
 
@@ -109,7 +109,7 @@ export class ThreadCalls<Api = unknown> {
     const call = this.#pending.get(message.id)
     if (message.type === 'event') call?.listeners[message.index]?.(...unpack(message.args, arena))
     else if (message.type === 'reply') call?.resolve(unpack(message.result, arena)[0])
-    else if (message.type === 'error') call?.reject(errorFromData(message.error))
+    else if (message.type === 'error') call?.reject(new MurmurError(message.error))
     else if (message.type === 'cancel') this.#running.get(message.id)?.abort(cancelled())
     else if (this.isOpen) void this.#answer(message)
   }

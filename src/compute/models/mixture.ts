@@ -1,4 +1,5 @@
 import * as tf from '@tensorflow/tfjs-core'
+import { sum } from 'd3-array'
 import { withinShares } from './expert-shares.ts'
 import { linearWith } from './linear-with.ts'
 
@@ -82,8 +83,6 @@ function seats(choices: tf.Tensor, marks: tf.Tensor, { topK, capacity, shares }:
   const found = tf.scatterND(tf.reshape(places, [count, 1]), numbers, [length + 1])
   return { places, tokens: tf.cast(tf.slice(found, [1], [length]), 'int32'), rooms }
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0)
 
 /**
  * Returns the weight of each choice, [choices, 1], which is its probability. With weights relative to the sum over a

@@ -1,3 +1,4 @@
+import { sum } from 'd3-array'
 import { MurmurError } from '../../core/errors.ts'
 import type { AdaptedPart } from './adapter.ts'
 import { classifier } from './classifier.ts'
@@ -104,5 +105,3 @@ function multiplications({ name, input, borrowed = [] }: ModelPart, parameters: 
   )
   return sum(read.map(({ shape }) => shape.reduce((product, size) => product * size, 1)))
 }
-
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)

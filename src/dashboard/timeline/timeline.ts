@@ -193,10 +193,6 @@ export class Playback<Position> {
     this.swarm = swarm
   }
 
-  get time(): number {
-    return this.#time
-  }
-
   /** Goes on to a later moment. */
   async advance(to: number, follower: Follower, signal: AbortSignal): Promise<void> {
     const { log, reading, apply } = this.#components

@@ -12,7 +12,7 @@ import { createTopology, fixedGraphOr } from '../topology/topologies.ts'
 import type { Neighbour } from '../topology/topology.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
-import { publicCopies } from './public-copies.ts'
+import { PublicCopies } from './public-copies.ts'
 import { type Allocate, barrierTimeout, type Mixing, synchronousAverager } from './synchronous.ts'
 
 const CHOCO = 'Koloskova et al. 2019, arXiv:1902.00340'
@@ -91,7 +91,7 @@ function chocoMixing(
   const next = allocate()
   const difference = allocate()
   const received = allocate()
-  const copies = publicCopies(allocate)
+  const copies = new PublicCopies(allocate)
   const clipped = neighbourClipping(allocate, aggregation)
   let version = { incarnation, round: 0 }
   let staged = 0

@@ -11,40 +11,6 @@ interface CopyVersion {
   round: number
 }
 
-/**
- * The neighbours' public copies, as they have them themselves to the bit. Along with each difference, both sides of an
- * edge send which version of their own copy it is to be added to, and which one of the other's they have; so both know at once
- * whether the copy itself has to follow, and no third peer is involved.
- */
-export interface PublicCopies {
-  of(peer: PeerId): Float32Array
-  /** What is sent to a neighbour along with a difference. */
-  notesFor(peer: PeerId, own: CopyVersion): number[]
-  /**
-   * Adds a neighbour's difference to its copy.
-   * @param notes what it sent along with the difference
-   * @returns whether the copy is up to date now, else `complete` has to follow; and whether the neighbour lacks our own
-   */
-  advance(
-    peer: PeerId,
-    round: number,
-    difference: Float32Array,
-    notes: readonly number[],
-    own: CopyVersion,
-  ): { upToDate: boolean; lacks: boolean }
-  /**
-   * Completes a neighbour's copy with the values to which its last difference was to be added. Call it when `advance`
-   * says that the copy is not up to date.
-   */
-  complete(peer: PeerId, base: Float32Array): void
-  /** Forgets the copies of all but these peers, and reuses their memory. */
-  retain(peers: readonly PeerId[]): void
-}
-
-export function publicCopies(allocate: Allocate): PublicCopies {
-  return new Copies(allocate)
-}
-
 interface Copy {
   values: Float32Array
   /** The version of the values; `NONE` until the base of the last difference has arrived. */
@@ -56,7 +22,12 @@ interface Copy {
 /** A version that no copy has, because every session begins after 1970. */
 const NONE: CopyVersion = { incarnation: 0, round: 0 }
 
-class Copies implements PublicCopies {
+/**
+ * The neighbours' public copies, as they have them themselves to the bit. Along with each difference, both sides of an
+ * edge send which version of their own copy it is to be added to, and which one of the other's they have; so both know at once
+ * whether the copy itself has to follow, and no third peer is involved.
+ */
+export class PublicCopies {
   readonly #allocate: Allocate
   readonly #copies = new Map<PeerId, Copy>()
   readonly #free: Float32Array[] = []
@@ -69,11 +40,17 @@ class Copies implements PublicCopies {
     return this.#copyOf(peer).values
   }
 
+  /** What is sent to a neighbour along with a difference. */
   notesFor(peer: PeerId, own: CopyVersion): number[] {
     const held = this.#copyOf(peer).version
     return [own.incarnation, own.round, held.incarnation, held.round]
   }
 
+  /**
+   * Adds a neighbour's difference to its copy.
+   * @param notes what it sent along with the difference
+   * @returns whether the copy is up to date now, else `complete` has to follow; and whether the neighbour lacks our own
+   */
   advance(
     peer: PeerId,
     round: number,
@@ -91,12 +68,17 @@ class Copies implements PublicCopies {
     return { upToDate, lacks: !equal({ incarnation: theirs, round: upTo }, own) }
   }
 
+  /**
+   * Completes a neighbour's copy with the values to which its last difference was to be added. Call it when `advance`
+   * says that the copy is not up to date.
+   */
   complete(peer: PeerId, base: Float32Array): void {
     const copy = this.#copyOf(peer)
     addScaled(copy.values, base, 1)
     copy.version = copy.next
   }
 
+  /** Forgets the copies of all but these peers, and reuses their memory. */
   retain(peers: readonly PeerId[]): void {
     for (const [peer, copy] of this.#copies) {
       if (peers.includes(peer)) continue

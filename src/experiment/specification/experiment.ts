@@ -13,7 +13,7 @@ import { type Override, overridden, overrideError } from '../../run/specificatio
 import { withRuleFile } from '../../run/specification/rule-file.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { settingAt } from '../../run/specification/unset-keys.ts'
-import { yamlSource } from '../../run/specification/yaml-source.ts'
+import { YamlSource } from '../../run/specification/yaml-source.ts'
 import { costToTarget, LOSS, measuredScore, OTHER_MEASURES } from '../score.ts'
 import { type Recording, readRecording, recordingOf } from '../trace/recording.ts'
 import { checkGraph } from './check-graph.ts'
@@ -118,7 +118,7 @@ export function parseExperiment(
   path: string,
   { recordings = noRecording, overrides = [] }: ParseExperimentInit = {},
 ): Experiment {
-  const source = yamlSource(text, path, MAXIMUM_BYTES)
+  const source = new YamlSource(text, path, MAXIMUM_BYTES)
   const value = migrateExperiment(source.value())
   const parsed = experimentSchema.safeParse(value)
   if (!parsed.success) throw source.problem(problemsIn(experimentSchema, value, parsed.error))

@@ -1,3 +1,5 @@
+import { bisector } from 'd3-array'
+
 /** Points of a curve, `x` never falling. */
 export interface Point {
   readonly x: number
@@ -18,17 +20,8 @@ export function valueAt(series: readonly Point[], x: number): number | undefined
   return finite(before.y + ((after.y - before.y) * (x - before.x)) / (after.x - before.x))
 }
 
-/** Returns the index of the first point beyond `x`. It bisects: series may be long, and figures read many places. */
-function firstBeyond(series: readonly Point[], x: number): number {
-  let low = 0
-  let high = series.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (series[middle]!.x > x) high = middle
-    else low = middle + 1
-  }
-  return low
-}
+/** Series may be long, and figures read many places. */
+const firstBeyond = bisector((point: Point) => point.x).right
 
 function finite(value: number): number | undefined {
   return Number.isFinite(value) ? value : undefined

@@ -13,7 +13,7 @@ import { withRuleFile } from './rule-file.ts'
 import { MAXIMUM_BYTES, type RunSpecification } from './schema.ts'
 import { isStoredYaml } from './stored-yaml.ts'
 import { settingAt } from './unset-keys.ts'
-import { yamlSource } from './yaml-source.ts'
+import { YamlSource } from './yaml-source.ts'
 
 export interface LoadSpecificationInit {
   /** Settings with priority over the file's. @default none */
@@ -54,7 +54,7 @@ export async function loadSpecification(
   // Lineage is dropped: this is another run than the one whose file this may be, and begins with other parameters.
   const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
   if (onDropped && overrides) {
-    const file = yamlSource(text, path ?? 'run.yaml', MAXIMUM_BYTES).value()
+    const file = new YamlSource(text, path ?? 'run.yaml', MAXIMUM_BYTES).value()
     const dropped = droppedSettingsText(file, withMasksOfFile(file, overrides))
     if (dropped) onDropped(dropped)
   }
@@ -85,7 +85,7 @@ async function overridesToResume(
   overrides: readonly Override[] = [],
   { directory, moved = same => same }: NonNullable<LoadSpecificationInit['resumes']>,
 ): Promise<readonly Override[]> {
-  const file = yamlSource(text, path, MAXIMUM_BYTES).value()
+  const file = new YamlSource(text, path, MAXIMUM_BYTES).value()
   if (isStoredYaml(text, file)) return overrides
   const name = settingAt(overridden(file ?? {}, overrides), 'name') ?? parseSpecification('').name
   return await overridesForMaskedRun(directory ?? moved(defaultDirectory(String(name))), file, overrides)

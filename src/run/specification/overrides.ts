@@ -4,7 +4,7 @@ import type { Problem } from '../../core/settings/problems.ts'
 import { asWritten, checkSpecification } from './check.ts'
 import { MAXIMUM_BYTES, withoutShorthands } from './schema.ts'
 import { type Choices, settingAt } from './unset-keys.ts'
-import { yamlSource } from './yaml-source.ts'
+import { YamlSource } from './yaml-source.ts'
 
 /** A setting that has priority over the specification's file. */
 export interface Override {
@@ -137,7 +137,7 @@ export function overrideError(
 }
 
 function parsedValue({ value, from }: Override): unknown {
-  return value.trim() === '' ? '' : yamlSource(value, from, MAXIMUM_BYTES).value()
+  return value.trim() === '' ? '' : new YamlSource(value, from, MAXIMUM_BYTES).value()
 }
 
 function nested([name, ...rest]: readonly string[], value: unknown): unknown {

@@ -10,7 +10,7 @@ import { MAXIMUM_BYTES, type RunSpecification, withoutShorthands } from './schem
 import { checkStored } from './stored.ts'
 import { isStoredYaml } from './stored-yaml.ts'
 import { type Choices, settingAt, unsetEntries, withoutChoices } from './unset-keys.ts'
-import { yamlSource } from './yaml-source.ts'
+import { YamlSource } from './yaml-source.ts'
 
 export interface ParseSpecificationInit {
   /** Where the text comes from, for messages. @default 'run.yaml' */
@@ -33,7 +33,7 @@ export function parseSpecification(
   text: string,
   { path = 'run.yaml', overrides = [], data, isPrivate }: ParseSpecificationInit = {},
 ): RunSpecification {
-  const source = yamlSource(text, path, MAXIMUM_BYTES)
+  const source = new YamlSource(text, path, MAXIMUM_BYTES)
   const written = withoutVersion('specification', path, source.value())
   const stored = isStoredYaml(text, source.value()) ? checkStored(source.value()) : undefined
   if (stored && 'problems' in stored) throw source.problem(stored.problems)

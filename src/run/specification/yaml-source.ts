@@ -3,34 +3,15 @@ import { MurmurError } from '../../core/errors.ts'
 import type { Problem } from '../../core/settings/problems.ts'
 
 /** A parsed YAML text that knows the line and column of everything in it, for error messages. */
-export interface YamlSource {
-  /**
-   * Returns the text's value; an empty text gives a mapping without keys.
-   * @throws MurmurError `SPECIFICATION_INVALID`
-   */
-  value(): unknown
-  /**
-   * Returns an error for the problem that comes first in the text; missing keys come last. Its message is one line with
-   * file, line, column, key, value and what was expected.
-   */
-  problem(problems: readonly Problem[]): MurmurError
-}
-
-/**
- * Parses a YAML text.
- * @param path where the text comes from, for messages
- * @param maximumBytes how long the text may be
- * @throws MurmurError `SPECIFICATION_INVALID`
- */
-export function yamlSource(text: string, path: string, maximumBytes: number): YamlSource {
-  return new Source(text, path, maximumBytes)
-}
-
-class Source implements YamlSource {
+export class YamlSource {
   readonly #path: string
   readonly #lines = new LineCounter()
   readonly #document: Document.Parsed
 
+  /**
+   * @param path where the text comes from, for messages
+   * @throws MurmurError `SPECIFICATION_INVALID` for a text of more than `maximumBytes`
+   */
   constructor(text: string, path: string, maximumBytes: number) {
     this.#path = path
     if (Buffer.byteLength(text) > maximumBytes) {
@@ -44,6 +25,10 @@ class Source implements YamlSource {
     })
   }
 
+  /**
+   * Returns the text's value; an empty text gives a mapping without keys.
+   * @throws MurmurError `SPECIFICATION_INVALID`
+   */
   value(): unknown {
     const fault = this.#document.errors[0] ?? this.#document.warnings[0]
     if (fault?.code === 'DUPLICATE_KEY') {
@@ -68,6 +53,10 @@ class Source implements YamlSource {
     return this.#document.toJS() ?? {}
   }
 
+  /**
+   * Returns an error for the problem that comes first in the text; missing keys come last. Its message is one line with
+   * file, line, column, key, value and what was expected.
+   */
   problem(problems: readonly Problem[]): MurmurError {
     const placed = problems.map(problem => ({ problem, offset: this.#offset(problem) }))
     // What is missing comes last: a misspelt key says why it is.

@@ -22,13 +22,6 @@ export interface DeviceResults {
   host: Readonly<Record<string, Elements>>
 }
 
-/** A compiled graph that reads tensors from the device or from main memory and can keep outputs on the device. */
-export interface DeviceSession {
-  /** Runs the graph. @param into memory for the outputs that return to main memory, by name. @default new arrays */
-  run(feeds: DeviceFeeds, into?: Readonly<Record<string, Elements>>): Promise<DeviceResults>
-  release(): Promise<void>
-}
-
 export interface DeviceSessionInit {
   provider: TracedBackend
   /** Names of the outputs that stay on the device. */
@@ -42,10 +35,11 @@ export interface DeviceSessionInit {
 export async function openDeviceSession(graph: Graph, init: DeviceSessionInit): Promise<DeviceSession> {
   const runtime = await loadRuntime(init.provider)
   const lease = await leaseSession(runtime, serialize(graph), { ...init, threads: 1 })
-  return new OnnxDeviceSession(runtime, lease, graph, new Set(init.resident))
+  return new DeviceSession(runtime, lease, graph, new Set(init.resident))
 }
 
-class OnnxDeviceSession implements DeviceSession {
+/** A compiled graph that reads tensors from the device or from main memory and can keep outputs on the device. */
+export class DeviceSession {
   readonly #runtime: Runtime
   readonly #lease: SessionLease
   readonly #inputs: ReadonlyMap<string, readonly number[]>
@@ -60,6 +54,7 @@ class OnnxDeviceSession implements DeviceSession {
     this.#resident = resident
   }
 
+  /** Runs the graph. @param into memory for the outputs that return to main memory, by name. @default new arrays */
   async run(feeds: DeviceFeeds, into: Readonly<Record<string, Elements>> = {}): Promise<DeviceResults> {
     const tensors: Record<string, Tensor> = {}
     for (const [name, shape] of this.#inputs) {

@@ -1,11 +1,11 @@
 import test from 'ava'
 import { sharedFloats } from '../../../../src/core/parameters.ts'
-import { publicCopies } from '../../../../src/exchange/averaging/public-copies.ts'
+import { PublicCopies } from '../../../../src/exchange/averaging/public-copies.ts'
 
 const own = { incarnation: 7, round: 2 }
 /** What a neighbour in its life 5 says: the version of its copy, and that it has ours. */
 const notes = (round: number, incarnation = 5) => [incarnation, round, own.incarnation, own.round]
-const copiesOfOne = () => publicCopies(() => sharedFloats(1))
+const copiesOfOne = () => new PublicCopies(() => sharedFloats(1))
 
 test('a copy begins in full and goes on by differences', t => {
   const copies = copiesOfOne()
@@ -46,7 +46,7 @@ test('who says that it has another version of our own copy lacks it', t => {
 
 test('memory of those who left serves those who come', t => {
   let allocated = 0
-  const copies = publicCopies(() => {
+  const copies = new PublicCopies(() => {
     allocated += 1
     return sharedFloats(1)
   })
