@@ -1,5 +1,6 @@
 import { recall, remember } from '../browser-memory.ts'
 import { byId, setText } from '../element.ts'
+import { count, whole } from '../format.ts'
 import { themeSwitch } from '../theme.ts'
 import type { AnsweringModel, ServedModel } from './answering-model.ts'
 import { composer } from './composer.ts'
@@ -11,7 +12,6 @@ import {
   type Turn,
   withLast,
 } from './conversation.ts'
-import { showModel } from './model-facts.ts'
 import { problemOf, type Way } from './problem.ts'
 import { problemLine } from './problem-line.ts'
 import { requestFor } from './request.ts'
@@ -143,4 +143,15 @@ export function chatPage(answering: AnsweringModel): { start(): void } {
       begin()
     },
   }
+}
+
+/** Says what model answers here, and what may be expected of it. */
+function showModel({ id, parameters, context_length, chat_template }: ServedModel): void {
+  document.title = `${id} · Murmuration`
+  setText(byId('title', HTMLElement), id)
+  setText(byId('model', HTMLElement), id)
+  const size = parameters === undefined ? [] : [`${count(parameters)} parameters`]
+  const room = context_length === undefined ? [] : [`a context of ${whole(context_length)} tokens`]
+  setText(byId('facts', HTMLElement), [...size, ...room].join(', '))
+  byId('continues', HTMLElement).hidden = chat_template !== false
 }

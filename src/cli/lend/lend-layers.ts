@@ -3,7 +3,7 @@ import { basename, join } from 'node:path'
 import type { WeightFormat } from '../../compute/decoder/weight-format.ts'
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { requireEngine } from '../../core/distribution.ts'
-import { usage } from '../../core/errors.ts'
+import { isErrorCode, MurmurError, usage } from '../../core/errors.ts'
 import type { BlockRange, LentBlocks } from '../../core/lent-blocks.ts'
 import { BlockLender, type LendingOffer } from '../../exchange/lending/block-lender.ts'
 import { openLentBlocks } from '../../peer/answering/open-lent-blocks.ts'
@@ -12,8 +12,12 @@ import { openGate } from '../../peer/connection/open-gate.ts'
 import { openStageBlocks } from '../../pretrained/blocks/open-stage.ts'
 import { layersOf } from '../../pretrained/blocks/staged-model.ts'
 import { portableName } from '../../pretrained/locate-model.ts'
-import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { isDirectory, type OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
+import { describeBase } from '../../run/model-files/cached-model-path.ts'
 import { openHeldStage } from '../../run/model-files/held-stage.ts'
+import { cacheModel } from '../../run/model-files/identify-models.ts'
+import { ModelCache } from '../../run/model-files/model-cache.ts'
+import type { BaseFile } from '../../run/specification/model-file-settings.ts'
 import { type CommandContext, commandName } from '../command.ts'
 import { modelPath } from '../fetch-models.ts'
 import { fileName } from '../file-name.ts'
@@ -21,7 +25,6 @@ import { shortPeer } from '../format.ts'
 import { type NetworkOptions, networkInit, type PlaceOptions } from '../network-options.ts'
 import { showFetching } from '../progress/fetching.ts'
 import { noteReach } from '../reach-note.ts'
-import { obtainBase } from './stage-base.ts'
 import { stagedCheckpoint } from './staged-run.ts'
 
 export interface LendOptions extends NetworkOptions, PlaceOptions {
@@ -119,4 +122,25 @@ function show(
     `Hosting ${stage ? `${stage}, ` : ''}layers ${layers}. To use them ${stage ? 'at a site' : 'from another machine'}:\n  ${commandName()} serve ${model} --borrow '<the line above>'`,
   )
   noteReach(output, invitations[0])
+}
+
+/**
+ * Brings a run's base to a machine that lends one of its stages without having trained it. The checkpoint may come from
+ * another peer, so its name for the base counts only as a local folder, and only the user's `source` reaches the Hub.
+ * @throws MurmurError `MODEL_MISSING`; see `cacheModel`, which refuses a model with another hash than the run's
+ */
+async function obtainBase(command: CommandContext, base: BaseFile, source: string | undefined): Promise<void> {
+  if (source === undefined && (await isAtHand(base))) return
+  if (source === undefined && !(await isDirectory(base.file))) {
+    const message = `This machine has no blocks of the run's base, ${base.file}: name its Hub model, folder or GGUF file with --base`
+    throw new MurmurError({ code: 'MODEL_MISSING', message, details: { file: base.file, sha256: base.sha256 } })
+  }
+  await showFetching(command, init => cacheModel({ ...base, source: source ?? base.file }, new ModelCache(), init))
+}
+
+async function isAtHand(base: BaseFile): Promise<boolean> {
+  return await describeBase(base).then(
+    () => true,
+    (error: unknown) => (isErrorCode(error, 'MODEL_MISSING') ? false : Promise.reject(error)),
+  )
 }

@@ -5,7 +5,7 @@ import { embeddingDeviation, headGain, normal, waves } from './initialize.ts'
 import { languageHead } from './language-head.ts'
 import type { Layer, ModelPart, SequenceModel, SliceOf } from './model.ts'
 import { normLayer } from './norm-layer.ts'
-import { residualBlock } from './residual.ts'
+import { WHOLE } from './slices.ts'
 import { withSoftPrompt } from './soft-prompt.ts'
 
 type Branch = (slice: SliceOf) => Layer
@@ -65,6 +65,35 @@ function embedding(description: TransformerDescription): ModelPart {
       if (packing) return tf.add(x, tf.gather(p[positions]!, packing.positions))
       const time = x.shape[1]!
       return tf.add(x, time === context ? p[positions]! : tf.slice(p[positions]!, [0, 0], [time, width]))
+    },
+  }
+}
+
+/**
+ * Returns a part that applies residual layers one after the other: x + after(branch(before(x))), with either norm or
+ * both.
+ */
+function residualBlock(
+  part: Pick<ModelPart, 'name' | 'input'>,
+  layers: readonly { before: Layer | undefined; branch(slice: SliceOf): Layer; after: Layer | undefined }[],
+): ModelPart {
+  const paths = layers.map(({ before, branch, after }) =>
+    [before, branch(WHOLE), after].filter(step => step !== undefined),
+  )
+  // Tensor parallelism sums the slices' outputs, which a norm after the branch would make wrong.
+  const isSliceable = layers.every(({ before, after }) => before && !after)
+  return {
+    ...part,
+    ...(isSliceable && {
+      layers: layers.map(({ before, branch }) => ({
+        norm: { ...part, ...before! },
+        branch: slice => ({ ...part, ...branch(slice) }),
+      })),
+    }),
+    parameters: paths.flat().flatMap(({ parameters }) => parameters),
+    run(p, input, training, packing) {
+      const through = (x: tf.Tensor, step: Layer): tf.Tensor => step.run(p, x, training, packing)
+      return paths.reduce((x, path) => tf.add(x, path.reduce(through, x)), input)
     },
   }
 }

@@ -2,7 +2,6 @@ import { abortable } from '../../core/abortable.ts'
 import type { Clock } from '../../core/clock.ts'
 import { allFinite, blend } from '../../core/vector.ts'
 import type { ComputingQueue } from './computing-queue.ts'
-import { RecentCalls } from './recent-calls.ts'
 
 /** The tolerance within which the shares of a step add up to 1. */
 const ROUNDING = 1e-6
@@ -197,5 +196,24 @@ export class GatheredGradients {
     this.#endUpdate = resolve
     this.#waiting.resolve(gathered)
     this.#waiting = undefined
+  }
+}
+
+/** The number of ids that are remembered. A call is repeated within minutes or never. */
+const MOST = 4096
+
+/** Remembers the ids of the latest calls, so that a repeated call can be recognised. */
+class RecentCalls {
+  readonly #ids = new Set<string>()
+
+  has(id: string): boolean {
+    return this.#ids.has(id)
+  }
+
+  add(id: string): void {
+    this.#ids.add(id)
+    if (this.#ids.size <= MOST) return
+    const [oldest] = this.#ids
+    this.#ids.delete(oldest!)
   }
 }

@@ -2,7 +2,6 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 import { costMetrics } from '../../run/records/cost-metrics.ts'
 import type { PeerState, SwarmState } from '../api/state.ts'
 import type { RunView } from '../view/run-view.ts'
-import { meshMetrics } from './mesh-metrics.ts'
 
 /** Metrics in the text format of Prometheus. */
 export interface MetricsPage {
@@ -165,4 +164,23 @@ function peerMetrics(registers: Registry[], shown: readonly PeerState[]): void {
   counter('murmur_peer_tokens_total', 'Tokens trained on', ({ tokens }) => tokens)
   counter('murmur_peer_bytes_sent_total', 'Bytes sent in exchanges', ({ bytesSent }) => bytesSent)
   counter('murmur_peer_warnings_total', 'Warnings it recorded', ({ warnings }) => warnings)
+}
+
+/**
+ * libp2p's own metrics as text, under names that `promtool check metrics` accepts: only counters end in `_total`, and times are
+ * in seconds.
+ */
+async function meshMetrics(mesh: Registry): Promise<string> {
+  const text = await mesh.metrics()
+  const gauges = new Set(Array.from(text.matchAll(/^# TYPE (\w+)_total gauge$/gm), match => match[1]!))
+  return text
+    .replace(/^((?:# (?:HELP|TYPE) )?)(\w+)_total\b/gm, (whole, begin: string, name: string) =>
+      gauges.has(name) ? begin + name : whole,
+    )
+    .replace(/^(# (?:HELP|TYPE) \w+)_milliseconds\b/gm, '$1_seconds')
+    .replace(
+      /^(\w+)_milliseconds(\{.*\})? (\S+)$/gm,
+      (_, name: string, labels = '', value: string) =>
+        `${name}_seconds${labels} ${Number(value) / (/variance/i.test(labels) ? 1e6 : 1000)}`,
+    )
 }

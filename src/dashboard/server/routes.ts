@@ -1,16 +1,19 @@
+import type { HttpBindings } from '@hono/node-server'
 import { type Context, Hono } from 'hono'
 import { compress } from 'hono/compress'
 import { etag } from 'hono/etag'
+import { renderSVG } from 'uqr'
 import * as z from 'zod'
 import { isErrorCode, messageOf } from '../../core/errors.ts'
+import { isLoopback } from '../../http/access.ts'
 import { errorBody, type Routes } from '../../http/http-server.ts'
 import type { PageFiles } from '../../http/page-files.ts'
 import { addPage } from '../../http/page-route.ts'
+import type { JoinLink } from '../api/join.ts'
 import type { MetricsPage } from '../metrics/metrics-page.ts'
 import { peerDetail } from '../view/peer-state.ts'
 import type { RunView } from '../view/run-view.ts'
 import { alertHistory, swarmState } from '../view/swarm-state.ts'
-import { joinLink } from './join-route.ts'
 import { atQuery, eventsQuery, exchangesQuery, peerQuery } from './query.ts'
 import type { StreamRoute } from './stream-route.ts'
 
@@ -90,4 +93,16 @@ function failure(error: unknown, c: Context): Response {
     return c.json(errorBody('INDEXING', 'The records up to that moment are still being indexed'), 503)
   }
   return c.json(errorBody('FAILED', messageOf(error)), 500)
+}
+
+/** Answers `/api/join`. */
+function joinLink(c: Context<{ Bindings: HttpBindings }>, url: string | undefined): Response {
+  if (url === undefined) return c.json(errorBody('NO_PAGE', 'No browser can join: start the peer with --web'), 404)
+  const isForwarded = ['forwarded', 'x-forwarded-for', 'via'].some(name => c.req.header(name) !== undefined)
+  if (isForwarded || !isLoopback(c.env.incoming.socket.remoteAddress ?? '')) {
+    const message = 'The link is an invitation: open the dashboard on the machine that serves it'
+    return c.json(errorBody('LINK_HIDDEN', message), 403)
+  }
+  const link: JoinLink = { url, code: isLoopback(new URL(url).hostname) ? null : renderSVG(url, { border: 2 }) }
+  return c.json(link)
 }

@@ -5,7 +5,6 @@ import type { ParameterHost } from '../../core/parameters.ts'
 import type { Reputation } from '../../core/reputation.ts'
 import { sendMessage } from '../../network/messages.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
-import { BufferPool, type CallBuffers } from './buffers.ts'
 import { type CallProgress, OpenCalls } from './call-progress.ts'
 import { LONGEST_CALL, MOST_CALLS, RECEIVING_MS, type Refusal } from './protocol.ts'
 import { CallTally, type CallTallyComponents } from './tally.ts'
@@ -103,4 +102,33 @@ export async function refuse(channel: Channel, reason: Refusal, clock: Clock, si
     sendMessage(channel, { type: 'refused', reason }, inner),
   )
   return false
+}
+
+interface CallBuffers {
+  activations: Float32Array<SharedArrayBuffer>
+  gradient: Float32Array<SharedArrayBuffer>
+}
+
+/** Lends buffers to the calls between stages or slices. They are reused, because their memory cannot be freed. */
+class BufferPool {
+  readonly #host: Pick<ParameterHost, 'allocate'>
+  readonly #length: number
+  readonly #free: CallBuffers[] = []
+
+  constructor(host: Pick<ParameterHost, 'allocate'>, length: number) {
+    this.#host = host
+    this.#length = length
+  }
+
+  async use<T>(task: (buffers: CallBuffers) => Promise<T>): Promise<T> {
+    const buffers = this.#free.pop() ?? {
+      activations: this.#host.allocate(this.#length),
+      gradient: this.#host.allocate(this.#length),
+    }
+    try {
+      return await task(buffers)
+    } finally {
+      this.#free.push(buffers)
+    }
+  }
 }

@@ -1,18 +1,21 @@
 import { join } from 'node:path'
 import type { Registry } from 'prom-client'
 import { systemClock } from '../../core/clock.ts'
+import { discard } from '../../core/debug-log.ts'
 import type { MurmurError } from '../../core/errors.ts'
 import { isLocked } from '../../core/file-lock.ts'
+import { followFile } from '../../core/follow-file.ts'
+import { RunAccess } from '../../network/access/run-access.ts'
 import type { Ticket } from '../../network/access/ticket.ts'
 import type { AdmissionGate } from '../../network/admission.ts'
 import { signAs } from '../../network/libp2p/identity.ts'
 import { type Libp2pTransportInit, libp2pTransport } from '../../network/libp2p/transport.ts'
 import type { WebSocketGate } from '../../network/libp2p/web-socket-gate.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
+import { readRevocations, saveRevocations } from '../../run/access/run-key.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import { storePorts, withFormerPorts } from './former-port.ts'
 import { memberTransport } from './member-transport.ts'
-import { openAccess } from './open-access.ts'
 
 /** How a peer finds others and is found. */
 export interface NetworkInit {
@@ -118,4 +121,30 @@ export async function openWaiting(
 /** Returns a function that signs with the key of the directory's identity. */
 export function signerOf(paths: RunPaths): (data: Uint8Array) => Promise<Uint8Array> {
   return data => signAs(paths.identity, data)
+}
+
+/**
+ * Opens a peer's access control, with the revocations in its run directory. Those that `murmur invite` adds count at
+ * once, and those that other members know are stored.
+ * @param onExcluded called when this peer itself is revoked
+ * @param signal ends the watching of the file
+ * @throws MurmurError `STORAGE_FAILED`
+ */
+async function openAccess(
+  paths: RunPaths,
+  onExcluded: (error: MurmurError) => void,
+  signal: AbortSignal,
+): Promise<RunAccess> {
+  const access = new RunAccess(
+    { clock: systemClock },
+    {
+      revocations: await readRevocations(paths),
+      onExcluded,
+      onRevocations: list => {
+        saveRevocations(paths, list).catch(discard('saving revocations')) // other members still know
+      },
+    },
+  )
+  void followFile(systemClock, paths.revocations, async () => access.adopt(await readRevocations(paths)), signal)
+  return access
 }

@@ -1,14 +1,15 @@
+import * as z from 'zod'
 import { llamaVariations } from '../../compute/models/llama-variations.ts'
-import { type ModelConfig, transformerOf } from '../../compute/models/registry.ts'
+import { blocksOf, type ModelConfig, type TransformerConfig, transformerOf } from '../../compute/models/registry.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Config } from '../architectures/architecture.ts'
 import { architectures, requireArchitecture } from '../architectures/architectures.ts'
 import { differingSettings } from '../architectures/compare-settings.ts'
 import { invalidModel } from '../invalid-model.ts'
+import { readFields } from '../read-fields.ts'
 import type { GgufHeader } from './gguf-header.ts'
 import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
-import type { StoredModel, StoredSettings, Vectors } from './stored-model.ts'
-import { prunedSizes, storedPruned } from './stored-pruned.ts'
+import type { ReadStoredModel, StoredModel, StoredSettings, Vectors } from './stored-model.ts'
 
 /**
  * The GGUF architectures of pruned models. llama.cpp calls a Llama whose blocks differ `deci`, and has no such GPT-2.
@@ -93,3 +94,49 @@ export function storeArchitecture(model: ModelConfig): StoredArchitecture {
   const warning = `llama.cpp will not apply this model's ${lost.join(', ')}, so its output may differ. murmur reads the file exactly`
   return { values: { ...values, [OVERRIDES]: { type: 'string', value } }, vectors, stored, warnings: [warning] }
 }
+
+/** The sizes of a pruned model in a GGUF header. Each list has a number for each block. */
+const schema = z.object({
+  embedding_length: z.int(),
+  feed_forward_length: z.array(z.int()).min(1),
+  'attention.head_count': z.array(z.int()).min(1),
+  'attention.head_count_kv': z.array(z.int()).min(1),
+  'attention.key_length': z.int(),
+})
+
+/** Returns the GGUF metadata for the sizes of a pruned model's blocks. */
+function prunedSizes(model: TransformerConfig): StoredValues {
+  const blocks = blocksOf(model)
+  const size = { type: 'uint32', value: model.width / model.heads } as const
+  return {
+    feed_forward_length: { type: 'uint32', value: blocks.map(({ inner }) => inner) },
+    'attention.head_count': { type: 'uint32', value: blocks.map(({ heads }) => heads) },
+    'attention.head_count_kv': { type: 'uint32', value: blocks.map(({ keyValueHeads }) => keyValueHeads) },
+    'attention.key_length': size,
+    'attention.value_length': size,
+  }
+}
+
+/**
+ * Adapts an architecture's reader to models from which heads and feed-forward units were pruned. The unpruned model is
+ * taken to have as many units as the largest block.
+ */
+const storedPruned =
+  (whole: ReadStoredModel): ReadStoredModel =>
+  (sizes, has, vectors) => {
+    const read = readFields(schema, sizes)
+    const { feed_forward_length: inner, 'attention.head_count': heads, 'attention.head_count_kv': shared } = read
+    const served = heads[0]! / shared[0]!
+    if (heads.length !== shared.length || heads.some((own, i) => own !== served * shared[i]!)) {
+      throw invalidModel(sizes.path, 'expected every key-value head to serve the same number of query heads')
+    }
+    const all = read.embedding_length / read['attention.key_length']
+    const values = {
+      ...sizes.values,
+      feed_forward_length: Math.max(...inner),
+      'attention.head_count': all,
+      'attention.head_count_kv': all / served,
+    }
+    const stored = whole({ ...sizes, values }, has, vectors)
+    return { ...stored, settings: { ...stored.settings, pruned: { heads, inner } } }
+  }

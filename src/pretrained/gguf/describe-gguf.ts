@@ -1,6 +1,7 @@
 import { precisionOf } from '../../compute/weights/tensor-format.ts'
 import type { ReadableFile } from '../../core/readable-file.ts'
 import { expertMarkIn } from '../expert-mark.ts'
+import { readAll } from '../huggingface/safetensors-file.ts'
 import { invalidModel } from '../invalid-model.ts'
 import type { DescribedModel } from '../load-model.ts'
 import { packedWeights } from '../transformers/packed-folder.ts'
@@ -8,8 +9,7 @@ import { storedModel } from './architectures.ts'
 import { type GgufHeader, readGgufHeader } from './gguf-header.ts'
 import { ggufTokens } from './gguf-tokens.ts'
 import { readGgufTensors, requireTensors } from './gguf-weights.ts'
-import { readRopeTensors } from './rope-tensors.ts'
-import type { StoredModel } from './stored-model.ts'
+import { ROPE_TENSORS, type StoredModel, type Vectors } from './stored-model.ts'
 
 /** Where a GGUF file is read from. */
 export interface GgufSource {
@@ -60,4 +60,21 @@ export async function readStored(
   const vectors = await readRopeTensors(file, tensors, path)
   const stored = storedModel(metadata, name => tensors.has(name), path, vectors)
   return { metadata, tensors, stored }
+}
+
+const MOST_FACTORS = 2048
+
+/** Reads those of the `ROPE_TENSORS` that a file has. @throws MurmurError `CHECKPOINT_INVALID` */
+async function readRopeTensors(file: ReadableFile, tensors: GgufHeader['tensors'], path: string): Promise<Vectors> {
+  const vectors: Record<string, number[]> = {}
+  for (const name of Object.values(ROPE_TENSORS).filter(name => tensors.has(name))) {
+    const { shape, format, begin } = tensors.get(name)!
+    if (format.name !== 'F32' || shape.length !== 1 || shape[0]! > MOST_FACTORS) {
+      throw invalidModel(path, `expected tensor ${name} to be a short F32 vector, found ${format.name} [${shape}]`)
+    }
+    const values = new Float32Array(shape[0]!)
+    await readAll(file, new Uint8Array(values.buffer), begin, path)
+    vectors[name] = [...values]
+  }
+  return vectors
 }

@@ -7,8 +7,8 @@ import type { ModelTokens } from '../language-model.ts'
 import { ggufTokens, PREFIX, tokenKinds } from './gguf-tokens.ts'
 import { prefixed, type StoredValues, valuesOf } from './header-bytes.ts'
 import { storedSentencePieces } from './sentence-pieces.ts'
-import { storedByteLevels } from './stored-byte-levels.ts'
 import { exactGeneration } from './stored-sampling.ts'
+import { wordSplits } from './word-splits.ts'
 
 type DescribedTokens = ModelTokens & { name: string }
 
@@ -168,4 +168,28 @@ function encodingsOf(json: TokenizerJson, tokens: readonly Token[]): StoredValue
   if (!json.model?.merges) return [] // older files have no `type`
   const texts = tokens.map(({ text }) => text)
   return json.model.byte_fallback ? storedSentencePieces(json.model, texts) : storedByteLevels(json)
+}
+
+/**
+ * Returns the candidates for a byte-level BPE tokenizer's GGUF metadata, one for each way to split words that GGUF can
+ * name. Those that match the tokenizer's own come first.
+ */
+function storedByteLevels({ model = {}, pre_tokenizer: own }: TokenizerJson): StoredValues[] {
+  const { merges = [], ignore_merges = false } = model
+  const pairs = merges.map(pair => (typeof pair === 'string' ? pair : pair.join(' ')))
+  const splits = Object.entries(wordSplits).filter(([, { ignoreMerges }]) => ignoreMerges === ignore_merges)
+  const [same = [], others = []] = [true, false].map(isSame =>
+    splits.filter(([, { preTokenizer }]) => isSameSplit(preTokenizer, own) === isSame),
+  )
+  return [...same, ...others].map(([name]) => ({
+    'ggml.model': { type: 'string', value: 'gpt2' },
+    'ggml.pre': { type: 'string', value: name },
+    'ggml.merges': { type: 'string', value: pairs },
+  }))
+}
+
+/** Whether two pre-tokenizers split alike. Files differ in flags such as `invert`, so equal patterns count too. */
+function isSameSplit(known: object, own: TokenizerJson['pre_tokenizer']): boolean {
+  const patternsOf = (split: unknown) => JSON.stringify(split ?? null).match(/"Regex":"(\\.|[^"\\])*"/g) ?? split
+  return isDeepStrictEqual(patternsOf(known), patternsOf(own))
 }

@@ -3,11 +3,15 @@ import { join } from 'node:path'
 import { type Clock, systemClock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { layoutParameters } from '../../core/layout.ts'
+import type { ReadableFile } from '../../core/readable-file.ts'
 import { failedTo } from '../../core/storage.ts'
-import { splitPaths } from '../gguf/split-gguf.ts'
+import { describeGgufSource } from '../gguf/describe-gguf.ts'
+import { mergedGguf, splitPaths } from '../gguf/split-gguf.ts'
 import { folderTokens } from '../huggingface/folder-tokens.ts'
 import { PEFT_CONFIG, peftFolderOf, readPeftConfig } from '../huggingface/peft-config.ts'
 import { readJson, readTaggedConfig } from '../huggingface/read-json.ts'
+import { createDescribed } from '../load-model.ts'
 import type { FetchInit } from '../model-progress.ts'
 import { outlineConfig } from '../transformers/outline-config.ts'
 import { chooseGguf, chooseWeights, isPeft, requireFolderFiles, smallFiles } from './choose-files.ts'
@@ -16,7 +20,6 @@ import { HubCache } from './hub-cache.ts'
 import { formatHubName, type HubName } from './hub-name.ts'
 import { type HubFile, HubRepository, type Listing } from './hub-repository.ts'
 import { hubSettings } from './hub-settings.ts'
-import { requireSupportedGguf } from './remote-gguf.ts'
 
 export interface DownloadedModel {
   /** A folder or a GGUF file in Hugging Face's cache. */
@@ -150,4 +153,32 @@ async function downloadFolder(download: Download, { commit, files }: Listing): P
 
 function modelIn(cache: HubCache, pinned: HubName): DownloadedModel {
   return { path: join(cache.snapshot(pinned.revision), pinned.file ?? ''), pinned }
+}
+
+/**
+ * Checks architecture, tokenizer and tensors of a GGUF file on the Hub, from its header alone.
+ * @throws MurmurError `CHECKPOINT_INVALID`, `TOKENIZER_INVALID`; see `HubRepository`
+ */
+async function requireSupportedGguf(
+  repository: HubRepository,
+  parts: readonly HubFile[],
+  signal: AbortSignal,
+): Promise<void> {
+  const remote = (file: HubFile): ReadableFile => ({
+    stat: async () => ({ size: file.bytes }),
+    async read(into, offset, length, position) {
+      let bytesRead = 0
+      for await (const chunk of repository.read(file, position, Math.min(position + length, file.bytes), signal)) {
+        into.set(chunk, offset + bytesRead)
+        bytesRead += chunk.length
+      }
+      return { bytesRead }
+    },
+  })
+  const nameOf = (file: HubFile): string => formatHubName({ ...repository.name, file: file.path })
+  const path = nameOf(parts[0]!)
+  const merged = await mergedGguf(path, async name => remote(parts.find(part => nameOf(part) === name)!))
+  const described = await describeGgufSource({ name: path, path, use: task => task(merged) })
+  const { model } = await createDescribed(described)
+  await described.read(layoutParameters([]), new Float32Array(), layoutParameters(model.parameters))
 }

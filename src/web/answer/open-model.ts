@@ -5,12 +5,12 @@ import { keyValueBytes } from '../../compute/decoder/network.ts'
 import { networkOf } from '../../compute/decoder/network-of.ts'
 import { BlockRow } from '../../compute/lending/block-row.ts'
 import { layoutParameters } from '../../core/layout.ts'
+import type { ReadableFile } from '../../core/readable-file.ts'
 import { blockPieces, decoderPiece } from '../../pretrained/blocks/block-pieces.ts'
 import { describeGgufSource } from '../../pretrained/gguf/describe-gguf.ts'
 import { invalidModel } from '../../pretrained/invalid-model.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import { type ServedModel, servedModel } from '../../serve/served-model.ts'
-import { BlobFile } from './blob-file.ts'
 
 /** Up to so many parameters a model is computed with float32 weights: as fast as with integers, and exact. */
 const SMALL = 4_000_000
@@ -48,4 +48,23 @@ export async function openModel(file: Blob, name: string): Promise<ServedModel> 
     row.add(await BlockSession.open(blocks))
   const generator = new CachedGenerator(decoder, open.symbols)
   return servedModel({ ...described, settings, model, memory: { layout } }, generator)
+}
+
+/** A browser's file, of which the parts that are read come into memory. */
+class BlobFile implements ReadableFile {
+  readonly #blob: Blob
+
+  constructor(blob: Blob) {
+    this.#blob = blob
+  }
+
+  async stat(): Promise<{ size: number }> {
+    return this.#blob
+  }
+
+  async read(into: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesRead: number }> {
+    const bytes = new Uint8Array(await this.#blob.slice(position, position + length).arrayBuffer())
+    into.set(bytes, offset)
+    return { bytesRead: bytes.length }
+  }
 }

@@ -1,7 +1,8 @@
 import type { Trainer } from '../../compute/trainer/trainer.ts'
-import { systemClock } from '../../core/clock.ts'
+import { type Clock, systemClock } from '../../core/clock.ts'
 import { processorTime } from '../../core/processor-time.ts'
 import { random } from '../../core/random.ts'
+import { stopwatch } from '../../core/stopwatch.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { Status } from '../../network/membership/status.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -15,7 +16,6 @@ import type { CheckpointStore } from '../../run/checkpoint/checkpoint-store.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { JoinSettings } from '../api/page-protocol.ts'
-import { awakened } from './asleep.ts'
 import { SampleWriter } from './sample-writer.ts'
 import { reachSwarm, type SwarmPlace } from './swarm-place.ts'
 
@@ -156,4 +156,15 @@ export class PageRun {
 async function warmUp(trainer: Trainer, signal: AbortSignal): Promise<void> {
   await trainer.run(1, () => {}, signal)
   await trainer.evaluate(signal)
+}
+
+const LOOK_MS = 1000
+
+/** Resolves once this thread has stood still for longer than `ms`, because its machine or its page slept. */
+async function awakened(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
+  for (let gap = 0; gap <= ms; ) {
+    const elapsed = stopwatch(clock)
+    await clock.sleep(LOOK_MS, signal)
+    gap = elapsed() - LOOK_MS
+  }
 }

@@ -1,11 +1,9 @@
 import uPlot from 'uplot'
 import { element, setAttributes } from '../../../browser/element.ts'
 import type { Drawing, Figures, Line, PlotInit } from './drawing.ts'
-import { incidentLines } from './incident-lines.ts'
-import { plotOptions } from './plot-options.ts'
+import { colourOf, plotOptions } from './plot-options.ts'
 import { indexAt, lastUpTo } from './series.ts'
 import { smoothed } from './smoothing.ts'
-import { valuesCard } from './values-card.ts'
 
 /** Curves over one horizontal axis. Dragging zooms in, a double click shows all again. */
 export interface Plot {
@@ -142,4 +140,60 @@ function withSmoothing(xs: readonly number[], line: Line, smoothing: number): Li
     { ...line, faint: true, width: 1 },
     { ...line, label: `${line.label}, smoothed`, values },
   ]
+}
+
+/** Pixels between two labels of one kind. Each kind has its own row. */
+const LABEL_WIDTH = 64
+
+/** A vertical line for each incident in view. */
+function incidentLines(plot: uPlot, { incidents = [] }: Drawing): HTMLElement[] {
+  const { clientWidth } = plot.over
+  const labelled = new Map<string, number>()
+  return incidents.flatMap(({ x, kind }) => {
+    const left = plot.valToPos(x, 'x')
+    if (!(left >= -1 && left <= clientWidth + 1)) return []
+    const hasRoom = Math.abs(left - (labelled.get(kind) ?? -Infinity)) > LABEL_WIDTH
+    if (hasRoom) labelled.set(kind, left)
+    const attributes = { class: 'incident', 'data-kind': kind, 'data-last': left > clientWidth - LABEL_WIDTH }
+    const line = element('div', attributes, element('span', {}, hasRoom ? kind : ''))
+    line.style.left = `${left}px`
+    return line
+  })
+}
+
+/** Pixels between the pointer and the card. */
+const GAP = 14
+
+/** A card at the pointer with the measured value of every line there, the greatest first; lines that ended before are left out. */
+function valuesCard(
+  area: HTMLElement,
+  format: PlotInit['format'],
+): { show(plot: uPlot | undefined, drawing: Drawing): void } {
+  const card = element('div', { class: 'values', hidden: true })
+  area.append(card)
+  return {
+    show(plot, { xs, lines, axis }) {
+      const index = plot?.cursor.idx
+      const left = plot?.cursor.left ?? -1
+      card.hidden = !plot || index === null || index === undefined || left < 0 || !area.matches(':hover')
+      if (card.hidden) return
+      const values = lines.flatMap(line => {
+        const value = line.values.findLastIndex(each => each != null) < index! ? null : lastUpTo(line.values, index!)
+        return value === null ? [] : [{ line, value }]
+      })
+      card.replaceChildren(
+        element('p', { class: 'muted' }, axis.format(xs[index!]!)),
+        ...values
+          .sort((one, other) => other.value - one.value)
+          .map(({ line, value }) => {
+            const key = element('i')
+            key.style.background = colourOf(line)
+            return element('p', {}, key, element('span', {}, line.label), element('b', {}, format(value)))
+          }),
+      )
+      const { clientWidth } = area
+      const x = plot!.over.offsetLeft + left
+      card.style.left = `${x > clientWidth / 2 ? Math.max(0, x - GAP - card.offsetWidth) : x + GAP}px`
+    },
+  }
 }
