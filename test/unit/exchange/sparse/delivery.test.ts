@@ -6,19 +6,14 @@ import { sha256Of } from '../../../../src/core/sha256.ts'
 import type { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { sparse } from '../../../../src/exchange/averaging/sparse.ts'
 import { branchesOf } from '../../../../src/exchange/sparse/gaps.ts'
-import {
-  receiveBytes,
-  SPARSE_PROTOCOL,
-  sendUpdate,
-  signedBytes,
-  TAKEN,
-} from '../../../../src/exchange/sparse/protocol.ts'
+import { SPARSE_PROTOCOL, sendUpdate, signedBytes, TAKEN } from '../../../../src/exchange/sparse/protocol.ts'
 import { cutRanges } from '../../../../src/exchange/sparse/ranges.ts'
 import { encodeUpdate } from '../../../../src/exchange/sparse/update.ts'
 import { logOf } from '../../../../src/exchange/sparse/update-store.ts'
 import { deriveTransport } from '../../../../src/network/derived-transport.ts'
 import { sendMessage } from '../../../../src/network/messages.ts'
 import type { Channel, Transport } from '../../../../src/network/transport.ts'
+import { receiveBytes } from '../../../../src/network/transport.ts'
 import { Mutator } from '../../../fuzz/mutator.ts'
 import { averagingSwarm, type SwarmInit } from '../../../support/averaging-pair.ts'
 import { deriveChannel } from '../../../support/derive-channel.ts'
