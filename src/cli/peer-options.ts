@@ -8,7 +8,7 @@ import type { JoinInit, LaunchInit, StartInit } from '../peer/launch.ts'
 import { integer, label, number, peerName, privacy } from './arguments.ts'
 import { failOnInterruptOption, healthOption, waitTimeoutOption } from './cluster-options.ts'
 import { addComputeOptions, type ComputeOptions, computeInit } from './compute-options.ts'
-import { acceptExposureOption, shareModelOption } from './consent-options.ts'
+import { shareModelOption } from './consent-options.ts'
 import type { EnergyOptions } from './energy-options.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from './network-options.ts'
 import { dataOption, modelOption, validationOption } from './path-options.ts'
@@ -88,7 +88,6 @@ export function addWeightsOption(command: Command): Command {
 export function addPeerOptions(command: Command): Command {
   return addSwarmOptions(addTrainingOptions(command))
     .addOption(shareModelOption())
-    .addOption(acceptExposureOption())
     .option(
       '--host <shard...>',
       'What this peer trains of a split model (not a network address): one stage or slice, such as stage-1, or experts, such as expert-2 or all (default: what the fewest peers host)',

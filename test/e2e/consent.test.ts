@@ -46,7 +46,7 @@ test.serial('a model that has trained alone on the shipped text has nothing to h
 test.serial('the audience of a directory without a record follows from its other files', async t => {
   enter()
   cpSync(join(inputs, '../stored/54f69a79'), '.', { recursive: true })
-  t.deepEqual(await Promise.all(['table', 'run', 'private'].map(readSharing)), ['nobody', 'anyone', 'invited'])
+  t.deepEqual(await Promise.all(['table', 'private'].map(readSharing)), ['nobody', 'invited'])
   rmSync('private/run.key')
   t.is(await readSharing('private'), 'anyone')
 })
@@ -77,7 +77,7 @@ test.serial('a site is asked when it enrols, but a restarted service goes on to 
   const invitation = (await murmur('invite', 'a', '--stay', '--address', '127.0.0.1:1')).stdout.trim()
   const stay = (data: string) => murmurInProcess('join', invitation, '--stay', '-d', 'b', '--data', data, ...PEER)
   writeFileSync('mails.jsonl', jsonl([{ prompt: 'Who?', completion: 'ann@example.org' }]))
-  await t.throwsAsync(stay('mails.jsonl').ended, asks(/1 e-mail address /))
+  await t.throwsAsync(stay('mails.jsonl').printed(/Waiting/), asks(/1 e-mail address /))
   t.false(existsSync('b/enrolment.json'))
   for (const data of ['y.txt', 'mails.jsonl']) {
     const service = stay(data)

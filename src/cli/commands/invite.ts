@@ -4,6 +4,7 @@ import { MurmurError } from '../../core/errors.ts'
 import { addressOption } from '../address-option.ts'
 import { duration, peerId } from '../arguments.ts'
 import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { shareModelOption } from '../consent-options.ts'
 import { continuedDirectory } from '../latest-directory.ts'
 import { dataOption, modelOption, validationOption } from '../path-options.ts'
 import { addMigrateOption } from '../peer-options.ts'
@@ -20,6 +21,7 @@ interface InviteOptions extends StartOptions {
   revoke?: string
   stay?: boolean
   migrate?: boolean
+  shareModel?: boolean
 }
 
 const DEFAULT_DIRECTORY = 'runs/murmuration'
@@ -59,6 +61,7 @@ export function addInvite(program: Command, run: Runner): void {
     .addOption(dataOption())
     .addOption(validationOption())
     .addOption(modelOption())
+    .addOption(shareModelOption())
   addSettingOptions(addRedactionOptions(addMigrateOption(command))).action(run(invite))
 }
 
@@ -106,7 +109,11 @@ async function createPlannedRun(
   const { prepareStart } = await import('../prepare-run.ts')
   const { createRun } = await import('../../peer/launch.ts')
   const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
-  return await createRun(identified, { ...own, migrate: options.migrate }, context.signal)
+  return await createRun(
+    identified,
+    { ...own, migrate: options.migrate, shareModel: options.shareModel },
+    context.signal,
+  )
 }
 
 function addressNeeded(): MurmurError {

@@ -9,6 +9,7 @@ import type { JoinInit } from '../../peer/launch.ts'
 import { terminalOf } from '../ask.ts'
 import { askInvitation } from '../ask-invitation.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
+import { acceptExposureOption } from '../consent-options.ts'
 import { addDashboardOption, type DashboardOption } from '../dashboard-option.ts'
 import { addEnergyOptions } from '../energy-options.ts'
 import { formatBytes, formatCount } from '../format.ts'
@@ -56,7 +57,7 @@ export function addJoin(program: Command, run: Runner): void {
     '[invitation]',
     'What `murmur start` printed (default: MURMUR_INVITATION, the file that MURMUR_INVITATION_FILE names, or what you paste when asked)',
   )
-  command.option('--secure', 'Refuse a run without secure aggregation')
+  command.option('--secure', 'Refuse a run without secure aggregation').addOption(acceptExposureOption())
   command.addOption(setOption('How this site reads its own files, such as data.fields or data.hiddenRows; repeatable'))
   command.addOption(
     new Option('--no-train', 'Join without data or training, and hold the model for sites that are away').conflicts(

@@ -10,6 +10,7 @@ import { fileName } from '../file-name.ts'
 import { formatBytes, formatCount, formatLoss, formatPercent } from '../format.ts'
 import type { RewriteOptions } from '../open-to-rewrite.ts'
 import { expertOption, fromOption, languageModelArgument, noExpertOption, shareExpertOption } from '../path-options.ts'
+import { addRedactionOptions } from '../redaction-options.ts'
 import { requireNothing } from '../require-nothing.ts'
 import { table } from '../table.ts'
 
@@ -24,7 +25,7 @@ interface ShrinkOptions extends RewriteOptions {
 }
 
 export function addShrink(program: Command, run: Runner): void {
-  addCommand(program, {
+  const command = addCommand(program, {
     name: 'shrink',
     summary: 'Prune and distil a model into smaller variants',
     description:
@@ -60,7 +61,7 @@ export function addShrink(program: Command, run: Runner): void {
     .addOption(shareExpertOption())
     .addOption(fromOption())
     .option('--force', 'Rebuild all variants, or write to a folder that holds other files')
-    .action(run(shrink))
+  addRedactionOptions(command).action(run(shrink))
 }
 
 async function shrink(context: CommandContext, options: ShrinkOptions, source: string): Promise<void> {

@@ -11,8 +11,10 @@ import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { validationSet } from '../../run/model/held-out-text.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
+import type { SiteData } from '../../run/own-data/site-data.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
 import { runId } from '../../run/specification/run-id.ts'
+import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
 import { type TrainInPlaceInit, trainInPlace } from '../retrain-model.ts'
 import { planTraining, type TrainingPlanInit } from './plan-training.ts'
 
@@ -38,7 +40,7 @@ export interface AwareTraining {
 export async function openAwareTraining(
   model: OpenedLanguageModel,
   folder: string,
-  init: TrainingPlanInit,
+  init: TrainingPlanInit & RedactionOptions,
   signal: AbortSignal,
 ): Promise<AwareTraining> {
   const teacher = resolve(folder, 'teacher.gguf')
@@ -50,8 +52,9 @@ export async function openAwareTraining(
   const specification = await writeGguf(teacher, planLosslessGguf(model), signal)
     .then(() => identifyFiles(planned, process.cwd(), signal))
     .finally(() => rm(teacher, { force: true }).then(removeIfEmpty))
-  const own = model.run && (await checkpointData({ ...model.run, path: model.path }, { data: init.data }))
-  const reading = { redaction: own?.reading?.redaction, hiddenRows: own?.reading?.hiddenRows ?? 'skip' }
+  const given = { data: init.data, reading: { redaction: await redactionOf(init) } }
+  const own: SiteData = model.run ? await checkpointData({ ...model.run, path: model.path }, given) : given
+  const reading = { redaction: own.reading?.redaction, hiddenRows: own.reading?.hiddenRows ?? 'skip' }
   const validation = await validationSet(await dataConfig(specification, { reading }), signal)
   // Edited data is split anew, so an earlier checkpoint may have trained on what is now held out.
   const attempt = sha256Of(JSON.stringify([runId(specification), validation])).slice(0, 16)

@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { tryLock } from '../../core/file-lock.ts'
 import { makeDirectory, storageError } from '../../core/storage.ts'
 import type { JoinInit } from '../../peer/launch.ts'
@@ -9,7 +9,10 @@ import type { Invitation } from '../../run/access/invitation.ts'
 import { readRunKey } from '../../run/access/run-key.ts'
 import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
+import { confirmSharing, readSharing, recordSharing } from '../../run/checkpoint/sharing.ts'
 import { migrateMaskedRuns } from '../../run/migrations/masked-run.ts'
+import { confirmRedaction } from '../../run/own-data/confirm-redaction.ts'
+import { readRedaction } from '../../run/own-data/data-record.ts'
 import type { CommandContext } from '../command.ts'
 import { readingOf, SITE_KEYS } from '../data/reading-option.ts'
 import { type PeerOptions, peerInit } from '../peer-options.ts'
@@ -25,7 +28,7 @@ type Site = SiteInit &
 /**
  * Enrols a directory for all rounds, for `join --stay`, and stores its options. Whatever can be checked is checked at
  * once, while the operator is there.
- * @throws MurmurError `USAGE`, `RUN_MISMATCH`, `STORAGE_FAILED`
+ * @throws MurmurError `ANSWER_NEEDED`, `USAGE`, `RUN_MISMATCH`, `STORAGE_FAILED`
  */
 export async function enrolSite(
   context: CommandContext,
@@ -47,10 +50,28 @@ export async function enrolSite(
     { ...peerInit(options, paths.root), ...own, chosen, enrols: true },
     resources,
   )
+  // An enrolled site hands its finished models to the others.
+  await confirmSharing(paths.root, { ...init, sharedWith: 'invited' })
+  // A service that restarts must stay up, so that it can report a round's question to the organizer.
+  if (!(await readEnrolment(paths))) await confirmFiles(paths, init, context.signal)
   const enrolment = await openEnrolment(paths, invitation, resources)
+  if ((await readSharing(paths.root)) === 'nobody') await recordSharing(paths.root, 'invited')
   await save()
   await noteStoredOptions(context, paths, chosen)
   return { ...init, paths, enrolment }
+}
+
+/** Asks about personal details while the operator is there, if the files can be read without the run's settings. */
+async function confirmFiles(
+  { root }: RunPaths,
+  { data, validation, reading }: Pick<JoinInit, 'data' | 'validation' | 'reading'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const own = { trainLabels: true, ...reading, redaction: reading?.redaction ?? (await readRedaction(root)) }
+  await confirmRedaction(undefined, { data, validation, reading: own }, signal).catch((error: unknown) => {
+    // An inbox may still be empty, or hold images or the run's own columns. Each round looks again.
+    if (!isErrorCode(error, 'CORPUS_MISSING') && !isErrorCode(error, 'DATA_INVALID')) throw error
+  })
 }
 
 async function openEnrolment(

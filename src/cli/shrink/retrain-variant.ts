@@ -7,11 +7,12 @@ import { makeDirectory } from '../../core/storage.ts'
 import type { NetworkInit } from '../../peer/connection/open-transport.ts'
 import type { Variant } from '../../pretrained/variants/family-file.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
-import { withReading } from '../../run/own-data/site-data.ts'
+import { withReading, withRemembered } from '../../run/own-data/site-data.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
+import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
 import { retrainModel } from '../retrain-model.ts'
 
-export interface RetrainVariantInit {
+export interface RetrainVariantInit extends RedactionOptions {
   name: string
   folder: string
   /** The file of the whole model, which the variant learns from. */
@@ -47,7 +48,7 @@ export async function retrainVariant(
     variant,
     {
       ...{ steps, data, threads, network, onInvitation },
-      reading: { redaction },
+      reading: withRemembered({ reading: { redaction: await redactionOf(init) } }, { reading: { redaction } }).reading,
       teacher: join(folder, teacher.file),
       directory: join(own, run),
       onProgress: (step, loss) => onProgress(task(`, loss ${loss.toFixed(2)}`), step / steps),

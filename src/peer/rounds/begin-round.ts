@@ -21,10 +21,11 @@ import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
 import { openRunDirectory, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { currentRound, readRound, type StoredRound } from '../../run/checkpoint/stored-rounds.ts'
 import { confirmText, type TextStart } from '../../run/own-data/confirm-text.ts'
-import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
+import { dataChange } from '../../run/own-data/data-fingerprint.ts'
 import { type DataRecord, readDataRecord, readRedaction, writeDataRecord } from '../../run/own-data/data-record.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
+import { changeSince, type StartData } from './confirm-start.ts'
 import { inheritLocalState } from './inherit-local-state.ts'
 import { replaceRun } from './replace-run.ts'
 import { requireFirstWeights } from './round-weights.ts'
@@ -40,9 +41,7 @@ export interface RoundRequest {
   trial?: boolean | undefined
 }
 
-interface RoundInit extends Pick<DataRecord, 'data' | 'fingerprint'>, RoundRequest {
-  /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */
-  hasOtherPaths: boolean
+interface RoundInit extends StartData, RoundRequest {
   privacy?: PrivacyOptions | undefined
   /** Whether no other peer starts the same run by itself, so that its id may be random: see `newAttempt`. */
   isUnique: boolean
@@ -211,12 +210,6 @@ async function isAskedFor(
 function noModel(path: string): MurmurError {
   const message = `${path} holds no finished round to start from: train one, or take part in one with \`murmur join\``
   return new MurmurError({ code: 'RUN_MISMATCH', message, details: { path } })
-}
-
-async function changeSince({ directory, specification }: PlacedRun, init: RoundInit): Promise<DataChange> {
-  const record = await readDataRecord(directory, runId(specification))
-  if (record?.fingerprint && init.fingerprint) return dataChange(record, init)
-  return init.hasOtherPaths ? 'replaced' : undefined
 }
 
 function requireRound(path: string, present: number, asked: number | undefined): void {

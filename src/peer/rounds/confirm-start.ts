@@ -16,7 +16,6 @@ import { absolutePath, type DataRecord, readDataRecord } from '../../run/own-dat
 import { dataFiles } from '../../run/specification/data-files.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import type { RoundRequest } from './begin-round.ts'
 
 export interface StartData extends Pick<DataRecord, 'data' | 'fingerprint'> {
   /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */
@@ -29,7 +28,7 @@ export async function changeSince({ directory, specification }: PlacedRun, init:
   return init.hasOtherPaths ? 'replaced' : undefined
 }
 
-type StartInit = StartData & RoundRequest & SharingInit
+type StartInit = StartData & SharingInit & { nextRound?: boolean | undefined }
 
 /**
  * Asks before a founder goes on from a model in its directory that the user may not have in mind: one of unrelated

@@ -22,25 +22,24 @@ import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { inheritLocalState } from './inherit-local-state.ts'
 import { replaceRun } from './replace-run.ts'
-import { keyText, readTerms, requireTerms } from './terms.ts'
+import { keyText, readTerms, requireTerms, type TermsInit } from './terms.ts'
 
-interface FollowInit {
+interface FollowInit extends Omit<TermsInit, 'isTrained'> {
   privacy: PrivacyOptions | undefined
   /** The public key in the site's ticket. */
   key: Uint8Array | undefined
-  isEnrolled: boolean
 }
 
 /**
  * Takes a joiner's locked directory from its run to one that continues it, in a later round or with other settings, if
  * the site's terms (the settings that its operator has agreed to) allow that.
  * @returns undefined if the directory holds no run that `next` continues
- * @throws MurmurError `TERMS_REFUSED`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
+ * @throws MurmurError `ANSWER_NEEDED`, `TERMS_REFUSED`, `RUN_MISMATCH`, `CHECKPOINT_INVALID`, `STORAGE_FAILED`, `USAGE`
  */
 export async function followRun(
   paths: RunPaths,
   next: RunSpecification,
-  { privacy, key, isEnrolled }: FollowInit,
+  { privacy, key, ...consent }: FollowInit,
 ): Promise<Continuation | undefined> {
   const present = await readRound(paths.root)
   const isTrained = present?.checkpoint !== undefined
@@ -49,7 +48,7 @@ export async function followRun(
   const hasSameKey = key !== undefined && (await readTerms(paths.root)).accepted?.key === keyText(key)
   const follows = present && !isSame && (lineageOf(next).includes(present.run) || (hasSameKey && next.parent))
   if (isTrained && !isSame && !follows) return undefined // `claim` refuses it
-  await requireTerms(paths.root, { specification: next, key: keyText(key) }, { isEnrolled, isTrained })
+  await requireTerms(paths.root, { specification: next, key: keyText(key) }, { ...consent, isTrained })
   if (!follows || !(isTrained || (await currentRound(paths.root)))) return undefined
   const { run, specification: before } = present
   const { state } = (await latestPaged(paths.checkpoints, { runId: run })) ?? {}
