@@ -72,7 +72,7 @@ def with_lightning(model, *invitation, stops_early=False, **options):
 def test_the_last_checkpoint_is_the_final_mean(fit, stops_early):
     model, partner = Model(), Model()
     swarm = murmur_mesh.start(
-        partner, None, settings=PATIENT | {"averaging.every": 1000}, wait_for=2, wait_timeout="60s", **NETWORK
+        partner, None, settings=PATIENT | {"averaging.every": 1000}, wait_timeout="60s", **NETWORK
     )
 
     def take_part():
@@ -105,7 +105,7 @@ def stop_with_lightning(model, invitation):
 @pytest.mark.parametrize("fit", [stop_with_trainer, stop_with_lightning])
 def test_early_stopping_waits_for_the_other_site_and_then_ends_both(fit):
     model, partner = Model(), Model()
-    swarm = murmur_mesh.start(partner, None, settings=PATIENT, wait_for=2, total_steps=5000, **NETWORK)
+    swarm = murmur_mesh.start(partner, None, settings=PATIENT, total_steps=5000, **NETWORK)
 
     def take_part():
         with swarm:
@@ -135,7 +135,7 @@ def test_sigterm_ends_lightning_while_it_waits_for_other_sites():
     model = Model()
     model.on_train_batch_start = lambda *_: signal.raise_signal(signal.SIGTERM)
     with pytest.raises(SystemExit, match="143"):
-        with_lightning(model, wait_for=2, wait_timeout="60s", **NETWORK)
+        with_lightning(model, wait_timeout="60s", **NETWORK)
     assert model.batches == 0
 
 

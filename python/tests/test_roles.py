@@ -84,8 +84,8 @@ def test_diloco_gives_statistics_the_plain_mean():
     models = [network(), network()]
     settings = PATIENT | {"averaging.algorithm": "diloco", "averaging.every": 1}
     with (
-        murmur_mesh.start(models[0], None, settings=settings, wait_for=2, **NETWORK) as a,
-        murmur_mesh.join(models[1], None, a.invitation, wait_for=2, **NETWORK) as b,
+        murmur_mesh.start(models[0], None, settings=settings, **NETWORK) as a,
+        murmur_mesh.join(models[1], None, a.invitation, **NETWORK) as b,
     ):
         for model, variance in zip(models, [0.02, 0.06], strict=True):
             model[1].running_var.fill_(variance)

@@ -30,7 +30,9 @@ def test_a_site_of_d663b0e6_resumes_with_its_optimizer_and_local_tensors():
 
 def resumed(release, edit=lambda script: script):
     shutil.copytree(STORED.with_name(release), ".", dirs_exist_ok=True)
-    Path("loop.py").write_text(edit(Path("loop.py").read_text()))
+    # These directories hold no keys, so the sites return under new identities, and their former ones count as lost.
+    script = Path("loop.py").read_text().replace("wait_timeout=", "allow_missing=True, wait_timeout=")
+    Path("loop.py").write_text(edit(script))
     environment = os.environ | {"MURMUR_RUN_KEY": b64encode(32 * b"0").decode()}
     return subprocess.check_output([sys.executable, "loop.py"], text=True, env=environment, timeout=3 * HANG_SECONDS)
 

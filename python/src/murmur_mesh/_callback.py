@@ -5,7 +5,7 @@ import math
 import os
 import threading
 import weakref
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any
 
@@ -154,7 +154,8 @@ class MurmurCallback(TrainerCallback):
 
     def _add_epochs(self, trainer: Trainer) -> None:
         """Trainer lays out its epochs before it calls any callback, so the last one is repeated for a longer run."""
-        run_epoch, state = trainer._run_epoch, trainer.state
+        run_epoch: Callable[..., None] = trainer._run_epoch
+        state = trainer.state
 
         def repeated(*, epoch: int, **kwargs: Any) -> None:
             run_epoch(epoch=epoch, **kwargs)

@@ -231,7 +231,8 @@ class Session:
             return
         self._parameters.renew_copies(everything=True)
         trainer = {**self._hello["trainer"], "progress": {"step": self.step, "tokens": self._tokens}}
-        options = {**self._options, "wait_for": 1} if self._has_begun else self._options
+        alone = None if "invitation" in self._hello else 1  # a joiner waits for nobody by default
+        options = {**self._options, "wait_for": alone} if self._has_begun else self._options
         try:
             self.peer = Peer(options, {**self._hello, "trainer": trainer}, self._requests, quiet=self._quiet)
         except OSError as error:

@@ -11,7 +11,7 @@ export function addBridge(program: Command, run: Runner): void {
     summary: "Run the peer of another program's training loop",
     description:
       'The Python package murmur_mesh starts this command, with a socket as its standard input. Its keyword arguments are the options below. See docs/guides/pytorch.md, and docs/reference/external-trainers.md for the protocol.',
-    examples: [['murmur bridge --directory runs/site-a --wait-for 2', 'What murmur_mesh.start(..., wait_for=2) runs']],
+    examples: [['murmur bridge --directory runs/site-a --wait-for 3', 'What murmur_mesh.start(..., wait_for=3) runs']],
   })
   command.option('--secure', 'Start the run with secure aggregation, or refuse to join one without it')
   command.addOption(acceptExposureOption())
