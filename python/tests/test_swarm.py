@@ -89,11 +89,12 @@ def test_a_paused_loop_serves_a_late_joiner_and_its_exchanges():
     paused, late = network(0), network(1).bfloat16()
     optimizer = torch.optim.SGD(paused.parameters(), lr=0.01)
     compiled = torch.compile(paused, backend="aot_eager")
-    with murmur_mesh.start(compiled, None, settings=PATIENT | EAGER, **LOCAL) as founder:
+    options = {**LOCAL, "allow_missing": True}  # the joiner comes too late for its data to count
+    with murmur_mesh.start(compiled, None, settings=PATIENT | EAGER, **options) as founder:
         for _ in range(5):
             founder.step(train_step(compiled, optimizer))
         before, output = vector(paused), compiled.eval()(torch.ones(1, 8))
-        with murmur_mesh.join(late, None, founder.invitation, **LOCAL) as joiner:
+        with murmur_mesh.join(late, None, founder.invitation, **options) as joiner:
             assert joiner.steps == 5
             assert torch.equal(vector(late), before.bfloat16().float())
             shift(late, 0.125)
