@@ -41,11 +41,11 @@ export async function linger(
   const others = mayGoBack ? roster.followed() : []
   const behind = others.filter(site => !site.hasFinished && !site.isExcused && !isInStep(site.done))
   const own = behind.length > 0 ? await saveModel(trainer) : undefined
-  // A heartbeat may be many steps old.
-  const steps = behind.map(
-    async site =>
-      ((await reports.exchangeReports(site.peer, signal)) && site.report?.progress?.step) || site.status!.step,
-  )
+  // A heartbeat may be many steps old, so the last report counts even if no new one can be had.
+  const steps = behind.map(async site => {
+    await reports.exchangeReports(site.peer, signal)
+    return Math.max(site.report?.progress?.step ?? 0, site.status!.step)
+  })
   // The wait may be long, and the machine may not survive it.
   if (roster.sites.length > 0) await init.save(own)
   member.life.announceFinished()
