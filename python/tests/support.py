@@ -12,8 +12,8 @@ from murmur_mesh._node import murmur_command
 
 LOOPBACK = "/ip4/127.0.0.1/tcp/0"
 NETWORK = {"listen": LOOPBACK, "mdns": False}
-# A site that begins without waiting for a partner.
-LOCAL = {**NETWORK, "wait_for": 1}
+# A site that begins without waiting for a partner, and so accepts that one may come too late to count.
+LOCAL = {**NETWORK, "wait_for": 1, "allow_missing": True}
 # A busy machine must not make peers count as lost.
 PATIENT = {"heartbeat.interval": 0.25, "heartbeat.timeout": 30}
 HANG_SECONDS = 120

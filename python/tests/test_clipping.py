@@ -2,6 +2,7 @@
 
 import warnings
 from functools import partial
+from pathlib import Path
 
 import lightning
 import numpy as np
@@ -120,7 +121,7 @@ def test_from_step_20_the_second_moment_of_noise_is_that_of_the_pooled_batch(mak
 def test_a_delta_keeps_the_gradient_that_came_meanwhile_and_bounds_the_step():
     model = torch.nn.Linear(2, 1, bias=False)
     optimizer = torch.optim.Adam(model.parameters(), betas=(0.0, 0.0))
-    training = Training(model, optimizer, {})
+    training = Training(model, optimizer, {}, Path.cwd)
     training.unhook()
     moments, model.weight.grad = training.moments, torch.full((1, 2), 2.0)
     moments.add("second", 0, np.float32([-100, -100]))

@@ -2,6 +2,7 @@
 
 import copy
 from contextlib import contextmanager
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -25,7 +26,7 @@ class Lookahead(torch.optim.Adam):
 @contextmanager
 def trained(kind, steps=4, **settings):
     optimizer = kind((model := network()).parameters(), **settings)
-    training = Training(model, optimizer, {})
+    training = Training(model, optimizer, {}, Path.cwd)
     try:
         for _ in range(steps):
             train_step(model, optimizer)

@@ -113,7 +113,7 @@ def test_a_loop_that_comes_after_the_end_gets_the_model_from_a_keeper(spawn):
         for _ in range(20):
             swarm.step(train_step(model, optimizer))
     optimizer = torch.optim.Adam(late.parameters(), 0.02)
-    with murmur_mesh.join(late, optimizer, invitation, total_steps=5, name="b", allow_missing=True, **LOCAL) as second:
+    with murmur_mesh.join(late, optimizer, invitation, total_steps=5, name="b", **LOCAL) as second:
         for _ in range(5):
             second.step(train_step(late, optimizer))
     assert torch.equal(vector(late), vector(model))
@@ -124,7 +124,9 @@ def test_a_second_round_begins_with_the_first_ones_model(tmp_path):
     def run(settings):
         models = [network(0), network(1)]
         optimizers = [torch.optim.Adam(model.parameters(), 0.02) for model in models]
-        own = [{"directory": tmp_path / name, "total_steps": steps, **NETWORK} for name, steps in (("a", 30), ("b", 10))]
+        own = [
+            {"directory": tmp_path / name, "total_steps": steps, **NETWORK} for name, steps in (("a", 30), ("b", 10))
+        ]
         a = murmur_mesh.start(models[0], optimizers[0], settings=PATIENT | settings, **own[0])
         b = murmur_mesh.join(models[1], optimizers[1], a.invitation, **own[1])
         assert (a.steps, b.steps, optimizers[0].state, optimizers[1].state) == (0, 0, {}, {})

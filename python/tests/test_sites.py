@@ -109,7 +109,7 @@ def test_a_large_model_averages_sparsely_by_default():
 
 def test_a_loop_without_a_plan_keeps_its_work_and_both_sites_are_told():
     sites = [Site([0, 1, 2], 60, 0.02), Site([3, 4, 5], 200, 0.08)]
-    early, late = run(sites, lambda _: {"linger": 3, "allow_missing": True})
+    early, late = run(sites, lambda _: {"linger": 3})
     assert sites[0].accuracy([0, 1, 2]) > sites[0].last / 2
     assert (early.final_mean, early.not_shared_with, late.missing) == (False, ["b"], {"a": "stopped-early"})
     assert "total_steps=" in early.remedy
@@ -121,9 +121,9 @@ def test_a_site_with_a_plan_waits_for_one_without_that_it_has_not_averaged_with(
     sites = [Site([0, 1, 2], 3, 1), Site([3, 4, 5], 3, 1)]
     sites[planned].pause = 0
     settings = {"averaging.every": 1000, "heartbeat.interval": 2}
-    # The quick site has finished long before the other, which counts as stopping early.
-    options = {"wait_timeout": "30s", "allow_missing": True}
-    results = run(sites, lambda site: {"total_steps": None if site.pause else site.steps, **options}, settings)
+    results = run(
+        sites, lambda site: {"total_steps": None if site.pause else site.steps, "wait_timeout": "30s"}, settings
+    )
     assert [result.shared_with for result in results] == [["b"], ["a"]]
     torch.testing.assert_close(sites[0].model.state_dict(), sites[1].model.state_dict())
 

@@ -89,12 +89,11 @@ def test_a_paused_loop_serves_a_late_joiner_and_its_exchanges():
     paused, late = network(0), network(1).bfloat16()
     optimizer = torch.optim.SGD(paused.parameters(), lr=0.01)
     compiled = torch.compile(paused, backend="aot_eager")
-    options = {**LOCAL, "allow_missing": True}  # the joiner comes too late for its data to count
-    with murmur_mesh.start(compiled, None, settings=PATIENT | EAGER, **options) as founder:
+    with murmur_mesh.start(compiled, None, settings=PATIENT | EAGER, **LOCAL) as founder:
         for _ in range(5):
             founder.step(train_step(compiled, optimizer))
         before, output = vector(paused), compiled.eval()(torch.ones(1, 8))
-        with murmur_mesh.join(late, None, founder.invitation, **options) as joiner:
+        with murmur_mesh.join(late, None, founder.invitation, **LOCAL) as joiner:
             assert joiner.steps == 5
             assert torch.equal(vector(late), before.bfloat16().float())
             shift(late, 0.125)
@@ -326,6 +325,7 @@ def test_a_byzantine_peer_is_clipped_then_refused():
         close_all(a, b)
     first = next(event for event in events(a.directory, "exchange") if event["outcome"] == "ok")
     assert 0 < first["weight"] < 0.1
+    murmur_mesh.load(honest, a.directory / "checkpoints")  # the loop may have ended with the best model instead
     assert 0 < (vector(honest) - before).abs().max() < 0.5  # the mean is 5.3 away
 
 

@@ -156,7 +156,7 @@ export async function showPeer(
       { type: 'summary', ...outcome(summary) },
       await outcomeText(summary, where, { time, trains: options?.train }),
     )
-  // A PyTorch script gets a new directory each time, unless it names one.
+  // Whether a PyTorch script resumes depends on its loop, and the client says so itself.
   const resumes = where?.specification.model.kind !== 'external' && summary?.checkpoint && !summary.result
   if (signal.aborted && resumes) output.line('To resume, run the same command again')
   if (options?.failOnInterrupt) signal.throwIfAborted()
