@@ -1,4 +1,5 @@
 import { MurmurError } from './errors.ts'
+import { parseJson } from './parse-json.ts'
 
 /**
  * The newest version of each stored format. Data without a version has the first.
@@ -82,10 +83,5 @@ export function withoutVersion(format: StoredFormat, path: string, document: unk
 
 /** Parses JSON text and applies `withoutVersion`; undefined if it is not JSON. @throws MurmurError `FORMAT_TOO_NEW` */
 export function parseStored(format: StoredFormat, path: string, text: string): unknown {
-  try {
-    return withoutVersion(format, path, JSON.parse(text))
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined
-    throw error
-  }
+  return withoutVersion(format, path, parseJson(text))
 }

@@ -410,7 +410,7 @@ interface ResultEvent extends RunResult {
 
 export interface WarningEvent {
   type: 'warning'
-  /** A reason from docs/reference/warnings.md. Events of other releases may have others. */
+  /** A reason from docs/reference/warnings.md. Events of other versions may have others. */
   reason: string
   message: string
 }

@@ -165,7 +165,7 @@ export const WARNINGS = {
       'Two other peers have one identity.',
       'Ask their owner to start one of them with a new directory.',
     ],
-    'protocol-mismatch': ['A peer runs a release that cannot work with this one.', 'Upgrade the older one.'],
+    'protocol-mismatch': ['A peer runs a version that cannot work with this one.', 'Upgrade the older one.'],
     excluded: ['The run no longer admits this peer.', 'Ask the organizer for a new invitation.'],
     'heartbeat-failed': ['A heartbeat could not be sent.', 'Nothing, unless it recurs. Then check the connection.'],
     'many-changes': [
@@ -216,7 +216,7 @@ export const WARNINGS = {
       'Further training would weaken the guarantee. `--privacy epsilon=8,rounds=4` spreads a budget over rounds.',
     ],
     'site-not-ready': [
-      'An enrolled site has failed, does not answer, or runs an earlier release.',
+      'An enrolled site has failed or does not answer.',
       'Ask its operator to read its log. The error code is listed with the exit codes.',
     ],
     'round-unsigned': [

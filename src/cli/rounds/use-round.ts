@@ -1,4 +1,4 @@
-import { MurmurError } from '../../core/errors.ts'
+import { MurmurError, usage } from '../../core/errors.ts'
 import { readService, writeService } from '../../peer/rounds/in-service.ts'
 import { currentRound, type FinishedRound, finishedRound } from '../../run/checkpoint/stored-rounds.ts'
 import type { CommandContext } from '../command.ts'
@@ -25,7 +25,6 @@ export async function useRound(
   number: number | undefined,
 ): Promise<void> {
   const { directory, follow, hook } = options
-  const usage = (message: string): MurmurError => new MurmurError({ code: 'USAGE', message })
   if (number === undefined && !follow)
     throw usage('Expected the number of a round, which `murmur status` lists, or --follow')
   if (follow && !hook) throw usage('--follow needs --hook. For the built-in server, use `murmur serve --follow`')

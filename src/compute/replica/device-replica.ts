@@ -31,6 +31,7 @@ export interface DeviceReplicaInit {
   optimizer: OptimizerConfig
   /** Largest Euclidean norm of the gradient; 0 disables clipping. */
   gradientClip: number
+  /** Precision of traced graphs; tfjs's own backends compute in float32. */
   precision: Precision
 }
 

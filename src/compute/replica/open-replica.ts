@@ -1,22 +1,14 @@
 import type { Arena } from '../../core/arena.ts'
 import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
-import type { ParameterLayout } from '../../core/layout.ts'
 import { threadShare } from '../../core/machine-share.ts'
 import type { WeightFormat } from '../decoder/weight-format.ts'
-import {
-  type BuiltInBackend,
-  isEager,
-  type Precision,
-  type TrainingGraph,
-  type TrainingMemory,
-} from '../engine/engine.ts'
+import { type BuiltInBackend, isEager, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
-import type { Model } from '../models/model.ts'
-import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
+import { createOptimizer } from '../optim/registry.ts'
 import { type Protection, privateGraph } from '../privacy/private-graph.ts'
 import { type CompileGraphInit, compileGraph } from './compile-graph.ts'
-import { deviceReplica } from './device-replica.ts'
+import { type DeviceReplicaInit, deviceReplica } from './device-replica.ts'
 import type { ExamplePacking } from './example-graph.ts'
 import { HostReplica } from './host-replica.ts'
 import { quantizedGraph } from './quantized-graph.ts'
@@ -25,23 +17,12 @@ import type { Replica } from './replica.ts'
 import { SharingGraph } from './sharing-graph.ts'
 import type { SiteExpert } from './site-expert.ts'
 
-export interface OpenReplicaInit extends Pick<CompileGraphInit, 'plan'> {
-  model: Model
-  layout: ParameterLayout
+export interface OpenReplicaInit extends DeviceReplicaInit, Pick<CompileGraphInit, 'plan'> {
   /** The initial parameters, which must lie in `arena`. */
   parameters: Float32Array<SharedArrayBuffer>
   arena: Arena
-  /** Examples in a batch. */
-  batchSize: number
-  /** Number of micro-batches per step. Must divide `batchSize`. */
-  microBatches: number
-  optimizer: OptimizerConfig
-  /** Largest Euclidean norm of the gradient; 0 disables clipping. */
-  gradientClip: number
   /** Whether peers average their gradients, so that updates will be given `reduce`. @default false */
   averagesGradients?: boolean | undefined
-  /** Precision of traced graphs; tfjs's own backends compute in float32. */
-  precision: Precision
   /** Names of the shards that are trained at first. @default all */
   trains?: readonly string[] | undefined
   /** Whether the experts that other peers train get gradients too. @default false */

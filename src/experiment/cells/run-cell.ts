@@ -1,21 +1,12 @@
 import { createTopology } from '../../exchange/topology/topologies.ts'
 import type { Target } from '../score.ts'
-import type { SimulateInit } from '../simulation/scenario.ts'
+import type { Scenario, SimulateInit } from '../simulation/scenario.ts'
 import type { Settings } from '../specification/experiment.ts'
 import { runMixingCell } from './mixing-cell.ts'
 import { type CellOutcome, failedOutcome } from './outcome.ts'
 
 /** What a cell needs beside its settings. */
-export interface CellInit extends Target {
-  seed: number
-  samples: number
-  stopAtTarget?: boolean
-  /** The virtual seconds after which the cell ends in any case. */
-  timeLimit: number
-  /** See `Scenario`. */
-  ownSteps?: boolean
-  names?: readonly string[]
-}
+export type CellInit = Target & Pick<Scenario, 'seed' | 'samples' | 'stopAtTarget' | 'timeLimit' | 'ownSteps' | 'names'>
 
 /**
  * Computes a cell in this thread. A cell that diverges or cannot run has a failed outcome. An error that would make every cell

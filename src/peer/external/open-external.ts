@@ -1,13 +1,12 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import type { PeerTrainer } from '../../compute/trainer/trainer.ts'
 import { systemClock } from '../../core/clock.ts'
 import { requireCombinable } from '../../core/combinations/conflicts.ts'
 import { discard } from '../../core/debug-log.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
-import { replaceFile } from '../../core/replace-file.ts'
+import { saveFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { storageError } from '../../core/storage.ts'
 import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunDirectory } from '../../run/checkpoint/run-directory.ts'
@@ -173,9 +172,7 @@ async function obtainList(
   if (known) return known
   if (!own) telemetry.record({ type: 'state', state: 'starting', detail: "asking for the run's tensors" })
   const found = own ?? (await fetchList(place, accept, signal))
-  await replaceFile(path, temporary => writeFile(temporary, found.content)).catch((error: unknown) => {
-    throw storageError('write', path, error)
-  })
+  await saveFile(path, found.content)
   return found
 }
 

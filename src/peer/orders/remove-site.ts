@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
-import { replaceFile } from '../../core/replace-file.ts'
-import { readIfPresent, storageError } from '../../core/storage.ts'
+import { saveFile } from '../../core/replace-file.ts'
+import { readIfPresent } from '../../core/storage.ts'
 import { removalOf } from '../../network/access/revocations.ts'
 import { encodeTicket } from '../../network/access/ticket.ts'
 import type { PeerId } from '../../network/transport.ts'
@@ -50,9 +49,7 @@ export async function renewInvitations(paths: RunPaths): Promise<NewInvitations>
   const stored = await readIfPresent(paths.invitations)
   if (!stored) return { invitation: null, standing: null }
   const renewed = stored.replaceAll(new RegExp(`(?<=#${run}\\.).+`, 'g'), encodeTicket(ticket))
-  await replaceFile(paths.invitations, temporary => writeFile(temporary, renewed, { mode: 0o600 })).catch(error => {
-    throw storageError('write the invitations', paths.invitations, error)
-  })
+  await saveFile(paths.invitations, renewed, { what: 'write the invitations', mode: 0o600 })
   const [addresses, group] = [await knownAddresses(paths), groupId(key.publicKey)]
   const standing = isEnrolled(paths) && shownTicket(key, group, [...(await readRemoved(paths))])
   return {

@@ -2,9 +2,9 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { decodeBase64, decodeBase64Url, encodeBase64 } from '../../core/base64.ts'
 import { deriveKey } from '../../core/derive-key.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { replaceFile } from '../../core/replace-file.ts'
+import { saveFile } from '../../core/replace-file.ts'
 import { sha256Of } from '../../core/sha256.ts'
-import { isErrno, readIfPresent, storageError } from '../../core/storage.ts'
+import { failedTo, isErrno, readIfPresent, storageError } from '../../core/storage.ts'
 import { checkTag, parseStored } from '../../core/stored-formats.ts'
 import {
   excludedBy,
@@ -46,11 +46,9 @@ export async function openRunKey(paths: RunPaths, shared?: string): Promise<Sign
     throw new MurmurError({ code: 'USAGE', message, details: { path: paths.runKey } })
   }
   if (known) return known
-  try {
-    await writeFile(paths.runKey, `${encodeBase64(key.seed)}\n`, { mode: 0o600, flag: 'wx' })
-  } catch (error) {
-    throw storageError('write the key of the run', paths.runKey, error)
-  }
+  await writeFile(paths.runKey, `${encodeBase64(key.seed)}\n`, { mode: 0o600, flag: 'wx' }).catch(
+    failedTo('write the key of the run', paths.runKey),
+  )
   return key
 }
 
@@ -119,9 +117,5 @@ export async function inheritRevocations(
 
 /** Replaces the run directory's list of revocations. @throws MurmurError `STORAGE_FAILED` */
 export async function saveRevocations({ revocations: path }: RunPaths, list: Revocations): Promise<void> {
-  await replaceFile(path, temporary => writeFile(temporary, JSON.stringify(list), { flush: true })).catch(
-    (error: unknown) => {
-      throw storageError('write', path, error)
-    },
-  )
+  await saveFile(path, JSON.stringify(list))
 }

@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import * as z from 'zod'
 import { readSettings } from '../../compute/data/files/read-settings.ts'
@@ -7,8 +6,8 @@ import type { Redaction } from '../../compute/data/personal/redaction.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { expandHome } from '../../core/expand-home.ts'
-import { replaceFile } from '../../core/replace-file.ts'
-import { readIfPresent, storageError } from '../../core/storage.ts'
+import { saveFile } from '../../core/replace-file.ts'
+import { readIfPresent } from '../../core/storage.ts'
 import { FORMAT_VERSIONS, parseStored } from '../../core/stored-formats.ts'
 import { migrateDataRecord, TEXT_CHANGES, type TextChange } from '../migrations/own-data.ts'
 import { answersIn, type SiteData } from './site-data.ts'
@@ -55,9 +54,7 @@ export async function writeDataRecord(directory: string, record: DataRecord): Pr
   const path = join(directory, FILE)
   const stored = { version: FORMAT_VERSIONS['own-data'], directory, ...mapPaths(record, absolutePath) }
   const text = `${JSON.stringify(stored, null, 2)}\n`
-  await replaceFile(path, temporary => writeFile(temporary, text, { flush: true })).catch(error => {
-    throw storageError('write', path, error)
-  })
+  await saveFile(path, text)
 }
 
 /**

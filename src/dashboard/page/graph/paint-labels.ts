@@ -1,7 +1,7 @@
 import type { Emphasis, SwarmPainting } from './paint-swarm.ts'
 import { nodeScale } from './scales.ts'
 import type { Node, Scene } from './scene.ts'
-import { bounds } from './viewport.ts'
+import { type Box, bounds } from './viewport.ts'
 
 /** Most labels at a time: more could not be read. */
 const MAX_LABELS = 72
@@ -10,17 +10,10 @@ const ROOM = 46
 /** The labels' size, relative to the page's letters. */
 const SIZE = 0.82
 
-interface Rectangle {
-  left: number
-  top: number
-  right: number
-  bottom: number
-}
-
 /** Writes names under the nodes, or else above, those picked out first, and leaves out what would cover another. */
 export function paintLabels(painting: SwarmPainting, scene: Scene, emphasis: Emphasis): void {
   const { context } = painting
-  const taken: Rectangle[] = []
+  const taken: Box[] = []
   context.textAlign = 'center'
   context.textBaseline = 'top'
   context.lineJoin = 'round'
@@ -38,7 +31,7 @@ function hasRoom({ viewport }: SwarmPainting, scene: Scene): boolean {
   return scene.nodes.length <= 24 || area / scene.nodes.length > ROOM ** 2
 }
 
-function label(painting: SwarmPainting, node: Node, taken: Rectangle[]): void {
+function label(painting: SwarmPainting, node: Node, taken: Box[]): void {
   const { context, viewport, size, palette } = painting
   const x = node.body.x * viewport.scale + viewport.x
   const centre = node.body.y * viewport.scale + viewport.y
@@ -53,7 +46,7 @@ function label(painting: SwarmPainting, node: Node, taken: Rectangle[]): void {
   // Letters are a little wider than half their height: measuring each text would cost more than it places better.
   const halfWidth = Math.max(node.name.length, ...lines.map(({ text }) => text.length)) * letter * 0.28 + 3
   const height = letter * (1.2 + 1.15 * lines.length)
-  const boxAt = (top: number): Rectangle => ({
+  const boxAt = (top: number): Box => ({
     left: x - halfWidth,
     top: top - 1,
     right: x + halfWidth,
@@ -76,6 +69,6 @@ function label(painting: SwarmPainting, node: Node, taken: Rectangle[]): void {
   }
 }
 
-function overlap(a: Rectangle, b: Rectangle): boolean {
+function overlap(a: Box, b: Box): boolean {
   return a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom
 }
