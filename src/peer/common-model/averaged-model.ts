@@ -49,7 +49,6 @@ export interface FamilyInit extends SwarmMemberInit, FinishInit {
  */
 export class AveragedModel implements FamilyModel {
   readonly hasAveragingRounds: boolean
-  readonly hasSeparateCopy: boolean = false
   readonly isReplicated: boolean = false
   readonly isMasked: boolean = false
   readonly sharesSteps: boolean = false

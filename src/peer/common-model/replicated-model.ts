@@ -27,7 +27,6 @@ const UNSAVED_MS = 10_000
  * Checkpoints, joiners and the result get the replica, unless the site has trained alone and published nothing.
  */
 export class ReplicatedModel extends AveragedModel {
-  override readonly hasSeparateCopy = true
   override readonly isReplicated = true
 
   get #replica(): SharedModel {

@@ -70,9 +70,7 @@ export interface CandidateSource {
 export interface CommonModel extends ModelLender {
   /** Whether sites wait for each other in averaging rounds, which give all the same steps. */
   readonly hasAveragingRounds: boolean
-  /** Whether a site holds the common model beside its trainer's parameters. */
-  readonly hasSeparateCopy: boolean
-  /** Whether all sites build the same copy from published updates, so that no final mean is needed. */
+  /** Whether all sites build the same copy from published updates, beside their trainers. No final mean is then needed. */
   readonly isReplicated: boolean
   /** Whether a site must hide everything but sums over several sites. */
   readonly isMasked: boolean

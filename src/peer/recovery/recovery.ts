@@ -264,7 +264,7 @@ export class Recovery {
       trainer.recover !== undefined &&
       this.#divergedAt.length <= DIVERGENCES.most &&
       (await this.#away(async () => {
-        const mayStay = cause === 'reload' && !common.hasSeparateCopy
+        const mayStay = cause === 'reload' && !common.isReplicated
         const stays = mayStay && (member.isLeftOut || (await isJointReload(this.#c, signal)))
         const hasRestored = !stays && !member.isLeftOut && (await common.restore())
         const hasFetched =
