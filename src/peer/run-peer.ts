@@ -12,7 +12,6 @@ import { random } from '../core/random.ts'
 import { splitShardName } from '../core/split-layout.ts'
 import { type Recorded, type RunResult, type Telemetry, warn } from '../core/telemetry.ts'
 import type { Status } from '../network/membership/status.ts'
-import { countServed } from '../network/protocol-bytes.ts'
 import { withReplaceableHandlers } from '../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { copyStore, partStore } from '../run/checkpoint/collected-shards.ts'
@@ -56,7 +55,6 @@ import { withTransferEvents } from './training/recording/transfers.ts'
 import { openTensorBoard } from './training/report/tensorboard.ts'
 import { ComputingSpeed } from './training/resources/computing-speed.ts'
 import { serveFile } from './transfer/file-protocol.ts'
-import { MODEL_PROTOCOL } from './transfer/models/model-protocol.ts'
 
 /**
  * Runs a peer on a started transport. If another stage or slice of the model needs the peer more than its own does, it
@@ -230,11 +228,10 @@ async function startTrainer(
   { transport, tokenizer, telemetry, resources }: TrainerNeeds,
   signal: AbortSignal,
 ) {
-  const served = countServed(transport, MODEL_PROTOCOL)
   const { trainer, resumed, experts } = init.external
     ? await startExternal(init.external, peer, telemetry, signal)
     : await startBuiltIn(
-        { ...peer, transport: served.transport, tokenizer },
+        { ...peer, transport, tokenizer },
         { ...init, privacy: privacyState?.settings },
         { telemetry, resources },
         signal,
@@ -242,13 +239,13 @@ async function startTrainer(
   const { privacy: plan } = trainer.description
   const privacy = plan && privacyState && new PrivacyBudget(plan, privacyState.ledger)
   const deviceBytes = trainer.description.memory?.deviceBytes
-  return { trainer, resumed, experts, privacy, deviceBytes, baseBytesSent: served.bytes }
+  return { trainer, resumed, experts, privacy, deviceBytes }
 }
 
 /** Gives `createPeer` the real clock, the run directory's stores and the user's options. */
 async function buildPeer(
   { peer, init, name, limits, reportStore }: Site,
-  { trainer, resumed, experts, privacy, baseBytesSent }: Started,
+  { trainer, resumed, experts, privacy }: Started,
   { telemetry, onStatus }: { telemetry: Telemetry; onStatus: OnStatus },
 ): Promise<Peer> {
   const { specification, directory, transport } = peer
@@ -273,7 +270,6 @@ async function buildPeer(
       transport, // the peer audits its own transfers
       trainer,
       checkpoints,
-      baseBytesSent,
       reportStore,
       copies: copyStore(directory.paths.root, specification),
       storePart: partStore(directory.paths.root, specification),

@@ -10,6 +10,7 @@ import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { algorithmsOf } from '../../run/migrations/masked-run.ts'
 import { clearlyLowerLoss } from '../../run/records/best-scores.ts'
+import { lostSitesOf } from '../../run/records/lost-sites.ts'
 import { openReportStore, readReport } from '../../run/records/report-files.ts'
 import { decimal, decline, reportTable } from '../../run/records/report-table.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
@@ -61,12 +62,16 @@ export async function writeModelCard(
         ['Steps of all sites', `${sum(report.sites.map(({ steps }) => steps))}`],
       ]
     : [['Steps', `${state.step}`]]
+  const { length: lost } = await lostSitesOf({ path, state })
   const paragraphs = [
     `---\n${stringify(header)}---`,
     `# ${plain(specification.name)}`,
     `Exported with Murmuration ${version()}.${specification.base ? ' The adapter is merged into the weights, and is also in `adapter/` for PEFT.' : ''}`,
     ...(runFeatures(specification).siteExperts ? [expertText(expert !== undefined)] : []),
     ...(report && isBest ? [bestText(report, model, state)] : []),
+    ...(lost > 0
+      ? [`**The run lost ${lost === 1 ? 'a site' : `${lost} sites`}, whose data this model may lack.**`]
+      : []),
     '## Training',
     markdownTable(
       ['Setting', 'Value'],

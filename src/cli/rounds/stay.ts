@@ -99,7 +99,8 @@ async function failureOf({ root }: RunPaths, { run }: DueRound, exit: number | n
   const [{ refused }, present] = [await readTerms(root), await readRound(root)]
   if (refused && runId(refused.specification) === run) return 'TERMS_REFUSED'
   // A round that has lost another site is over all the same, and trying again would change nothing.
-  if (present?.run === run && present.model && (await readLostSites(root, run)).length > 0) return undefined
+  if (errorCodeOf(exit) === 'SITE_MISSING') return undefined
+  if (exit === null && (await readLostSites(root, run)).length > 0) return undefined
   if (exit !== 0) return errorCodeOf(exit) ?? 'TRAINER_FAILED'
   return present?.run === run && present.model ? undefined : 'CANCELLED'
 }

@@ -42,8 +42,6 @@ export interface SwarmMemberComponents {
    * @default exchanges take no processor time
    */
   processorTime?: () => ProcessorTime
-  /** Returns the bytes of the frozen base that joiners have fetched from this peer. @default 0 */
-  baseBytesSent?(): number
   /** The store for copies of other hosts' stages, slices or experts. @default memory */
   copies?: CopyStore | undefined
   random: Random
