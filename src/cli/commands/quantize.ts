@@ -11,6 +11,7 @@ import type { RewriteOptions } from '../open-to-rewrite.ts'
 import { expertOption, fromOption, languageModelArgument, noExpertOption, shareExpertOption } from '../path-options.ts'
 import type { TrainingPlanInit } from '../quantize/plan-training.ts'
 import type { QuantizedModel } from '../quantize/quantize-model.ts'
+import { addRedactionOptions } from '../redaction-options.ts'
 import { requireNothing } from '../require-nothing.ts'
 
 interface QuantizeOptions extends TrainingPlanInit, NetworkOptions, RewriteOptions {
@@ -67,7 +68,7 @@ export function addQuantize(program: Command, run: Runner): void {
     .addOption(shareExpertOption())
     .addOption(fromOption())
     .option('--force', 'Overwrite an existing file')
-  addNetworkOptions(command).action(run(quantize))
+  addNetworkOptions(addRedactionOptions(command)).action(run(quantize))
 }
 
 async function quantize(context: CommandContext, options: QuantizeOptions, source: string): Promise<void> {
