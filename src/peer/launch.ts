@@ -23,7 +23,7 @@ import { confirmExtension } from '../run/own-data/confirm-text.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
-import { dataFiles } from '../run/specification/data-files.ts'
+import { bringsOwnData, dataFiles } from '../run/specification/data-files.ts'
 import { divisionOf } from '../run/specification/division.ts'
 import { requireRoom } from '../run/specification/peer-limit.ts'
 import { withRuleFile } from '../run/specification/rule-file.ts'
@@ -162,12 +162,12 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
   const ticket = key && shownTicket(key, run, (await readRevocations(directory.paths))?.revoked)
   const sign = signerOf(directory.paths)
   const partition = init.partition ?? (isFirst ? 0 : undefined)
+  // One run.yaml may name the corpus for all nodes, of which --host sends some to stages that read none of it.
+  const namesCorpus = !given.base && dataFiles(given).length > 0 && !bringsOwnData(given)
+  const bringsData = Boolean(files.data && specification.sites) && !(namesCorpus && init.experts)
   const hosting =
-    (await chooseShard(
-      { ...own, transport, isFirst, hasText: true, bringsData: Boolean(files.data && specification.sites) },
-      init,
-      signal,
-    )) ?? (await openHosting({ ...own, router, swarm: { transport, isFirst } }, init, signal))
+    (await chooseShard({ ...own, transport, isFirst, hasText: true, bringsData }, init, signal)) ??
+    (await openHosting({ ...own, router, swarm: { transport, isFirst } }, init, signal))
   const role = {
     ...own,
     transport,
