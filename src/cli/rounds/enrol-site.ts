@@ -1,6 +1,7 @@
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { tryLock } from '../../core/file-lock.ts'
-import { makeDirectory, storageError } from '../../core/storage.ts'
+import { makeRunFolder } from '../../core/run-folder.ts'
+import { storageError } from '../../core/storage.ts'
 import type { JoinInit } from '../../peer/launch.ts'
 import { bindSite, type SiteInit } from '../../peer/rounds/bind-site.ts'
 import { type Enrolment, enrol, isStanding, readEnrolment, stayLock } from '../../peer/rounds/enrolment.ts'
@@ -86,7 +87,7 @@ async function openEnrolment(
     throw usage(
       `${paths.root} is not enrolled: pass the invitation from \`murmur invite --stay\`, or another --directory`,
     )
-  await makeDirectory(paths.root).catch((error: unknown) => {
+  await makeRunFolder(paths.root).catch((error: unknown) => {
     throw storageError('create the run directory', paths.root, error)
   })
   const lock = await tryLock(stayLock(paths))
