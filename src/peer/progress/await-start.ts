@@ -12,6 +12,9 @@ import type { CurrentWait } from './current-wait.ts'
  */
 const HELD_MS = { look: 100, unheard: 60_000, silent: 1_800_000 }
 
+/** The peers that one can count on hearing under `heartbeat.scope: neighbours`, itself included. */
+const NEIGHBOURHOOD = 9
+
 /** See `PeerInit`. */
 interface StartInit {
   specification: RunSpecification
@@ -161,7 +164,10 @@ async function awaitOwnQuorum(
   const began = clock.now()
   for (let isTold = false; !init.isOver(); isTold = true) {
     const [waitedMs, present] = [clock.now() - began, countPresent(member)]
-    const asked = currentQuorum(waitedMs)
+    const asked = Math.min(
+      currentQuorum(waitedMs),
+      specification.heartbeat.scope === 'neighbours' ? NEIGHBOURHOOD : Infinity,
+    )
     const lacking = present >= asked || hasBegun(asked) ? 0 : asked - present
     const more = lacking || Number(Boolean(awaitsPartner) && !hasPartner(member, roster))
     if (more === 0) return
