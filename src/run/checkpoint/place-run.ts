@@ -235,7 +235,9 @@ export const hasOtherBase = ({ base: before }: RunSpecification, { base: after }
 
 export function requireContinuable({ directory, specification }: PlacedRun, changes: readonly Change[]): void {
   const isFixed = (key: string): boolean => FIXED.some(each => key === each || key.startsWith(`${each}.`))
-  const fixed = changes.filter(({ key }) => isFixed(key) && !OF_EXPERTS.includes(key))
+  // No parameter of an adapter depends on its context, and a later round may bring longer examples.
+  const free = [...OF_EXPERTS, ...(specification.model.kind === 'adapter' ? ['model.context'] : [])]
+  const fixed = changes.filter(({ key }) => isFixed(key) && !free.includes(key))
   if (fixed.length === 0) return
   throw new MurmurError({
     code: 'RUN_MISMATCH',

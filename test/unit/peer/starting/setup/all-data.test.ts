@@ -100,3 +100,17 @@ test('hidden rows are a question, whose answer the directory remembers and no ot
   }
   t.is((await examplesWith('read')) - (await examplesWith('skip')), 6)
 })
+
+test('a later round with longer examples asks, and takes the context that it names', async t => {
+  const [base, directory] = [await tokenFolder(), folderWith({})]
+  const train = (length: number, ...more: string[]) => {
+    const data = fileWith('a.jsonl', jsonl([...rows(10, 1), ...rows(10, length)]))
+    const flags = ['--base', base, '--data', data, '--steps', '1', '--threads', '1', '-d', directory]
+    return murmurInProcess('train', ...flags, ...more).ended
+  }
+  await train(2, '--set', 'model.context=64')
+  const next = ['--round', '2', '--set']
+  await t.throwsAsync(train(90, ...next, 'model.context=64'), { code: 'ANSWER_NEEDED', message: /lose 10 of/ })
+  await train(90, ...next, 'model.context=200')
+  t.like((await storedRuns(directory)).at(-1), { round: 2, model: { context: 200 } })
+})
