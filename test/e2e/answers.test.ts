@@ -125,7 +125,7 @@ test.serial('long answers are generated, scored, shown and compared', async t =>
 })
 
 test.serial('the preview says which context applies, and counts no answer of a skipped example', async t => {
-  const rows = numbers.map(n => ({ prompt: `to a${n}@plant.org ${n < 3 ? 'x '.repeat(600) : ''}`, completion: 'cat' }))
+  const rows = numbers.map(n => ({ prompt: `to a${n}@plant.org ${n < 3 ? 'x '.repeat(1100) : ''}`, completion: 'cat' }))
   const path = fileWith('a.jsonl', jsonl(rows))
   t.regex(await printed('data', path), /^context +not applied.*^Training may skip 3 examples/ms)
   for (const flag of ['--redact', '--no-redact'])
