@@ -1,6 +1,9 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { readAnnouncement } from '../../src/peer/rounds/announcement.ts'
+import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
+import { readReport } from '../../src/run/records/report-files.ts'
 import { openModel } from '../../src/serve/open-model.ts'
 import { fileWith, folderWith, jsonl } from '../support/data-files.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
@@ -17,7 +20,7 @@ const murmur = (...args: string[]) => murmurInProcess(...args).ended
 async function overfitted(t: ExecutionContext, command: string[]) {
   const { folder, yaml } = await runFolder(t, overfitting())
   const run = join(folder, 'run')
-  const train = () => murmur(...command, yaml, '-d', run, ...CPU)
+  const train = (...more: string[]) => murmur(...command, yaml, '-d', run, ...CPU, ...more)
   const evaluate = async (path = run) => {
     const { stdout, stderr } = await murmur('evaluate', path, '--json', ...CPU)
     return { ...JSON.parse(stdout), stderr }
@@ -46,7 +49,7 @@ test.serial('a run that overfitted delivers best/, says so, and keeps its final 
   const card = await readFile(join(folder, 'model', 'README.md'), 'utf8')
   t.regex(card, new RegExp(`This is the model of step ${best.step},.*No site reported any.*\\| total \\|`, 's'))
 
-  t.regex(trained.stderr, /warning: .*the model overfits.*\nstep \d+ {2}validation/s)
+  t.notRegex(trained.stderr, /warning: .*overfits/)
   t.regex(
     (await murmur('status', run)).stdout,
     /^Finished: .*The model overfitted\. .* in best\/, is better and is used/,
@@ -77,10 +80,28 @@ test.serial('a best model that an earlier release kept is not delivered, also wh
   t.is((await evaluate()).step, 120)
 })
 
-test.serial('an announced round delivers the final model, which its organizer signs', async t => {
-  const { evaluate, trained } = await overfitted(t, ['start', '--round', 'next', ...LOCAL])
-  t.regex(trained.stdout, /use the final model unless you pass that folder/)
-  t.is((await evaluate()).step, 120)
+test.serial('an announced round delivers its best model, which its organizer signs', async t => {
+  const { run, evaluate, trained } = await overfitted(t, ['start', '--round', 'next', ...LOCAL])
+  t.regex(trained.stdout, /so serve, export, generate and evaluate use it/)
+  t.true((await evaluate()).step < 120)
+  t.is((await readAnnouncement(runPaths(run)))?.adopted?.parameters, (await readReport(run))!.bestModel)
+})
+
+test.serial('--weights, more steps and a next round begin with the delivered model, and do not end worse', async t => {
+  const { folder, run, train, evaluate } = await overfitted(t, ['train'])
+  const [{ bestModel }, branch] = [(await readReport(run))!, join(folder, 'branch')]
+  // So high a rate ruins the model before its first candidate.
+  const ruin = ['--learning-rate', '3', '--set', 'schedule.warmup=0']
+  for (const [directory, ...flags] of [
+    [branch, '--weights', run, '-d', branch, '--steps', '10'],
+    [`${run}-2`, '--steps', '130'],
+    [run, '--round', '2', '--steps', '10'],
+  ] as const) {
+    const { stdout, stderr } = await train(...ruin, ...flags)
+    t.regex(stdout, /^training gained nothing: the starting model, .* evaluate use it/m, stderr)
+    t.is((await readReport(directory))!.bestModel, bestModel)
+    t.regex((await evaluate(directory)).stderr, /Using the starting model/)
+  }
 })
 
 for (const [target, expected] of [
@@ -92,7 +113,7 @@ for (const [target, expected] of [
     const run = join(folder, 'run')
     const start = () => murmurInProcess('start', yaml, '-d', run, ...CPU, ...LOCAL)
     const first = start()
-    await first.printed(/the model overfits/)
+    await first.printed(/(\d {2}validation.*){12}/s)
     await first.stop()
     await murmur('rollback', run, '--to', join(run, target))
     const second = start()

@@ -2,7 +2,6 @@ import test from 'ava'
 import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
-import { isFinalMoreAccurate } from '../../src/run/records/best-scores.ts'
 import { overfitting } from '../support/overfitting.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
@@ -107,10 +106,7 @@ for (const averaging of [
     const { best, all } = await train({ averaging, steps: 12, optimizer: { kind: 'adamw', learningRate: 30 } })
     for (const id of 'abcd') {
       t.deepEqual(best[id], [best.a![0]])
-      // A model of random weights wins only if the trained one is no more accurate.
-      const { bestModel, sites } = all(id, 'report')[0]!
-      t.true(sites.every(site => site.best?.isStart))
-      t.is(bestModel, isFinalMoreAccurate(sites) ? undefined : best.a![0]!.hash)
+      t.is(all(id, 'report')[0]!.bestModel, best.a![0]!.hash)
     }
   })
 }

@@ -89,7 +89,10 @@ function isLuckyStart(sites: readonly ReportedSite[], { loss, finalLoss }: BestL
  * this from the same rows of the report, so all deliver the same model.
  * @returns the hash of the best model, if all these sites offer it and it is clearly better than the final one
  */
-export function agreedBest(sites: readonly ReportedSite[]): string | undefined {
+export function agreedBest(all: readonly ReportedSite[]): string | undefined {
+  // Training that ruins the model often drives the sites apart. Each group then goes back to the start for itself.
+  const group = all.filter(({ otherModel }) => !otherModel)
+  const sites = group.every(({ best }) => best?.isStart) ? group : all
   const model = sites[0]?.best?.model
   const isAgreed = sites.every(({ best, otherModel }) => best?.isOffered && best.model === model && !otherModel)
   const losses = isAgreed && clearlyLowerLoss(sites)

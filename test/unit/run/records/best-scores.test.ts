@@ -1,7 +1,7 @@
 import test from 'ava'
 import type { BestScore, ReportedSite } from '../../../../src/core/run-report.ts'
 import { shareableReport } from '../../../../src/peer/disclosure/disclosure.ts'
-import { agreedBest } from '../../../../src/run/records/best-scores.ts'
+import { agreedBest, lossNoise } from '../../../../src/run/records/best-scores.ts'
 import { reportTable } from '../../../../src/run/records/report-table.ts'
 
 const MODEL = 'b'.repeat(64)
@@ -52,4 +52,19 @@ test('a report that is passed on names the delivered model, without the losses t
   const table = JSON.stringify(reportTable(shareableReport(report)))
   t.regex(table, /delivers the model in best/)
   t.notRegex(table, /1\.[05]00/)
+})
+
+test('a model that has gained nothing since the start wins only beyond chance', t => {
+  const noise = (tokens: number) => lossNoise({ loss: 0.3, tokens, metrics: {} })
+  const start = { isStart: true, loss: 0.01, finalLoss: 0.3 } as const
+  t.is(agreedBest([site({ ...start, noise: noise(30) })]), undefined)
+  t.is(agreedBest([site({ ...start, noise: noise(3000) })]), MODEL)
+  const from = (loss: number) => ({ before: { loss, exactMatch: null, count: null, metrics: {} } })
+  t.is(agreedBest([site({ noise: noise(30) }, from(1.1))]), undefined)
+  t.is(agreedBest([site({ noise: noise(30) }, from(3))]), MODEL)
+})
+
+test("the noise of a loop's loss follows its scale, unless the loop names an accuracy", t => {
+  t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 9, metrics: {} }), 2 ** -11)
+  t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 9, metrics: { accuracy: 1 } }), 1)
 })
