@@ -2,6 +2,7 @@ import test from 'ava'
 import { hashOfModel } from '../../src/peer/training/report/scorecard.ts'
 import type { CheckpointStore } from '../../src/run/checkpoint/checkpoint-store.ts'
 import { inMemory } from '../../src/run/checkpoint/model-state.ts'
+import { isFinalMoreAccurate } from '../../src/run/records/best-scores.ts'
 import { overfitting } from '../support/overfitting.ts'
 import { trainSites, type VirtualSite } from '../support/virtual-sites.ts'
 
@@ -102,13 +103,17 @@ for (const averaging of [
   { algorithm: 'sparse' },
   { algorithm: 'all-reduce', secure: true },
 ]) {
-  test.serial(`sites that ruin the model all deliver the starting one: ${JSON.stringify(averaging)}`, async t => {
-    const { best, all } = await train({ averaging, steps: 12, optimizer: { kind: 'adamw', learningRate: 30 } })
-    for (const id of 'abcd') {
-      t.deepEqual(best[id], [best.a![0]])
-      t.is(all(id, 'report')[0]!.bestModel, best.a![0]!.hash)
-    }
-  })
+  test.serial(
+    `sites that ruin the model all deliver the starting one, unless it is less accurate: ${JSON.stringify(averaging)}`,
+    async t => {
+      const { best, all } = await train({ averaging, steps: 12, optimizer: { kind: 'adamw', learningRate: 30 } })
+      for (const id of 'abcd') {
+        t.deepEqual(best[id], [best.a![0]])
+        const { bestModel, sites } = all(id, 'report')[0]!
+        t.is(bestModel, isFinalMoreAccurate(sites) ? undefined : best.a![0]!.hash)
+      }
+    },
+  )
 }
 
 test.serial('all deliver the final model if one site joined after the best was scored', async t => {

@@ -12,7 +12,7 @@ export function isClearlyHigher(loss: number, lowest: number, start: number = lo
 }
 
 /** A difference of so many standard errors is no chance. Without a count, a measurement has `predictions` of them. */
-const CHANCE = { errors: 3, predictions: 100 }
+const CHANCE = { errors: 2, predictions: 100 }
 
 interface Measured {
   loss: number
@@ -78,10 +78,17 @@ export const isFinalMoreAccurate = (sites: readonly ReportedSite[]): boolean =>
  * Whether chance may explain the best model's lead, while that model has gained nothing since the start. Delivering it
  * would then give up all training for the sake of a few validation examples.
  */
-function isLuckyStart(sites: readonly ReportedSite[], { loss, finalLoss }: BestLosses): boolean {
+export function isLuckyStart(sites: readonly ReportedSite[], { loss, finalLoss }: BestLosses): boolean {
   const noise = meanOf(sites, best => best.noise)
   const gain = meanOf(sites, (best, { before }) => (best.isStart ? 0 : before && before.loss - loss))
-  return finalLoss - loss <= noise && !(gain > noise)
+  // A few decisive tokens hardly move the loss of long answers, but they decide whether those match.
+  return finalLoss - loss <= noise && !(gain > noise) && !(meanOf(sites, lostMatches) > CHANCE.errors)
+}
+
+/** Returns by how many standard errors, at the least, the final model matches fewer answers than a best starting one. */
+function lostMatches({ isStart }: BestScore, { before, after }: ReportedSite): number | undefined {
+  if (!isStart || typeof before?.exactMatch !== 'number' || typeof after?.exactMatch !== 'number') return undefined
+  return (before.exactMatch - after.exactMatch) * Math.sqrt(2 * (after.count ?? 0))
 }
 
 /**

@@ -7,7 +7,7 @@ import {
   type Score,
 } from '../../core/run-report.ts'
 import { areMany } from '../../core/spread.ts'
-import { clearlyLowerLoss, isFinalMoreAccurate } from './best-scores.ts'
+import { clearlyLowerLoss, isFinalMoreAccurate, isLuckyStart } from './best-scores.ts'
 import { limitText, shareText, undeliveredText } from './delivery-text.ts'
 import { MOST_METRICS } from './report-schema.ts'
 import { missingText, namesText, REASONS, shardNotes } from './result-text.ts'
@@ -159,8 +159,12 @@ function bestNotes({ sites, bestModel }: RunReport): string[] {
     return [
       `${gain}${rose ?? 'The validation loss was lower before the end'}, so the run delivers the model in best/. The numbers after "->" are the final model's.`,
     ]
-  if (!rose) return []
-  const reason = isFinalMoreAccurate(sites) ? ', which is more accurate' : ''
+  if (!losses) return []
+  const reason = isFinalMoreAccurate(sites)
+    ? ', which is more accurate'
+    : isLuckyStart(sites, losses)
+      ? ', since chance may explain that with so little validation data'
+      : ''
   return [`${rose}. The run delivers the final model${reason}.`]
 }
 

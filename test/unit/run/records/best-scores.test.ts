@@ -59,12 +59,18 @@ test('a model that has gained nothing since the start wins only beyond chance', 
   const start = { isStart: true, loss: 0.01, finalLoss: 0.3 } as const
   t.is(agreedBest([site({ ...start, noise: noise(30) })]), undefined)
   t.is(agreedBest([site({ ...start, noise: noise(3000) })]), MODEL)
+  const matching = (count: number) => ({
+    before: { loss: 0.01, exactMatch: 1, count, metrics: {} },
+    after: { loss: 0.3, exactMatch: 0.5, count, metrics: {} },
+  })
+  t.is(agreedBest([site({ ...start, noise: noise(30) }, matching(4))]), undefined)
+  t.is(agreedBest([site({ ...start, noise: noise(30) }, matching(20))]), MODEL)
   const from = (loss: number) => ({ before: { loss, exactMatch: null, count: null, metrics: {} } })
-  t.is(agreedBest([site({ noise: noise(30) }, from(1.1))]), undefined)
-  t.is(agreedBest([site({ noise: noise(30) }, from(3))]), MODEL)
+  t.is(agreedBest([site({ noise: noise(9) }, from(1.1))]), undefined)
+  t.is(agreedBest([site({ noise: noise(9) }, from(3))]), MODEL)
 })
 
 test("the noise of a loop's loss follows its scale, unless the loop names an accuracy", t => {
-  t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 9, metrics: {} }), 2 ** -11)
-  t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 9, metrics: { accuracy: 1 } }), 1)
+  t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 4, metrics: {} }), 2 ** -11)
+  t.is(lossNoise({ loss: 2 ** -10, tokens: 0, count: 4, metrics: { accuracy: 1 } }), 1)
 })
