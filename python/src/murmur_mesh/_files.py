@@ -15,7 +15,7 @@ def save_file(content: object, path: Path, what: str) -> None:
     """Replaces the file at once, or leaves the earlier one and warns."""
     temporary = path.with_name(f"{path.name}.tmp")
     try:
-        path.parent.mkdir(parents=True, exist_ok=True)  # a rank may be on another host than its peer
+        path.parent.mkdir(0o700, parents=True, exist_ok=True)  # a rank may be on another host than its peer
         if isinstance(content, bytes):
             temporary.write_bytes(content)
         else:

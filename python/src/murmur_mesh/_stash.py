@@ -64,7 +64,7 @@ class Stash(Generic[K]):
     def _seek(self, place: slice) -> IO[bytes]:
         if self._file is None:
             if self._folder:
-                self._folder.mkdir(parents=True, exist_ok=True)  # a rank may be on another host than its peer
+                self._folder.mkdir(0o700, parents=True, exist_ok=True)  # a rank may be on another host than its peer
             self._file = tempfile.TemporaryFile(dir=self._folder)  # noqa: SIM115
         self._file.seek(place.start * self._memory.itemsize)
         return self._file
