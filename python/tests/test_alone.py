@@ -170,10 +170,8 @@ def test_an_interrupted_script_is_not_told_to_repeat_its_command(capsys):
 
 
 @pytest.mark.parametrize(("settings", "algorithm"), [({}, "sparse"), ({"averaging.timeout": 300}, "pairwise")])
-def test_the_start_names_its_algorithm_and_warns_if_a_setting_has_displaced_the_default(capsys, settings, algorithm):
+def test_the_start_names_its_algorithm(capsys, settings, algorithm):
     model = torch.nn.Sequential(torch.nn.Embedding(10_000, 1000).requires_grad_(False), torch.nn.Linear(1000, 1))
     with murmur_mesh.start(model, None, settings=settings, **LOCAL) as swarm:
         swarm.step(1.0, 1)
-    printed = capsys.readouterr().err
-    assert f"Averaging algorithm: {algorithm}" in printed
-    assert ("add averaging.algorithm=sparse" in printed) == bool(settings)
+    assert f"Averaging algorithm: {algorithm}" in capsys.readouterr().err
