@@ -1,14 +1,11 @@
 import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { type Key, keyTree } from '../../../../src/core/settings/key-tree.ts'
-import {
-  commentedSpecification,
-  exampleSpecification,
-  specificationReference,
-} from '../../../../src/run/specification/documents.ts'
+import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { specificationSchema } from '../../../../src/run/specification/schema.ts'
 import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
+import { specificationReference } from '../../../docs/specification-page.ts'
 
 /** The settings of a file, and which of them later defaults may still change. */
 function meaningOf(text: string) {
@@ -76,7 +73,7 @@ test('every key is documented', t => {
 
 test('docs/reference/run-specification.md is up to date', t => {
   const page = readFileSync(new URL('../../../../docs/reference/run-specification.md', import.meta.url), 'utf8')
-  const command = `node -e 'import("./src/run/specification/documents.ts").then(d => require("fs").writeFileSync("docs/reference/run-specification.md", d.specificationReference()))'`
+  const command = `node -e 'import("./test/docs/specification-page.ts").then(d => require("fs").writeFileSync("docs/reference/run-specification.md", d.specificationReference()))'`
   t.is(page, specificationReference(), `Write it again: ${command}`)
 })
 
