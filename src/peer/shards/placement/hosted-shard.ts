@@ -84,9 +84,9 @@ export async function chooseShard(
   return { part: await choose(fewest.map(name => names.indexOf(name))), movesTo }
 }
 
-/** Whether `--data` is only a copy of a corpus that all peers divide. */
+/** Whether `--data` is only a copy of a corpus that all peers share. */
 const dividesCorpus = (run: RunSpecification): boolean =>
-  !run.sites && run.data.partitions > 1 && dataFiles(run).length > 0
+  !run.sites && (run.data.partitions > 1 || !run.base) && dataFiles(run).length > 0
 
 function unusedData(cause: string, [first]: readonly string[], purpose: string): MurmurError {
   const message = `${cause}. Leave out --data to host it, or pass --host ${first} ${purpose}`

@@ -20,9 +20,11 @@ import { type TrainerMachine, trainerConfig } from '../../../run/model/trainer-s
 import { cachedModelPath, describeBase } from '../../../run/model-files/cached-model-path.ts'
 import { withReading } from '../../../run/own-data/site-data.ts'
 import { dataFiles } from '../../../run/specification/data-files.ts'
+import { divisionOf } from '../../../run/specification/division.ts'
 import { hasFrozenA } from '../../../run/specification/private-defaults.ts'
 import { resolveDefaults } from '../../../run/specification/resolve-defaults.ts'
 import { isSettled, type RunSpecification } from '../../../run/specification/schema.ts'
+import { isUnset } from '../../../run/specification/unset-keys.ts'
 import { confirmData } from './confirm-data.ts'
 import { contextOfExamples, TUNING_CONTEXT } from './tuning-context.ts'
 
@@ -76,14 +78,17 @@ async function withScaleOfA(run: RunSpecification): Promise<RunSpecification> {
 
 /**
  * Decides whether sites bring their own data, and so train on all of it. They do, unless the run's file names one corpus
- * and cuts it into partitions.
+ * and cuts it or the model into pieces.
  */
 function withSites(given: RunSpecification, own: OwnData): RunSpecification {
   const namesFiles = (own.data ?? dataFiles(given)).some(path => path !== shippedText)
   // Whoever names a partition expects several.
   const isUnshared = (namesFiles || (own.isAlone && own.partition === undefined)) && given.model.kind !== 'external'
   const run = resolveDefaults(given, { data: { hasSites: false, isUnshared: isUnshared && !own.isStored } })
-  const isCorpus = run.data.partitions > 1 && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
+  // One file may start all nodes of a split model. As sites, they would all take the stage or slice that reads data.
+  const isForAllNodes = divisionOf(run) !== undefined && !run.base && isUnset(run, 'data.partitions')
+  const isCorpus =
+    (run.data.partitions > 1 || isForAllNodes) && dataFiles(run).length > 0 && (run.data.kind === 'text' || !own.data)
   const isOwn = run.model.kind === 'external' || (namesFiles && !isCorpus)
   return resolveDefaults(run, { data: { hasSites: isOwn && !own.isStored } })
 }

@@ -23,6 +23,8 @@ test('new runs on own data train together, and those on a shared corpus do not',
   t.false(await isPaced('data: {paths: corpus.txt, partitions: 4}', 'copy.txt'))
   t.false(await isPaced('sites: {pace: free}', 'mine.txt'))
   t.true(await isPaced('stages: 2', 'mine.txt'))
+  t.false(await isPaced('stages: 2\ndata: {paths: corpus.txt}'))
+  t.true(await isPaced('stages: 2\ndata: {paths: mine.txt, partitions: 1}'))
 })
 
 test('a run with sites or a time keeps its id when it is stored', t => {
