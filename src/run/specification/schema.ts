@@ -198,7 +198,7 @@ export const specificationSchema = z
     limits: limits.prefault({}).register(keyDocumentation, { description: "Limits on a peer's memory use." }),
     round: count(1_000_000).optional().register(keyDocumentation, {
       description:
-        'The round to begin or resume. Each trains the result of the one before, with a full budget. Without it, new data begins the next.',
+        'The round to begin or resume. Each trains the result of the one before, with a full budget. Without it, edited or added files begin the next.',
     }),
     origin: z
       .strictObject({
