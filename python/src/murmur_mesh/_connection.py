@@ -4,10 +4,11 @@ import atexit
 import os
 import threading
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from ._checkpoint import agreed_best, averaged_values, step_of
-from ._errors import warn
+from ._errors import MurmurError, warn
 from ._options import Options
 from ._script_runs import ScriptRun
 from ._session import Session
@@ -16,6 +17,11 @@ from ._training import Training
 from ._turns import Condition, Turns
 
 LINGER_SECONDS = 600
+STORAGE_FAILED = 31
+UNSAVED = (
+    "This site's local tensors or declared state could not be saved in {}, so that folder lacks a part of the result. "
+    "Their latest values are still in memory: catch this error to save them elsewhere"
+)
 
 _open: list["Connection"] = []
 
@@ -143,9 +149,16 @@ class Connection:
                 self.wait(lambda _: True)
         finally:
             self.stop()
+        if best:
+            self.require_saved(best.with_suffix(".local"))
         if best and self._site.share((beside := best.with_suffix(".local")).is_dir()):
             training.state.resume(beside)
             training.declared.resume(beside, schedules=False)
+
+    def require_saved(self, folder: Path) -> None:
+        """All ranks call this together, after `stop`. Until then a failed save only warns, since another follows."""
+        if self._site.sum(folder.resolve() in self._training.unsaved)[0]:
+            raise MurmurError(UNSAVED.format(folder), STORAGE_FAILED)
 
     def stop(self) -> None:
         """Leaves with a checkpoint. Makes no collective call, because other ranks may have failed."""

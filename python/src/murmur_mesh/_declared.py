@@ -42,14 +42,15 @@ class DeclaredState:
         inner = {name: getattr(each, "scheduler", each) for name, each in objects.items()}  # accelerate wraps it
         self._schedules = {name: Schedule(each) for name, each in inner.items() if isinstance(each, LRScheduler)}
 
-    def save(self, directory: Path) -> None:
+    def save(self, directory: Path) -> bool:
         """As with the peer's checkpoints, a diverged state does not replace the last good one."""
         if self.objects and not self.has_diverged():
             states = {name: _plain(each.state_dict()) for name, each in self.objects.items()}
             places = {name: _plain(schedule.place()) for name, schedule in self._schedules.items()}
             per_step = [name for name, schedule in self._schedules.items() if schedule.counts_steps]
             content = {"objects": states, "places": places, "per_step": per_step}
-            save_file(content, directory / self._file, "The declared state")
+            return save_file(content, directory / self._file, "The declared state")
+        return True
 
     def resume(self, directory: Path, *, schedules: bool = True) -> None:
         """All ranks call this together. A new round keeps all but its schedules."""

@@ -11,8 +11,8 @@ from ._errors import warn
 MAY_MAP = os.name != "nt"
 
 
-def save_file(content: object, path: Path, what: str) -> None:
-    """Replaces the file at once, or leaves the earlier one and warns."""
+def save_file(content: object, path: Path, what: str) -> bool:
+    """Replaces the file at once, or leaves the earlier one and warns. Returns whether it was replaced."""
     temporary = path.with_name(f"{path.name}.tmp")
     try:
         path.parent.mkdir(0o700, parents=True, exist_ok=True)  # a rank may be on another host than its peer
@@ -25,6 +25,8 @@ def save_file(content: object, path: Path, what: str) -> None:
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
         warn(f"{what} could not be saved: {error}")
+        return False
+    return True
 
 
 def rename(temporary: Path, path: Path) -> None:

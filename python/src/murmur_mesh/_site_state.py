@@ -103,14 +103,16 @@ class SiteState:
             )
         self._samples = _samples([entry for entry in self._constants if entry.get().is_floating_point()])
 
-    def save(self, directory: Path) -> None:
-        _save(directory / self._site.own_file(FILE), self._shards)
+    def save(self, directory: Path) -> bool:
+        """Returns False if a file could not be written."""
+        is_saved = _save(directory / self._site.own_file(FILE), self._shards)
         if not self._site.is_leader:
-            return
-        _save(directory / FILE, self._kept)
+            return is_saved
+        is_saved &= _save(directory / FILE, self._kept)
         if names := self._changed():
             self._samples = {}
             warn(f"Training changes {_listed(names)}, a constant: roles={{{names[0]!r}: 'statistic'}} averages it")
+        return is_saved
 
     def _changed(self) -> list[str]:
         now = _samples([self._entries[name] for name in self._samples])
@@ -121,11 +123,12 @@ class SiteState:
         ]
 
 
-def _save(path: Path, entries: list[Entry]) -> None:
+def _save(path: Path, entries: list[Entry]) -> bool:
     tensors = {entry.name: local(entry.get()).to("cpu", copy=True) for entry in entries}
     # As with the peer's checkpoints, a diverged model does not replace the last good one.
     if tensors and not any(value.isnan().any() for value in tensors.values()):
-        save_file(tensors, path, "The site's local tensors")
+        return save_file(tensors, path, "The site's local tensors")
+    return True
 
 
 def _read(path: Path, entries: list[Entry]) -> dict[str, Tensor]:

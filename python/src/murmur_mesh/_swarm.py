@@ -48,6 +48,8 @@ OUTLASTS_RUN = (
     "{}, so RunEnded skips the rest of the `with` block, or ends a script without one. The model is saved in {}. "
     "A loop over swarm.batches(loader) ends with the run"
 )
+# The steps by which a loop may outlast the run, as a share of `total_steps`, which is often a little off.
+OVERRUN = {"share": 0.05, "least": 10, "most": 100}
 
 T = TypeVar("T")
 
@@ -71,6 +73,7 @@ class Swarm:
         self._site, self._optimizer = training.site, training.optimizer
         self._turns = Turns(training)
         self._ends_itself = self._has_proposed = False
+        self._overrun = 0  # steps in a row that the loop has made after the run's end, while other sites wait
         self._moves = -1  # of the step, that the batches have followed
         is_joining, wait_for = "invitation" in run, options.get("wait_for")
         wait_for = wait_for or (1 if is_joining else 2)
@@ -198,6 +201,7 @@ class Swarm:
         self._steps.check_averaged()
         # A loop that looks at `progress` has had its chance to end by itself.
         is_overdue = self._is_over() and not self._ends_itself
+        self._overrun = self._overrun + 1 if self._is_complete() and self.peers > 1 else 0
         self._steps.count_step()
         with self._awaiting_mended_script():
             self._agreement.after_step()
@@ -254,6 +258,7 @@ class Swarm:
                 self._connection.stop_with_best()
         finally:
             self._connection.stop()
+        self._connection.require_saved(self.directory)
         if missing := self._site.share(self._connection.session and self._connection.session.missing):
             raise missing
 
@@ -271,6 +276,7 @@ class Swarm:
             self._script.finish()
         finally:
             self._connection.stop()
+        self._connection.require_saved(self.directory)
 
     def __enter__(self) -> Self:
         return self
@@ -334,9 +340,16 @@ class Swarm:
     def _is_over(self) -> bool:
         """A loop over a range misses that its step was moved, and would train on alone."""
         is_through = self._turns.moves > 0 and self.steps >= self._agreement.total
-        return is_through or self._turns.order is not None
+        return is_through or self._has_overrun() or self._turns.order is not None
+
+    def _has_overrun(self) -> bool:
+        """Further steps on this site's data alone would make the model forget the other sites."""
+        planned = self._agreement.total
+        return self._overrun >= min(OVERRUN["most"], max(OVERRUN["least"], OVERRUN["share"] * planned))
 
     def _why_ended(self) -> str:
+        if self._has_overrun():
+            return f"The loop has gone on for {self._overrun} steps after the end of the run"
         if self._turns.order is None:
             return "This site has skipped to the others' step, and the run is over"
         return "The organizer has ended the run" if self._turns.order == "end" else "This site has left the run"

@@ -53,6 +53,8 @@ class Training:
         self.state = SiteState(entries, site)
         self.declared = DeclaredState(options.pop("state", None) or {}, site)
         self.pending = PendingFiles(site)
+        self.unsaved: set[Path] = set()
+        """The folders in which the latest attempt to save the local tensors and the declared state has failed."""
         self.batches: Batches[Any] | None = None
         self._batches_file = site.own_file("batches.pt") if site.size > 1 else "batches.pt"
         self.frozen = Frozen(self.model, entries, roles, site)
@@ -158,8 +160,7 @@ class Training:
         self._write(self.pending.open(directory, step), step)
 
     def _write(self, directory: Path, step: int | None) -> None:
-        self.state.save(directory)
-        self.declared.save(directory)
+        self._save_own(directory)
         if self.batches and step is not None:
             self.batches.save(directory / self._batches_file)
         if self.optimizer and step is not None:
@@ -168,8 +169,12 @@ class Training:
     def save_beside(self, folder: Path) -> None:
         """The peer makes the folder, and removes it with its model."""
         if folder.is_dir():
-            self.state.save(folder)
-            self.declared.save(folder)
+            self._save_own(folder)
+
+    def _save_own(self, folder: Path) -> None:
+        self.unsaved.discard(folder.resolve())
+        if not self.state.save(folder) & self.declared.save(folder):
+            self.unsaved.add(folder.resolve())
 
     def stage(self, tensors: Mapping[str, torch.Tensor]) -> None:
         """For the leader: writes averaged tensors as the peer would. The next turn brings them to all ranks."""
