@@ -92,6 +92,7 @@ async function live(site: LocalSite, stop: AbortSignal): Promise<number | undefi
     site.keepers.stop()
     await site.member.leave()
     await site.checkpointing.saveLast(failure?.error).finally(() => life.enter('stopped'))
+    if (!failure && !signal.aborted) await site.restorePoints.requireSaved()
   } catch (error) {
     // A failure on the way out must not hide why the site left.
     if (failure) warn(telemetry, 'leave-failed', error)

@@ -52,6 +52,22 @@ for (const [isSent, averaging] of [
   })
 }
 
+test.serial('a run fails if best/ cannot be written, unless a later write makes up for that', async t => {
+  const run = (failures: number) => {
+    const writeBest = async (): Promise<void> => {
+      if (failures-- > 0) throw new Error('no space')
+    }
+    const settings = {
+      steps: 30,
+      optimizer: { kind: 'adamw', learningRate: 0.003 },
+      evaluation: { every: 10, batches: 2 },
+    }
+    return trainSites({ a: { kept: { read: async () => undefined, writeBest } } }, settings)
+  }
+  await t.throwsAsync(run(Infinity), { code: 'STORAGE_FAILED', message: /best\/ lacks it: no space/ })
+  t.true((await run(2)).warnings('a').includes('checkpoint-failed'))
+})
+
 test.serial('scoring leaves training as it is', async t => {
   const settings = { averaging: { algorithm: 'all-reduce' }, steps: 30 }
   const never = await train({ ...settings, evaluation: { every: 1e6, batches: 2 } })

@@ -1,13 +1,14 @@
 import type { Evaluation } from '../../../compute/trainer/trainer.ts'
 import { abortable } from '../../../core/abortable.ts'
 import { alignStored } from '../../../core/aligned-layout.ts'
+import { MurmurError, messageOf } from '../../../core/errors.ts'
 import { hashLong, release } from '../../../core/long-vector.ts'
 import type { BestScore, RunReport, SiteScores } from '../../../core/run-report.ts'
 import { type StateEvent, warn } from '../../../core/telemetry.ts'
 import type { CheckpointStore } from '../../../run/checkpoint/checkpoint-store.ts'
 import { bareState } from '../../../run/checkpoint/model-state.ts'
 import { isTarget } from '../../../run/checkpoint/rollback-target.ts'
-import { bestModelText, lossNoise } from '../../../run/records/best-scores.ts'
+import { bestModelText, isClearlyHigher, lossNoise } from '../../../run/records/best-scores.ts'
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { predictsTokens } from '../../../run/specification/sites.ts'
 import type { Candidates } from '../../member/common-model.ts'
@@ -17,7 +18,7 @@ import type { RunProgress } from '../../progress/run-progress.ts'
 import { withLastCheckpointDeadline } from '../../training/recording/last-checkpoint.ts'
 import type { Scorecard } from '../../training/report/scorecard.ts'
 import type { Recovery } from '../recovery.ts'
-import { BestModel, type SiteScore, type Standing, weightOf } from './best-model.ts'
+import { BestModel, jointLoss, type SiteScore, type Standing, weightOf } from './best-model.ts'
 import type { Incidents } from './incidents.ts'
 import { type Candidate, JointScoring } from './joint-scoring.ts'
 import { StartingModel } from './starting-model.ts'
@@ -55,6 +56,8 @@ export class RestorePoints implements SiteService {
   #reserved: { rollbacks: number; done?: Promise<void> }
   /** The number of restorations of the site's local state that are under way. */
   #restorations = 0
+  /** The best model that could not be written, until one that is about as good has been. */
+  #unsaved: { loss: number; error: unknown; retry: (() => Promise<void>) | undefined } | undefined
   #unwatch: (() => void) | undefined
   readonly #stopped = new AbortController()
   #stopSignal: AbortSignal | undefined
@@ -185,7 +188,7 @@ export class RestorePoints implements SiteService {
       this.advice.detail =
         'no best model was kept before the final one: sending one to all sites would have slowed the run'
     const standing = this.#best.judge(scores, { isFinal: true })
-    if (standing) await this.#saveFinal(standing).catch(this.#onFailure)
+    if (standing) await this.#keep(scores, () => this.#saveFinal(standing), { canRetry: true })
     const { current } = this.#best
     if (!current?.isStart) {
       const step = this.#best.stepIfBetter(scores)
@@ -264,7 +267,34 @@ export class RestorePoints implements SiteService {
     if (candidate.version.rollbacks !== this.#c.history.rollbacks) return
     this.#c.incidents.onScored(scores)
     const standing = this.#best.judge(scores)
-    if (standing) await this.#saveInTime(candidate, standing).catch(this.#onFailure)
+    if (standing) await this.#keep(scores, () => this.#saveInTime(candidate, standing))
+  }
+
+  /** Saves a better model. A failure is only a warning until the run ends, since a later write may make up for it. */
+  async #keep(scores: readonly SiteScore[], save: () => Promise<void>, { canRetry = false } = {}): Promise<void> {
+    const loss = jointLoss(scores)
+    const makesUp = !this.#unsaved || !isClearlyHigher(loss, this.#unsaved.loss)
+    try {
+      await save()
+      if (makesUp) this.#unsaved = undefined
+    } catch (error) {
+      this.#onFailure(error)
+      if (makesUp) this.#unsaved = { loss, error, retry: canRetry ? save : undefined }
+    }
+  }
+
+  /**
+   * Fails a finished run whose best/ holds a worse model than it should. Call it after the last checkpoint, which waits
+   * for disk space, so that the final model can be written again.
+   * @throws MurmurError `STORAGE_FAILED`
+   */
+  async requireSaved(): Promise<void> {
+    if (!this.#unsaved) return
+    const { error, retry = () => Promise.reject(error) } = this.#unsaved
+    await retry().catch((cause: unknown) => {
+      const message = `The final model is saved, but the best one could not be written, so best/ lacks it: ${messageOf(cause)}`
+      throw new MurmurError({ code: 'STORAGE_FAILED', message, cause })
+    })
   }
 
   async #saveFinal(standing: Standing): Promise<void> {
