@@ -17,10 +17,13 @@ test.serial('a lone run speaks of no other sites, and its summary names a better
   t.regex(stdout, /^validation loss \S+ -> /m)
 })
 
-test.serial('the start names a setting that a later --set discards', async t => {
+test.serial('a setting that a later --set discards refuses a new run, and not a stored one', async t => {
   const { folder, yaml } = await runFolder(t, { steps: 2 })
   const settings = ['--set', 'averaging.timeout=60', '--set', 'averaging.algorithm=sparse']
-  const { stderr } = await murmurInProcess('train', yaml, ...settings, '-d', join(folder, 'run'), ...CPU).ended
+  const train = (...args: string[]) => murmurInProcess('train', yaml, ...args, '-d', join(folder, 'run'), ...CPU).ended
+  await t.throwsAsync(train(...settings), { code: 'SPECIFICATION_INVALID', message: /discards .*averaging\.timeout/ })
+  await train('--set', 'averaging.algorithm=sparse', '--set', 'averaging.every=5')
+  const { stderr } = await train(...settings, '--set', 'averaging.every=5')
   t.regex(stderr, /warning: --set averaging\.algorithm=sparse discards .*averaging\.timeout/)
 })
 

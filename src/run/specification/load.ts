@@ -1,12 +1,13 @@
 import { dirname, join } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { storedRuns } from '../checkpoint/place-run.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { overridesForMaskedRun } from '../migrations/masked-run.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'
 import { withMasksOfFile } from './inherited-masks.ts'
 import { withModelFile } from './model-file.ts'
-import { droppedSettingsText, type Override, overridden } from './overrides.ts'
+import { droppedSettings, type Override, overridden } from './overrides.ts'
 import { parseSpecification } from './parse.ts'
 import { hasFrozenA } from './private-defaults.ts'
 import { withRuleFile } from './rule-file.ts'
@@ -24,7 +25,7 @@ export interface LoadSpecificationInit {
   model?: string
   /** The file of a custom averaging rule, which a specification in a run directory cannot name. */
   rule?: string | undefined
-  /** Called with a warning about settings that an override discards. @default nobody is told */
+  /** Called with a warning about settings that an override discards. With `resumes`, a new run is refused instead. */
   onDropped?(message: string): void
   /**
    * Set by a command that resumes the run in its directory, by default the one below runs/. @default it begins a new
@@ -55,8 +56,10 @@ export async function loadSpecification(
   const { ancestors: _, origin, ...written } = parseSpecification(text, { path, overrides, data, isPrivate })
   if (onDropped && overrides) {
     const file = new YamlSource(text, path ?? 'run.yaml', MAXIMUM_BYTES).value()
-    const dropped = droppedSettingsText(file, withMasksOfFile(file, overrides))
-    if (dropped) onDropped(dropped)
+    const dropped = droppedSettings(file, withMasksOfFile(file, overrides))
+    if (dropped && resumes && !(await hasStoredChoice(written, dropped.chosen, resumes)))
+      throw new MurmurError({ code: 'SPECIFICATION_INVALID', message: dropped.message })
+    if (dropped) onDropped(dropped.message)
   }
   const { parent, round, ...fresh } = written
   const isSet = (name: string): boolean => overrides?.some(({ key }) => key === name) ?? false
@@ -76,6 +79,16 @@ export async function loadSpecification(
 
 export function defaultDirectory(name: string): string {
   return join('runs', name.replaceAll(/[^\w.-]+/g, '-'))
+}
+
+/** Whether the directory holds a run with this kind, algorithm or policy. The command that began it must resume it. */
+async function hasStoredChoice(
+  run: RunSpecification,
+  key: string,
+  { directory, moved = same => same }: NonNullable<LoadSpecificationInit['resumes']>,
+): Promise<boolean> {
+  const stored = await storedRuns(directory ?? moved(defaultDirectory(run.name)))
+  return stored.some(each => settingAt(each, key) === settingAt(run, key))
 }
 
 /** Adds what a command needs to find the run that it once began. The default directory follows from the run's name. */

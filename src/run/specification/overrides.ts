@@ -59,11 +59,14 @@ export const rankOf = (key: string): number =>
   2 * key.split('.').length - Number(CHOOSERS.includes(key.split('.').at(-1)!))
 
 /**
- * Returns the warning for settings that an override drops by choosing a kind, algorithm or policy: the file's, and
- * overrides that this variant refuses. Undefined if there are none. Settings of a variant that the user had named are
- * meant to go with it.
+ * Describes the settings that an override drops by choosing a kind, algorithm or policy, whose key is `chosen`: the
+ * file's, and overrides that this variant refuses. Undefined if there are none. Settings of a variant that the user had
+ * named are meant to go with it.
  */
-export function droppedSettingsText(file: unknown, overrides: readonly Override[]): string | undefined {
+export function droppedSettings(
+  file: unknown,
+  overrides: readonly Override[],
+): { message: string; chosen: string } | undefined {
   const final = keysOf(overridden(file ?? {}, overrides))
   for (const [index, override] of overrides.entries()) {
     const chosen = keysOf(asFile(override)).find(key => CHOOSERS.includes(key.split('.').at(-1)!))
@@ -73,7 +76,10 @@ export function droppedSettingsText(file: unknown, overrides: readonly Override[
     const section = chosen.slice(0, chosen.lastIndexOf('.') + 1)
     const dropped = new Set(written.filter(each => each.startsWith(section) && !final.includes(each)))
     if (dropped.size > 0)
-      return `${override.from} discards ${[...dropped].join(', ')}. To keep a setting that the new choice also has, give it with --set`
+      return {
+        chosen,
+        message: `${override.from} discards ${[...dropped].join(', ')}. To keep a setting that the new choice also has, give it with --set; delete the others`,
+      }
   }
   return undefined
 }

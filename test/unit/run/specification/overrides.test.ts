@@ -1,6 +1,6 @@
 import test from 'ava'
 import { MurmurError } from '../../../../src/core/errors.ts'
-import { droppedSettingsText, type Override } from '../../../../src/run/specification/overrides.ts'
+import { droppedSettings, type Override } from '../../../../src/run/specification/overrides.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
 
@@ -126,7 +126,7 @@ const discarding: [file: object, overrides: string[], discarded?: string][] = [
 
 for (const [file, overrides, discarded] of discarding) {
   test(`${JSON.stringify(file)} with ${overrides.join(' ')} discards ${discarded ?? 'nothing'}`, t => {
-    const text = droppedSettingsText(file, overrides.map(set))
+    const text = droppedSettings(file, overrides.map(set))?.message
     t.is(text && / discards (.*)\. To keep/.exec(text)![1], discarded)
   })
 }
