@@ -413,6 +413,19 @@ test.serial('with a shared key, a repeated round has its own id if it is announc
   t.not(await second('e'), await second('f'))
 })
 
+test.serial('without validation files, a round is checked on the held-out examples', async t => {
+  enter()
+  writeFileSync('many.csv', ['text,label', ...Array.from({ length: 200 }, (_, i) => `${i},a`)].join('\n'))
+  const next = (...args: string[]) =>
+    murmur('train', '--round', 'next', '--data', 'many.csv', ...CPU, '-d', 'a', ...args)
+  await next('--base', 'base', '--steps', '2')
+  writeFileSync('many.csv', '\n200,a', { flag: 'a' })
+  await next('--steps', '2')
+  const follower = murmurInProcess('use', '--follow', '-d', 'a', '--hook', 'exit 0')
+  t.teardown(async () => void (await follower.stop()))
+  t.regex(await follower.printed(/.*(unchecked|clearly worse|passed|Could not).*/), /Round 2 passed .* on 20 examples/)
+})
+
 test.serial('a hook that fails from the start is kept for another attempt', async t => {
   enter()
   await alone()

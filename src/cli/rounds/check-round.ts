@@ -4,7 +4,7 @@ import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import type { CommandContext } from '../command.ts'
 import { compareModels } from '../compare/compare-models.ts'
 import { COLUMNS, type Difference, LEAST_PAIRS, type Metric } from '../compare/comparison.ts'
-import { examplesToEvaluate } from '../data/evaluation-data.ts'
+import { examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
 import { textLoss } from '../evaluate-text.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
@@ -33,14 +33,16 @@ export interface RoundCheck {
 }
 
 /**
- * Compares a new round's model with the one being served, on the site's fixed validation files.
+ * Compares a new round's model with the one being served, on the site's fixed validation files, or else on the examples
+ * that the new round has held out.
+ * @returns undefined if there are no such files, and too few such examples
  * @throws MurmurError `CORPUS_TOO_SMALL`; see `compareModels`
  */
 export async function checkRound(
   context: CommandContext,
   [serving, candidate]: readonly [FinishedRound, FinishedRound],
-  { validation, backend, threads, weights }: ScorerOptions & { validation: readonly string[] },
-): Promise<RoundCheck> {
+  { validation, backend, threads, weights }: ScorerOptions & { validation: readonly string[] | undefined },
+): Promise<RoundCheck | undefined> {
   const options = { validation, backend, threads, weights }
   const change = (metric: Metric, before: number, after: number): string =>
     `${COLUMNS[metric].title} ${COLUMNS[metric].format(before)} -> ${COLUMNS[metric].format(after)}`
@@ -48,7 +50,8 @@ export async function checkRound(
   const open = ({ delivered }: FinishedRound) =>
     streamLanguageModel(delivered, { fetchShards, audience: 'home' }, () => {}, context.signal)
   const { run, path } = await open(candidate)
-  if (!(await examplesToEvaluate({ ...run!, path }, options))) {
+  if (!validation && !(await heldOutExamples(context, { ...run!, path }))) return undefined
+  if (validation && !(await examplesToEvaluate({ ...run!, path }, options))) {
     const lossOf = async (kept: FinishedRound): Promise<number> =>
       (await textLoss(context, await open(kept), { ...options, data: [...validation] })).loss
     const [before, after] = [await lossOf(serving), await lossOf(candidate)]
@@ -59,6 +62,7 @@ export async function checkRound(
   }
   const compared = await compareModels(context, [candidate.delivered, serving.delivered], { ...options, answers: 0 })
   if (compared.examples < LEAST_PAIRS) {
+    if (!validation) return undefined
     const message = `Expected at least ${LEAST_PAIRS} examples in ${validation.join(', ')} to check a model, got ${compared.examples}`
     throw new MurmurError({ code: 'CORPUS_TOO_SMALL', message })
   }

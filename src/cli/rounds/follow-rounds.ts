@@ -7,6 +7,7 @@ import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { currentRound, type FinishedRound, hasFinished, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { readDataRecord } from '../../run/own-data/data-record.ts'
 import type { CommandContext } from '../command.ts'
+import { LEAST_PAIRS } from '../compare/comparison.ts'
 import { examplesToEvaluate } from '../data/evaluation-data.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
 import { checkRound } from './check-round.ts'
@@ -100,11 +101,17 @@ async function decide(context: CommandContext, root: string, options: FollowOpti
     (await context.clock.sleep(MS.move, context.signal).then(() => roundOf(root, stored.serving)))
   if (!serving)
     output.warn(`The model in service is no longer in ${root}, so ${roundText(current)} replaces it unchecked`)
-  const validation = options.validation ?? (await readDataRecord(current.directory, current.run))?.validation
-  if (!validation && serving) output.warn(`Without --validation, ${roundText(current)} goes into service unchecked`)
+  const own = options.validation ? undefined : await readDataRecord(current.directory, current.run)
+  const validation = options.validation ?? own?.validation
   const isNew = serving && serving.model !== current.model
   const check =
-    isNew && validation ? await checkRound(context, [serving, current], { ...options, validation }) : undefined
+    isNew && (validation ?? own?.data)
+      ? await checkRound(context, [serving, current], { ...options, validation })
+      : undefined
+  if (isNew && !check)
+    output.warn(
+      `Without --validation or ${LEAST_PAIRS} held-out examples, ${roundText(current)} goes into service unchecked`,
+    )
   // `murmur use` has priority over a check that was under way.
   if (JSON.stringify(await readService(root)) !== JSON.stringify(found)) return
   const failed = stored.failed.filter(({ model }) => model !== current.model)
