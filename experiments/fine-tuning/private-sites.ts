@@ -82,7 +82,7 @@ const sites = Array.from({ length: SITES }, (_, site) => {
   const parts = Object.groupBy(own, (_, i) => (i % Math.ceil(own.length / HELD_OUT) === 0 ? 'held' : 'train'))
   return [
     ...['--data', write(`train-${site}.jsonl`, parts.train!), '--validation', write(`held-${site}.jsonl`, parts.held!)],
-    ...['--privacy', 'epsilon=8', '-d', at(`${arm}-${site}`), '--name', `site-${site}`],
+    ...['--privacy', 'epsilon=8,signal=0', '-d', at(`${arm}-${site}`), '--name', `site-${site}`],
   ]
 })
 

@@ -9,6 +9,8 @@ const NETWORKED = ['start', 'join', 'lend', 'bootstrap', '--share', '--larger']
 /** A page's command, made small and kept on loopback. Nothing is removed, so every flag in the page takes effect. */
 export function tinyArguments(args: readonly string[], folder: string): string[] {
   const local = args.map(arg => arg.replace(/^\/ip4\/0\.0\.0\.0\/tcp\/\d+$/, '/ip4/127.0.0.1/tcp/0'))
+  // The tiny files have too few examples for any budget.
+  if (args.includes('--privacy')) local[args.indexOf('--privacy') + 1] += ',signal=0'
   if (args.includes('--web')) local.push('--web', '127.0.0.1:0')
   if (NETWORKED.some(word => args.includes(word))) {
     if (!args.includes('--listen')) local.push('--listen', '/ip4/127.0.0.1/tcp/0')

@@ -21,7 +21,7 @@ const printed = async (...args: string[]) => (await murmurInProcess(...args).end
 test('a private site whose budget ends early holds nobody up, and report, card and audit log state what it spent', async t => {
   const [clinic, shop] = [site('clinic'), site('shop')]
   const start = ['start', '--base', await tinyModelFolder(t), '--steps', '12', '--batch', '4', ...clinic.args]
-  const founder = spawnMurmur(t, [...start, '--privacy', 'epsilon=2,noise=1'])
+  const founder = spawnMurmur(t, [...start, '--privacy', 'epsilon=2,noise=1,signal=0'])
   const joiner = spawnMurmur(t, ['join', (await founder.listening()).invitations[0]!, ...shop.args])
   for (const { ended } of [founder, joiner]) t.is((await ended).code, 0, (await ended).err)
   const { step, privacy } = founder.latest('step')!

@@ -137,7 +137,7 @@ test.serial("the card of a private run's best model has its guarantee, and not i
     '--set',
     'evaluation.every=2',
   ]
-  const training = ['--steps', '20', '--learning-rate', '0.02', '--privacy', 'epsilon=1000']
+  const training = ['--steps', '20', '--learning-rate', '0.02', '--privacy', 'epsilon=1000,signal=0']
   await murmur('train', '--base', await tinyModelFolder(t, { headScale: 3 }), ...data, ...training, '-d', run, ...CPU)
   t.regex((await murmur('export', run, '--huggingface', folder)).stderr, USING)
   const card = await readFile(join(folder, 'README.md'), 'utf8')

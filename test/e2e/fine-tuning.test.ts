@@ -62,7 +62,7 @@ test.serial('under privacy the protected unit is an example', async t => {
     '--batch',
     '1',
     '--privacy',
-    'epsilon=8',
+    'epsilon=8,signal=0',
     '-d',
     folderWith({}),
     ...cpu,

@@ -14,7 +14,7 @@ const base = fileWith('base.gguf', ggufFile({ ...llama, metadata: { ...llama.met
 const answering = (completion: string): string =>
   fileWith('train.jsonl', jsonl([...'0123456789'].map(digit => ({ prompt: `${digit}?`, completion }))))
 const data = answering('a')
-const PRIVATE = ['--privacy', 'epsilon=8']
+const PRIVATE = ['--privacy', 'epsilon=8,signal=0']
 
 async function train(directory: string, ...flags: string[]) {
   const args = [
@@ -42,8 +42,12 @@ async function train(directory: string, ...flags: string[]) {
   return { lines, id: lines[0].run, matrices, specification: await readRunSpecification(runPaths(directory)) }
 }
 
-test.serial('private LoRA has its own defaults, warns first, trains only B and resumes without the flag', async t => {
+test.serial('private LoRA has its own defaults, asks first, trains only B and resumes without the flag', async t => {
   const directory = folderWith({})
+  await t.throwsAsync(train(directory, '--steps', '2', '--privacy', 'epsilon=8'), {
+    code: 'ANSWER_NEEDED',
+    message: /too few for epsilon 8.* add --privacy epsilon=8,clip=0.1,signal=0$/,
+  })
   const first = await train(directory, '--steps', '2', ...PRIVATE)
   t.like(first.specification, { batch: 64, optimizer: { learningRate: 0.01, beta1: 0.5 } })
   const [warning] = first.lines.filter(({ type, reason }) => type === 'step' || reason === 'privacy-noise')

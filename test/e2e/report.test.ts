@@ -200,7 +200,13 @@ test.serial(
       const [invitation] = (await founder.listening()).invitations
       const keeper = spawnMurmur(t, ['join', invitation!, '--no-train', '-d', host, ...LOCAL])
       await keeper.event('state', ({ state }) => state === 'serving')
-      const joiner = spawnMurmur(t, ['join', invitation!, '--privacy', `epsilon=${20 * round}`, ...clinic.args])
+      const joiner = spawnMurmur(t, [
+        'join',
+        invitation!,
+        '--privacy',
+        `epsilon=${20 * round},signal=0`,
+        ...clinic.args,
+      ])
       await succeed(t, founder, joiner)
       keeper.kill('SIGINT')
       await succeed(t, keeper)

@@ -9,7 +9,7 @@ import {
 import { checkPrivacy, type PrivacyOptions, type PrivacySettings, unsuited } from './privacy-settings.ts'
 
 /** The settings of differential privacy, resolved for a peer's data and a run's length. */
-export interface PrivacyPlan extends Required<Omit<PrivacySettings, 'rounds'>>, PrivateStep {
+export interface PrivacyPlan extends Required<Omit<PrivacySettings, 'rounds' | 'signal'>>, PrivateStep {
   /** Number of examples that the peer trains on. */
   examples: number
   /** What earlier rounds spent of the budget. @default nothing */
@@ -34,7 +34,7 @@ export function planPrivacy(
   options: PrivacyOptions,
   { examples, batch, steps, earlier }: PrivacyPlanInit,
 ): PrivacyPlan {
-  const { rounds = 1, ...settings } = checkPrivacy(options)
+  const { rounds = 1, signal: _, ...settings } = checkPrivacy(options)
   const { epsilon, delta = 0.1 / examples } = settings
   if (batch > examples) throw unsuited(`a batch of at most ${examples}, the examples of this peer's data, got ${batch}`)
   if (delta >= 1 / examples) {

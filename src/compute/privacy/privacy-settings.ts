@@ -20,6 +20,8 @@ export const privacySettings = z.strictObject({
   noise: z.number().gt(0).max(1000).optional(),
   /** The number of rounds for which the budget must last. @default 1 */
   rounds: z.int().min(1).max(10_000).optional(),
+  /** 0 lets the site spend its budget although the noise will probably drown its gradients. @default it asks first */
+  signal: z.literal(0).optional(),
 })
 
 export type PrivacySettings = z.output<typeof privacySettings>

@@ -12,6 +12,7 @@ import { openExternal, serveAdapterList } from '../../external/open-external.ts'
 import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 import { openRunModels } from '../../transfer/models/run-models.ts'
 import { confirmData } from './confirm-data.ts'
+import { confirmNoise } from './confirm-noise.ts'
 import { restoreExpert } from './first-expert.ts'
 import { loadWeights, resume } from './first-state.ts'
 import { openTrainer } from './open-trainer.ts'
@@ -50,12 +51,13 @@ export async function startBuiltIn(
     const { omissions, dataWarnings: warnings } = trainer.description
     confirmData({ omissions, warnings }, config.data)
   }
+  const hasTrained = Boolean(resumed?.step || peer.continues)
+  if (!hasTrained && !role.earlierPrivacy?.length) confirmNoise(trainer.description.privacyWarning, init.privacy)
   await storeFormerShards(directory.paths, specification, trainer, resumed?.hosts)
   if (peer.weights) await loadWeights(peer.weights, trainer, resumed !== undefined, telemetry)
   await restoreExpert(trainer, peer, resumed, telemetry)
   signal.throwIfAborted()
   const { dataShare, details } = trainer.description
-  const hasTrained = Boolean(resumed?.step || peer.continues)
   await noteDetails({ directory: directory.paths.root, config, details, hasTrained, isFounder: !peer.joins }, telemetry)
   await init.onReady?.({ partition, dataShare, resumedStep: resumed?.step, trainer, tokenizer, transport, telemetry })
   return { trainer, resumed, experts }
