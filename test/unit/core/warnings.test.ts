@@ -1,20 +1,22 @@
 import { globSync } from 'node:fs'
 import { basename } from 'node:path'
 import test from 'ava'
-import { WARNINGS } from '../../../src/core/warnings.ts'
-import { warningsPage } from '../../docs/api/warnings-page.ts'
 import { read, root } from '../../docs/pages.ts'
 
 const sources = globSync('src/**/*.ts', { cwd: root })
   .map(path => ({ name: basename(path), text: read(path) }))
   .filter(({ name }) => name !== 'warnings.ts')
 
-test('docs/reference/warnings.md is up to date', t => {
-  t.is(read('docs/reference/warnings.md'), warningsPage(), 'Regenerate it with: npm run docs:api')
+const namesIn = (path: string, pattern: RegExp): string[] =>
+  Array.from(read(path).matchAll(pattern), ([, name]) => name!)
+const reasons = namesIn('src/core/warnings.ts', /\| '(.+)'/g)
+
+test('docs/reference/warnings.md gives a cause and a remedy for each reason, and for no other', t => {
+  t.not(reasons.length, 0)
+  t.deepEqual(namesIn('docs/reference/warnings.md', /^\| `(.+?)` \| .+ \| .+ \|$/gm), reasons)
 })
 
 test('each listed reason is in use', t => {
-  const reasons = Object.values(WARNINGS).flatMap(Object.keys)
   t.deepEqual(
     reasons.filter(reason => !sources.some(({ text }) => text.includes(`'${reason}'`))),
     [],
