@@ -41,8 +41,9 @@ async function begin({ file, flags = '', settings }: Recorded, directory: string
     const words = flags.split(' ').filter(Boolean)
     await murmurInProcess('invite', 'user.yaml', ...words, '-d', directory, '--address', '127.0.0.1:1').ended
   } else {
-    const run = externalSpecification({ tensors: [{ name: 'weight', shape: [4] }] }, settings)
-    await createRun(run, { directory }, new AbortController().signal)
+    const external = { tensors: [{ name: 'weight', shape: [4] }] }
+    const init = { directory, external }
+    await createRun(externalSpecification(external, settings), init, new AbortController().signal)
   }
   return await readFile(join(directory, 'run.yaml'), 'utf8')
 }
@@ -52,15 +53,15 @@ const SHORTER = 'schedule.warmup sites.leastSteps steps'
 
 /** The settings in which a new run of some of these commands differs today. */
 const CHANGED: Record<string, string> = {
-  corpus: '',
-  large: '',
-  'own text': POOLED,
+  corpus: `${POOLED} data.partitions sites`,
+  large: 'data.partitions',
+  'own text': `${POOLED} data.partitions`,
   'fine-tune': `${POOLED} ${SHORTER}`,
   'fine-tune with fragments': `${POOLED} averaging.weight`,
   'secure fine-tune': SHORTER,
   'private fine-tune': '',
-  'cnn in epochs': `${POOLED} optimizer.learningRate`,
-  loop: POOLED,
+  'cnn in epochs': `${POOLED} data.partitions optimizer.learningRate`,
+  loop: `${POOLED} model.sha256`,
 }
 
 for (const [i, line] of lines.entries()) {

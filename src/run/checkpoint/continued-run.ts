@@ -1,30 +1,14 @@
-import { readdir } from 'node:fs/promises'
-import { basename, dirname, join, relative, resolve } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { isLocked } from '../../core/file-lock.ts'
 import { lineageOf } from './descent.ts'
 import { isDirectory } from './open-checkpoint.ts'
-import { ROUNDS, runPaths } from './run-directory.ts'
+import { runPaths } from './run-directory.ts'
+import { directoriesBeside } from './run-series.ts'
 import { offeredRound, readRound, type StoredRound } from './stored-rounds.ts'
 
 // Changed settings continue the run of `runs/a` in `runs/a-2`, and a next round takes it back to `runs/a`. Users go on
 // typing the directory that they know, so commands look beside it for a run that descends from its own.
-
-/** The end that `placeRun` gives to the name of a continuing run's directory. */
-const NUMBER = /-([2-9]|[1-9]\d+)$/
-
-const seriesOf = (name: string): string => name.replace(NUMBER, '')
-
-/** Returns the directories beside a run directory whose names could be of the same series. */
-async function directoriesBeside(path: string): Promise<string[]> {
-  const [folder, own] = [dirname(resolve(path)), basename(resolve(path))]
-  // Whoever names a stored round means that very one.
-  if (basename(folder) === ROUNDS || !(await isDirectory(runPaths(path).checkpoints))) return []
-  const names = await readdir(folder).catch(() => []) // a folder may allow entering, but not listing
-  return names
-    .filter(name => name !== own && [own, seriesOf(own)].includes(seriesOf(name)))
-    .map(name => join(path, '..', name))
-}
 
 /**
  * Follows a run to the last one that continues it in another directory.

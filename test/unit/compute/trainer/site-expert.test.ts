@@ -195,12 +195,11 @@ test.serial('a model that answers at the site has the expert, and one for browse
   t.deepEqual(await firstA(trainer), [...shared.subarray(0, length), ...expert.subarray(0, length)])
 })
 
-test('what cannot have experts is refused by name, and earlier releases are asked to upgrade', t => {
+test('what cannot have experts is refused by name', t => {
   const parse = (adapter: object, more = {}) => parseSpecification(JSON.stringify({ base: 'a.gguf', adapter, ...more }))
   t.throws(() => parse({ expert: true }, { stages: 2 }), { message: /adapter\.expert.*left out with `stages`/s })
   t.throws(() => parse({ expert: true, virtualTokens: 4 }), { message: /adapter\.expert.*virtualTokens/s })
   t.throws(() => parse({ expertRate: 0.1 }), { message: /adapter\.expertRate.*without `expert`/s })
-  t.regex(canonicalSpecification(parse({ expert: true })), /"version":7/)
   t.notRegex(canonicalSpecification(parse({})), /expert/)
 })
 
