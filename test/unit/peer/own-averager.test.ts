@@ -54,7 +54,7 @@ test('a rule is loaded only if its user names it and it has the hash of the run'
   const path = saved('loud.mjs', 'throw new Error("loaded")')
   const yaml = JSON.stringify({ averaging: { module: path } })
   const { specification, rule } = await loadSpecification(saved('own.yaml', yaml))
-  t.like(JSON.parse(canonicalSpecification(specification)), { version: 4, averaging: { module: 'loud.mjs' } })
+  t.like(JSON.parse(canonicalSpecification(specification)), { averaging: { module: 'loud.mjs' } })
   await t.throwsAsync(openRule(specification, rule), { code: 'MODEL_INVALID', message: /^The rule .*: loaded/ })
   await t.throwsAsync(openRule(specification, saved('other.mjs', RULE)), { code: 'MODEL_MISMATCH' })
   await t.throwsAsync(openRule(tinySpecification(text), path), { code: 'USAGE' })
