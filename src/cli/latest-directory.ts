@@ -2,9 +2,6 @@ import type { CommandContext } from './command.ts'
 
 /** Returns the directory in which a run goes on, for commands that watch or steer it, and says if that is another. */
 export async function continuedDirectory({ output }: Pick<CommandContext, 'output'>, path: string): Promise<string> {
-  // Reading a run's settings loads every model, which `status` otherwise does without.
-  const { directoriesBeside } = await import('../run/checkpoint/run-series.ts')
-  if ((await directoriesBeside(path)).length === 0) return path
   const { latestDirectory } = await import('../run/checkpoint/continued-run.ts')
   const latest = await latestDirectory(path)
   if (latest !== path) output.warn(`Using ${latest}, which continues the run in ${path}`)

@@ -1,14 +1,34 @@
-import { basename, dirname, join, relative } from 'node:path'
+import { existsSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { isLocked } from '../../core/file-lock.ts'
-import { lineageOf } from './descent.ts'
-import { isDirectory } from './open-checkpoint.ts'
-import { runPaths } from './run-directory.ts'
-import { directoriesBeside } from './run-series.ts'
-import { offeredRound, readRound, type StoredRound } from './stored-rounds.ts'
+import { ROUNDS, runPaths } from './run-directory.ts'
+import type { StoredRound } from './stored-rounds.ts'
 
 // Changed settings continue the run of `runs/a` in `runs/a-2`, and a next round takes it back to `runs/a`. Users go on
 // typing the directory that they know, so commands look beside it for a run that descends from its own.
+
+/** Reading a run's settings loads every model and algorithm, so that waits until there is a directory to compare. */
+const storedRounds = (): Promise<typeof import('./stored-rounds.ts')> => import('./stored-rounds.ts')
+const offeredRound = async (path: string): Promise<StoredRound | undefined> => (await storedRounds()).offeredRound(path)
+const readRound = async (path: string): Promise<StoredRound | undefined> => (await storedRounds()).readRound(path)
+
+/** The end that `placeRun` gives to the name of a continuing run's directory. */
+const NUMBER = /-([2-9]|[1-9]\d+)$/
+
+const seriesOf = (name: string): string => name.replace(NUMBER, '')
+
+/** Returns the directories beside a run directory whose names could be of the same series. */
+async function directoriesBeside(path: string): Promise<string[]> {
+  const [folder, own] = [dirname(resolve(path)), basename(resolve(path))]
+  // Whoever names a stored round means that very one.
+  if (basename(folder) === ROUNDS || !existsSync(runPaths(path).checkpoints)) return []
+  const names = await readdir(folder).catch(() => []) // a folder may allow entering, but not listing
+  return names
+    .filter(name => name !== own && [own, seriesOf(own)].includes(seriesOf(name)))
+    .map(name => join(path, '..', name))
+}
 
 /**
  * Follows a run to the last one that continues it in another directory.
@@ -24,8 +44,10 @@ async function successorOf(
     const round = await roundOf(directory).catch(() => undefined)
     if (round) others.set(directory, round)
   }
+  if (others.size === 0) return undefined
+  const { lineageOf } = await import('./descent.ts')
   let successor: string | undefined
-  for (let last = others.size > 0 ? await roundOf(path) : undefined; last; ) {
+  for (let last = await roundOf(path); last; ) {
     const { run } = last
     const next = others.entries().find(([, { specification }]) => lineageOf(specification).includes(run))
     if (!next) break
@@ -62,6 +84,6 @@ export async function latestDirectory(path: string): Promise<string> {
  */
 export async function chosenRun(path: string): Promise<string> {
   await requireLatest(path)
-  const isFolder = ['checkpoints', 'best'].includes(basename(path)) && !(await isDirectory(runPaths(path).checkpoints))
+  const isFolder = ['checkpoints', 'best'].includes(basename(path)) && !existsSync(runPaths(path).checkpoints)
   return isFolder ? dirname(path) : path
 }
