@@ -57,6 +57,7 @@ test.serial('a custom model: every peer needs the same file', async t => {
   await b.event('exchange', ({ partner, outcome }) => partner === idA && outcome === 'ok')
   const { metrics } = await b.event('evaluation', ({ step }) => step > 0)
   t.deepEqual(Object.keys(metrics!), ['accuracy'])
+  await a.event('evaluation')
   for (const peer of [a, b]) peer.kill('SIGINT')
   for (const peer of [a, b]) {
     const { code, last, err } = await peer.ended
