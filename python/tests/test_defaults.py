@@ -188,6 +188,10 @@ def test_a_script_resumes_only_its_own_unfinished_run(monkeypatch):
     with pytest.raises(murmur_mesh.AnswerNeeded, match=f"edited .*{first.swarm.directory.name}"):
         Site(8).enter(**LOCAL)
     Path("train.py").write_text("first")
+    Path("moved").mkdir()
+    for name in "train.py", "runs":
+        Path(name).rename(Path("moved", name))
+    monkeypatch.chdir("moved")
     assert Site(8).enter(**LOCAL).train().made == [6, 7, 8]
     monkeypatch.setattr("murmur_mesh._script_runs._finished", {Path("runs").absolute(): 0})  # as in a new process
     with pytest.warns(murmur_mesh.MurmurWarning, match="This is a new run"):

@@ -56,12 +56,15 @@ class ScriptRun:
             [os.environ.get(name) for name in TRIAL_VARIABLES],
             seed if seed < CHOSEN_SEEDS else None,
         ]
+        # A project's folder may move, with the script and its runs in it.
+        path = Path(script).resolve() if script else None
+        place = path.relative_to(Path.cwd()) if path and path.is_relative_to(Path.cwd()) else path
         self._record: dict[str, Any] = {
             "version": VERSION,
-            "site": _hash([script and Path(script).resolve(), shapes, run.get("invitation"), options.get("name")]),
+            "site": _hash([place, shapes, run.get("invitation"), options.get("name")]),
             "trial": _hash([trial, _finished[self._folder], options.get("secure")]),
             "setup": _hash([run.get("settings"), plan, _hyperparameters(optimizer)]),
-            "source": _hash(_sources(Path(script).resolve()) if script else sys.orig_argv),
+            "source": _hash(_sources(path) if path else sys.orig_argv),
             "resumes": False,
             "isRefused": False,
         }
