@@ -162,9 +162,9 @@ export async function showPeer(
   if (options?.failOnInterrupt) signal.throwIfAborted()
   await resources.disposeAsync()
   if (summary?.checkpoint && where) await checkAfterTraining(context, where, { ...compute, backend })
-  // Spending the whole privacy budget is an error only in later rounds. In the first, it is what the user planned.
-  if (summary?.warnings.reasons['privacy-spent'] && (where?.specification.round ?? 1) > 1) {
-    const message = `This site's privacy budget ran out after ${stepsDone(summary)} steps of this round. A larger epsilon allows more; \`rounds\` in --privacy spreads it`
+  // Spending the whole privacy budget is an error only in later rounds and extensions. In the first run, it is what the user planned.
+  if (summary?.warnings.reasons['privacy-spent'] && where?.specification.parent) {
+    const message = `This site's privacy budget ran out after ${stepsDone(summary)} steps of this run. A larger epsilon allows more; \`rounds\` in --privacy spreads it`
     throw new MurmurError({ code: 'PRIVACY_SPENT', message })
   }
   if (incomplete) throw incomplete

@@ -28,6 +28,9 @@ test('a peer stops when its privacy budget is spent, and a restart without the o
   t.is(again.latest('warning')?.reason, SPENT)
   t.is(await readFile(record, 'utf8'), kept)
 
+  t.is((await spawnMurmur(t, [...args, '--steps', '600']).ended).code, 37)
+
+  await rm(`${directory}-2`, { recursive: true })
   await rm(record) // as if it had trained without protection
   const late = await spawnMurmur(t, [...args, '--privacy', 'epsilon=2']).ended
   t.is(late.code, 2)
