@@ -26,12 +26,17 @@ test.serial('a model goes to a wider audience only after an answer, which is rem
   enter()
   const data = ['--data', 'in/x.txt']
   await train(...data)
-  for (const more of [[], ['--steps', '3'], ['--round', '2'], ['--round', 'next']])
+  for (const more of [
+    ['--steps', '3'],
+    ['--round', '2'],
+    ['--round', 'next'],
+  ])
     for (const command of [start, invite])
       await t.throwsAsync(command(...data, ...more), asks(/trained alone.*add --share-model$/))
   t.deepEqual(['a-2', 'a/rounds', 'a/run.key'].filter(existsSync), [])
-  await start(...data, '--share-model')
-  await start(...data, '--steps', '3')
+  await t.throwsAsync(start(...data, '--share-model'), asks(/has finished.*--round 2.*--directory/))
+  await start(...data, '--steps', '3', '--share-model')
+  await start(...data, '--steps', '4')
   await t.throwsAsync(start(...data, '--round', '2', '--public'), asks(/private run.*Anyone/))
   await train(...data, '--round', '2')
   await t.throwsAsync(start(...data, '--round', '3'), asks(/trained alone/))

@@ -11,6 +11,7 @@ import {
 } from '../../run/checkpoint/place-run.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { confirmSharing, readSharing, type SharingInit } from '../../run/checkpoint/sharing.ts'
+import { readRound } from '../../run/checkpoint/stored-rounds.ts'
 import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
 import { absolutePath, type DataRecord, readDataRecord } from '../../run/own-data/data-record.ts'
 import { dataFiles } from '../../run/specification/data-files.ts'
@@ -46,9 +47,23 @@ export async function confirmStart(path: string, asked: RunSpecification, init: 
   const change = await changeSince(same ?? last, init)
   if (!same && !isNamed) requireContinuable(last, changesOf(last.specification, asked))
   if (change === 'replaced' && !isNamed) await confirmRelated(path, last, init.data ?? [])
-  // Whether this start resumes an earlier run or goes on from the last one is decided later.
-  for (const { directory } of new Set([same ?? last, change || isNamed ? last : (same ?? last)]))
+  if (same === last && !change && !isNamed && init.sharedWith !== 'nobody') await confirmNextRound(path, last)
+  // A later round goes on from the last run. Whether any other start resumes an earlier one is decided later.
+  const isLater = init.nextRound || (asked.round ?? 0) > (last.specification.round ?? 1)
+  for (const { directory } of new Set([isLater ? last : (same ?? last), change || isNamed ? last : (same ?? last)]))
     await confirmSharing(directory, init)
+}
+
+/** Asks what to do with a run that has finished alone, in which other sites would find nothing left to train. */
+async function confirmNextRound(path: string, { directory, specification }: PlacedRun): Promise<void> {
+  if ((await readSharing(directory)) !== 'nobody' || !(await readRound(directory))?.model) return
+  const round = (specification.round ?? 1) + 1
+  throw answerNeeded({
+    situation: `The run in ${path} was trained alone and has finished, so other sites cannot take part in it.`,
+    question: `Begin round ${round} from its model, instead of a new run?`,
+    flag: `--round ${round}`,
+    otherwise: `--directory ${directoryFor(path, ['together'])}`,
+  })
 }
 
 /** Asks before a round on files among which none of the last run's is named. */
