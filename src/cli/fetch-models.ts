@@ -5,10 +5,10 @@ import type { FetchingContext } from './progress/fetching.ts'
 /**
  * Returns a model's local path, after downloading it if necessary. This is `findModel` with progress on the terminal.
  */
-export async function modelPath(context: FetchingContext, model: string): Promise<string> {
+export async function modelPath(context: FetchingContext, model: string, { isStart = false } = {}): Promise<string> {
   const { findModel } = await import('../run/model-files/find-model.ts')
   const { showFetching } = await import('./progress/fetching.ts')
-  return await showFetching(context, init => findModel(model, init))
+  return await showFetching(context, init => findModel(model, { ...init, isStart }))
 }
 
 /** Fetches the models that a specification names. This is `fetchOwnModels` with progress on the terminal. */

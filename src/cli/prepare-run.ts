@@ -116,7 +116,7 @@ async function runOverrides(
   options: StartOptions,
 ): Promise<Override[]> {
   const given = overridesOf(options)
-  const peft = options.weights && (await describePeft(await modelPath(context, options.weights)))
+  const peft = options.weights && (await describePeft(await modelPath(context, options.weights, { isStart: true })))
   if (!peft) return given
   const hasBase = path !== undefined || given.some(({ key }) => key === 'base' || key === 'base.file')
   const implied = Object.entries({ ...(!hasBase && { base: peftBase(peft) }), adapter: peft.settings })

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import test from 'ava'
+import { readRound } from '../../src/run/checkpoint/stored-rounds.ts'
 import { openModel } from '../../src/serve/open-model.ts'
 import { murmurInProcess } from '../support/murmur-in-process.ts'
 import { runFolder } from '../support/run-folder.ts'
@@ -42,4 +43,10 @@ test.serial('no command opens a run that has been continued elsewhere, and the o
   await start('--steps', '3', '--round', '2')
   t.is(await stepOf(run), 3)
   await t.throwsAsync(openModel(`${run}-2`), { message: /-2 has been continued in \S+run: / })
+
+  // The result of round 1 is that of its last extension.
+  const first = join(run, 'rounds/1')
+  await t.throwsAsync(openModel(first), { message: /has been continued in \S+run-3: / })
+  await start('--steps', '3', '--round', '3', '--weights', first)
+  t.is((await readRound(run))!.specification.origin!.model, (await readRound(`${run}-3`))!.model)
 })

@@ -70,7 +70,7 @@ async function start(
   const name = options.name ?? (own.nextRound ? await lastName(own.directory) : undefined)
   const chosen = await chosenOptions(context, options, 'founder')
   await noteStoredOptions(context, runPaths(own.directory), chosen)
-  const weights = options.weights && (await modelPath(context, options.weights))
+  const weights = options.weights && (await modelPath(context, options.weights, { isStart: true }))
   await showPeer(
     context,
     (hooks, webSockets) =>

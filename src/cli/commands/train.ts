@@ -34,7 +34,7 @@ async function train(
   const { showPeer } = await import('../peer-session.ts')
   const { identified, own } = await prepareStart(context, path, { ...options, isAlone: true })
   const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'founder')
-  const weights = options.weights && (await modelPath(context, options.weights))
+  const weights = options.weights && (await modelPath(context, options.weights, { isStart: true }))
   await showPeer(
     context,
     hooks =>

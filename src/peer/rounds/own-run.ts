@@ -4,6 +4,7 @@ import { isErrorCode } from '../../core/errors.ts'
 import { isLoraTensor } from '../../core/layout.ts'
 import { registerPeer } from '../../core/machine-share.ts'
 import { withSetting } from '../../core/settings/merge.ts'
+import { latestDirectory } from '../../run/checkpoint/continued-run.ts'
 import { type ModelUse, withholdsExpert } from '../../run/checkpoint/model-audience.ts'
 import { changesOf, newAttempt, placeRun, storedRuns } from '../../run/checkpoint/place-run.ts'
 import { readPrivacy } from '../../run/checkpoint/privacy-file.ts'
@@ -105,7 +106,8 @@ export async function openOwnRun(
   // The weights are checked before anything is written.
   const kept = typeof init.weights === 'string' ? storedRoundAt(init.directory, init.weights) : undefined
   const path = kept ? undefined : init.weights
-  const from = typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept
+  const from =
+    typeof path === 'string' ? await copiedRoundAt(init.directory, path) : kept && (await latestDirectory(kept))
   const weights = typeof path === 'string' ? await openFirstWeights(path, local) : path
   if (withholdsExpert(init))
     await requireNoSharedExpert({ specification: local, weights, directory: init.directory, stored })

@@ -19,15 +19,17 @@ const NUMBER = /-([2-9]|[1-9]\d+)$/
 
 const seriesOf = (name: string): string => name.replace(NUMBER, '')
 
+export const isStoredRound = (path: string): boolean => basename(dirname(resolve(path))) === ROUNDS
+
 /** Returns the directories beside a run directory whose names could be of the same series. */
 async function directoriesBeside(path: string): Promise<string[]> {
-  const [folder, own] = [dirname(resolve(path)), basename(resolve(path))]
-  // Whoever names a stored round means that very one.
-  if (basename(folder) === ROUNDS || !existsSync(runPaths(path).checkpoints)) return []
+  if (!existsSync(runPaths(path).checkpoints)) return []
+  const site = isStoredRound(path) ? join(path, '../..') : path
+  const [folder, own] = [dirname(resolve(site)), basename(resolve(site))]
   const names = await readdir(folder).catch(() => []) // a folder may allow entering, but not listing
   return names
     .filter(name => name !== own && [own, seriesOf(own)].includes(seriesOf(name)))
-    .map(name => join(path, '..', name))
+    .map(name => join(site, '..', name))
 }
 
 /**
@@ -48,8 +50,11 @@ async function successorOf(
   const { lineageOf } = await import('./descent.ts')
   let successor: string | undefined
   for (let last = await roundOf(path); last; ) {
-    const { run } = last
-    const next = others.entries().find(([, { specification }]) => lineageOf(specification).includes(run))
+    const { run, round } = last
+    // Whoever names a stored round means its result, and no later round.
+    const continues = (other: StoredRound): boolean =>
+      lineageOf(other.specification).includes(run) && (!isStoredRound(path) || other.round === round)
+    const next = others.entries().find(([, other]) => continues(other))
     if (!next) break
     others.delete(next[0])
     ;[successor, last] = next

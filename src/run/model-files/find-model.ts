@@ -3,16 +3,17 @@ import { dirname, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
 import { hubHint, locateModel } from '../../pretrained/locate-model.ts'
 import type { FetchInit } from '../../pretrained/model-progress.ts'
-import { requireLatest } from '../checkpoint/continued-run.ts'
+import { isStoredRound, requireLatest } from '../checkpoint/continued-run.ts'
 import { ModelCache } from './model-cache.ts'
 import { readSources } from './model-sources.ts'
 
 /**
  * Returns the path of a model that the user names, ready to be opened: a Hub model is downloaded, and the base of the
  * user's own run is restored if the cache has lost it.
+ * @param init `isStart` if a run begins with the model. The peer then finds a stored round's last extension itself.
  * @throws MurmurError `STORAGE_FAILED` for a missing path, `USAGE` for a run that has been continued elsewhere; see `locateModel`
  */
-export async function findModel(model: string, init: FetchInit): Promise<string> {
+export async function findModel(model: string, init: FetchInit & { isStart?: boolean }): Promise<string> {
   const { path } = await locateModel(model, init)
   const hint = existsSync(path) ? '' : roundHint(path) || hubHint(path)
   // Beside other runs, the checkpoint reader has the better message: it lists them.
@@ -20,7 +21,7 @@ export async function findModel(model: string, init: FetchInit): Promise<string>
     const message = `Could not open ${path}: no such file or folder (ENOENT)${hint}`
     throw new MurmurError({ code: 'STORAGE_FAILED', message, details: { path, cause: 'ENOENT' } })
   }
-  await requireLatest(path)
+  if (!(init.isStart && isStoredRound(path))) await requireLatest(path)
   await restoreBase(runDirectoryOf(resolve(path)), init)
   return path
 }
