@@ -197,15 +197,17 @@ async function baseOfWeights(weights: string | undefined): Promise<RunSpecificat
  * @param inherited the path of the run.yaml that the settings come from
  */
 async function withNamedBase(run: RunSpecification, inherited: string): Promise<RunSpecification> {
-  const before = (await readRunSpecification(runPaths(dirname(inherited))))?.base
+  const { base: before, model: earlier } = (await readRunSpecification(runPaths(dirname(inherited)))) ?? {}
   const { base, model, data } = run
   if (!base || !before || base.file === before.file || model.kind !== 'adapter' || data.kind !== 'text') return run
   const named = { file: base.file, sha256: '' }
+  // The inherited context may be longer than this base reads, so it is chosen anew unless a flag has set it.
+  const hasSameContext = earlier?.kind === 'adapter' && earlier.context === model.context
   return {
     ...run,
     base: { ...named, bytes: 0 },
     // A number here is the scale of the former base's weights. `true` has it measured anew.
-    model: model.frozenA ? { ...model, frozenA: true } : model,
+    model: { ...model, ...(model.frozenA && { frozenA: true }), ...(hasSameContext && { context: 0 }) },
     data: tokenizerFile(run) === before.file ? { ...data, tokenizer: { kind: 'file', ...named } } : data,
   }
 }
