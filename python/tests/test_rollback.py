@@ -179,9 +179,9 @@ def test_sharded_ranks_of_an_unpaced_loop_return_to_exactly_what_they_scored(ord
         scored = []
 
         def evaluate():
-            """Rises, so the first candidate stays the best."""
+            """Falls once and then rises, so the first trained candidate stays the best."""
             scored.append(weights(model))
-            return len(scored)
+            return len(scored) if len(scored) > 1 else 10
 
         options = {"directory": "site", "local": "1.weight", "evaluate": evaluate, **LOCAL}
         with murmur_mesh.start(model, optimizer, settings={"evaluation.every": 10}, **options) as swarm:
@@ -192,6 +192,6 @@ def test_sharded_ranks_of_an_unpaced_loop_return_to_exactly_what_they_scored(ord
             while before < swarm.steps < 2000:
                 before = swarm.steps
                 swarm.step(train_step(model, optimizer))
-            assert any(weights(model).equal(each) for each in scored[:4])
+            assert any(weights(model).equal(each) for each in scored[1:4])
 
     run_ranks(rank)
