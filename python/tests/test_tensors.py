@@ -166,4 +166,5 @@ def test_a_large_frozen_base_makes_new_runs_sparse():
     new = run("new", {})
     assert "algorithm: sparse" in new
     assert run("new", {}) == new
-    assert run("stored", {"averaging.algorithm": "pairwise"}) == run("stored", {})
+    assert "algorithm: pairwise" in run("named", {"averaging.algorithm": "pairwise"})
+    assert "algorithm: sparse" in run("named", {}), "a removed setting is a change"
