@@ -245,7 +245,10 @@ export class ModelVersionTracker {
     const hops = gap?.reason === 'absent' && this.#c.roster.isLarge ? 1 : this.#c.roster.hops
     if (!gap || gap.steps < hops * MISSED.steps) return undefined
     const hasSkipped = gap.reason === 'stopped-early' && gap.steps <= Math.min(SKIPPED.steps, SKIPPED.share * end)
-    return !(this.#c.averagesGradients && hasSkipped) && isForgotten(gap.from / end, gap.to / end)
+    // A site with fewer steps begins its last one earlier, and that step stands for the rest of the run.
+    const steps = this.#c.roster.get(peer)?.report?.plan.steps ?? Infinity
+    const lastStep = gap.reason === 'stopped-early' && steps < (this.#c.plan.steps ?? 0) ? 1 / steps : 0
+    return !(this.#c.averagesGradients && hasSkipped) && isForgotten(gap.from / end + lastStep, gap.to / end)
       ? gap.reason
       : undefined
   }
