@@ -193,5 +193,5 @@ test.serial('a run of an earlier release keeps its base, although the folder is 
 
   // The cache is rebuilt from the folder.
   rmSync(process.env.XDG_CACHE_HOME!, { recursive: true })
-  await t.notThrowsAsync(murmur('generate', continued, '--prompt', 'a', '--tokens', '1', '--threads', '1'))
+  await t.notThrowsAsync(murmur('generate', `${continued}-2`, '--prompt', 'a', '--tokens', '1', '--threads', '1'))
 })

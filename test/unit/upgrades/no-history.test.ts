@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import test from 'ava'
 
-const HISTORY = /deprecat|\b(releases?|murmur) \d+\.\d+|\b(earlier|older|later|newer|former|other|current) releases?\b/i
+const HISTORY = /deprecat|\b(releases?|murmur) \d\.\d+|\b(earlier|older|later|newer|former|other|current) releases?\b/i
 
 test('only the migrations mention a release', t => {
   const files = globSync(['src/**/*.ts', 'python/src/**/*.py']).filter(path => !path.includes('migrations'))

@@ -47,6 +47,7 @@ test('runs of 46fdce2 go on with a plain, unmasked mean', t => {
     'averaging.aggregation: mean',
     'averaging.secure: false',
     'averaging.sliced: true',
+    'data.paths: own:documents',
   ])
 })
 
