@@ -30,7 +30,7 @@ withFirewall('a site behind an inspecting proxy fine-tunes with a home, through 
       program,
       env: { ...hub.machine(), HF_ENDPOINT, ...env[host] },
     })
-  const hospital = on('b', 'start', yaml, '--bootstrap', 'https://relay.example.org')
+  const hospital = on('b', 'start', yaml, '--set', 'data.partitions=1', '--bootstrap', 'https://relay.example.org')
   const { peer, invitations } = await hospital.listening()
   t.regex(invitations[0]!, /^\/dns\/relay\.example\.org\/tcp\/443\/tls\/ws\/p2p\/\w+\/p2p-circuit\//)
   t.is(hub.downloads.length, 1)
