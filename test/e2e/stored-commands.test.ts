@@ -60,7 +60,7 @@ const CHANGED: Record<string, string> = {
   'fine-tune with fragments': `${POOLED} averaging.weight`,
   'secure fine-tune': SHORTER,
   'private fine-tune': '',
-  'cnn in epochs': `${POOLED} data.partitions optimizer.learningRate`,
+  'cnn in epochs': `${POOLED} data.partitions optimizer.learningRate schedule.warmup steps`,
   loop: `${POOLED} model.sha256`,
 }
 
