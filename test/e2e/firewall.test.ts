@@ -16,7 +16,7 @@ const program = process.env.MURMUR_TEST_WHEEL
 
 withFirewall('a site behind an inspecting proxy fine-tunes with a home, through a front that is reloaded', async t => {
   const { folder, yaml } = await runFolder(t, {
-    ...{ model: undefined, base: REPOSITORY, adapter: { rank: 2, context: 16 }, steps: 150 },
+    ...{ model: undefined, base: REPOSITORY, adapter: { rank: 2, context: 16 }, steps: 900 },
     heartbeat: { interval: 1, timeout: 30 },
   })
   await writeFile(join(folder, 'home.txt'), tinyText(20_000).replaceAll('starlings', 'birds'))
