@@ -45,7 +45,7 @@ function wordsOf(flag: string): string[] {
   return space < 0 ? [flag] : [flag.slice(0, space), flag.slice(space + 1)]
 }
 
-/** Of two ways on, either may be the risky one. So only a typed "yes" or "no" chooses, and nothing is a default. */
+/** Returns the flag that the user chooses. A question with two ways on has no default, since either may be risky. */
 async function chosenFlag(asked: Question, terminal: Terminal): Promise<string | undefined> {
   const { situation, question, flag, otherwise } = asked
   // The terminal's own line editing suffices, and leaves Ctrl-C its usual effect.

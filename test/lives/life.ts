@@ -70,7 +70,7 @@ export interface Life {
   clockJump?: { site: string; at: number; to: number; by: number } | undefined
   /** Steps, or seconds under a deadline. The organizer ends a longer run some time after the last fault. */
   length: number
-  /** Of all-reduce. */
+  /** Whether the run sums its gradients under masks, which only all-reduce can. */
   isMasked?: boolean
   hasDeadline: boolean
   checkpointEvery: number
