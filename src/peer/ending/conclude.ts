@@ -1,6 +1,7 @@
+import type { Clock } from '../../core/clock.ts'
 import type { ReportedSite, RunReport, ShardResult, SiteScores } from '../../core/run-report.ts'
 import { Semaphore } from '../../core/semaphore.ts'
-import { type MissingSite, type NamedSite, type RunResult, warn } from '../../core/telemetry.ts'
+import { type MissingSite, type NamedSite, type RunResult, type Telemetry, warn } from '../../core/telemetry.ts'
 import { isLost, namesText, shardNotes } from '../../run/records/result-text.ts'
 import { hasSites } from '../../run/specification/sites.ts'
 import { shareable } from '../disclosure/disclosure.ts'
@@ -13,42 +14,22 @@ import type { RunProgress } from '../progress/run-progress.ts'
 import { leastQuorum } from '../progress/start-rule.ts'
 import { assembledHash } from '../shards/hosting/assemble.ts'
 import type { Site } from '../sites/roster.ts'
+import { ALL_ASKED, type EndFacts, judgeResult } from './judge-result.ts'
 import { concludeRefusals, type Refusals } from './refusals.ts'
 import { remedyFor } from './remedy.ts'
 import { aloneText, failedJoiners, missingPathsText } from './shortfalls.ts'
-import { type Lack, sidesOf, type Views, verdictOf } from './verdict.ts'
+import { type Lack, sidesOf } from './verdict.ts'
 
-/**
- * The milliseconds between two questions to a site that is still validating the mean, the streams that are open at
- * once, and the attempts for each site.
- */
+/** The milliseconds between two questions to a site that is not ready, the streams open at once, and a site's attempts. */
 const ASKING = { everyMs: 1000, atOnce: 8, attempts: 3 }
-
-/**
- * Up to this many sites are all asked for their result. In a larger swarm, members of the mean count as holding it
- * unless they say otherwise.
- */
-const ALL_ASKED = 32
 
 /** Milliseconds without a further result, after which a site of a large swarm asks for the rest. */
 const QUIET_MS = 30_000
 
 interface ConcludeInit
   extends Pick<SwarmMemberInit, 'specification' | 'name'>,
-    Pick<
-      RunProgress,
-      | 'plan'
-      | 'pace'
-      | 'roster'
-      | 'reports'
-      | 'common'
-      | 'history'
-      | 'comparison'
-      | 'deliveries'
-      | 'lateJoin'
-      | 'ownReport'
-      | 'outcome'
-    > {
+    Pick<RunProgress, 'plan' | 'pace' | 'roster' | 'reports' | 'ownReport' | 'outcome'>,
+    Pick<RunProgress, 'common' | 'history' | 'comparison' | 'deliveries' | 'lateJoin'> {
   ending: Ending
   quorum?: number | undefined
   awaitsPartner?: boolean | undefined
@@ -60,6 +41,8 @@ interface ConcludeInit
   waitMs: number
 }
 
+type Concluded = ConcludeInit & EndFacts & { refusals: Refusals }
+
 /** Finds out who ends with the same model and whose data it lacks, and records that. */
 export async function conclude(
   components: SwarmMemberComponents,
@@ -67,93 +50,56 @@ export async function conclude(
   init: ConcludeInit,
   signal: AbortSignal,
 ): Promise<RunResult> {
-  const { telemetry, transport } = components
-  const { roster, common, pace, ownReport, deliveries, outcome, comparison, ending, shards } = init
-  const model = shards && member.hosting.versions ? assembledHash(shards) : await hashOf(common, components.clock)
+  const { telemetry, transport, clock } = components
+  const { roster, common, pace, outcome, ending, shards } = init
+  const model = shards && member.hosting.versions ? assembledHash(shards) : await hashOf(common, clock)
   const isDistinct = pace.sites !== 'replaceable'
   const nameOf = (peer: string): string => roster.named(peer).name
   const refusals = concludeRefusals(member.averaging.refused, init.specification, { telemetry, nameOf })
-  const own = isDistinct
-    ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init, refusals)].slice(0, MOST_LISTED)
-    : []
-  ownReport.tell({
-    result: {
-      model,
-      quorum: init.quorum,
-      scores: shareable(init.scores),
-      missing: own,
-    },
-  })
-  if (roster.isLarge) await hearOthers(components, init, signal)
-  await askOthers(components, init, signal)
-  deliveries.conclude()
-  // A finished run that is started again has met nobody, and its model is what it was.
-  const earlier = outcome.result?.model === model ? outcome.result : undefined
-  // A mean reaches all its members, but a site may fail to complete a shared or split model.
-  const presumesShared = ending.isMean && (!(common.isReplicated || shards) || ending.members.length > ALL_ASKED)
-  const hasHash = ({ peer, report }: Site): boolean =>
-    report?.result
-      ? report.result.model === model
-      : (presumesShared && ending.members.includes(peer)) ||
-        ending.holders?.includes(peer) ||
-        (earlier?.sharedWith.some(site => site.peer === peer) ?? false)
-  const shares = (site: Site): boolean => hasHash(site) && comparison.frozen.agreesWith(site)
-  const matters = (site: Site): boolean =>
-    (site.hasParticipated || member.averaging.refused.has(site.peer)) &&
-    !site.gone &&
-    ((isDistinct && !site.hostsLaterShard) || roster.isPresent(site) || ending.members.includes(site.peer))
-  // Silence is no evidence of another model.
-  const isUnheard = (site: Site): boolean =>
-    (shards ? site.hasFinished : ending.isMean && ending.members.includes(site.peer)) &&
-    !site.report?.result &&
-    !hasHash(site)
-  const views = new Map<string, readonly (Lack & { name?: string | undefined })[]>(
-    member.hasText ? [[transport.id, own]] : [],
-  )
+  const lacks = isDistinct ? [...ownAbsence(transport.id, member, init), ...missingOthers(member, init, refusals)] : []
+  const own = lacks.slice(0, MOST_LISTED)
+  init.ownReport.tell({ result: { model, quorum: init.quorum, scores: shareable(init.scores), missing: own } })
+  if (roster.isLarge) await hearOthers(clock, init, signal)
+  await askOthers(clock, init, signal)
+  init.deliveries.conclude()
+  const views = new Map<string, readonly Lack[]>(member.hasText ? [[transport.id, own]] : [])
   for (const { peer, report } of roster.withData)
     if (hasSites(pace) && report?.result?.model === model) views.set(peer, report.result.missing)
-  // A site that came late has not met those that went before, and takes two others' word for them.
-  const named = (lack: Lack): MissingSite | [] => {
-    if (views.has(lack.peer) || roster.get(lack.peer)) return { ...lack, ...roster.named(lack.peer) }
-    const [, name] = [...views.values()].flatMap(view => view.find(({ peer }) => peer === lack.peer)?.name ?? [])
-    return name ? { ...lack, name } : []
-  }
-  const seen = {
-    model,
-    finalMean: ending.isMean || (earlier?.finalMean ?? false),
-    sharedWith: [
-      ...roster.sites.filter(shares).map(({ peer }) => roster.named(peer)),
-      ...(earlier?.sharedWith.filter(({ peer }) => !roster.get(peer)) ?? []),
-    ],
-    notSharedWith: roster.sites
-      .filter(site => matters(site) && !shares(site) && !isUnheard(site))
-      .map(({ peer }) => roster.named(peer)),
-    missing:
-      earlier && views.size <= earlier.sharedWith.length
-        ? earlier.missing
-        : verdictOf(views, roster.isLarge ? roster.hops : Infinity).flatMap(named),
-    refusedMean: ending.refusedMean ?? earlier?.refusedMean,
-    ...(shards && { shards }),
-  }
-  const found = init.kept ? resultOfReport(init.kept, transport.id, init) : seen
-  const lost = found.missing.filter(isLost)
-  const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
-  const alone = init.kept || earlier ? undefined : aloneText(found, roster, leastQuorum(init))
-  const isDivided = found.notSharedWith.length > 0
-  const paths = ending.expectsMean
-    ? missingPathsText({ self: transport.id, roster, membership: member.membership }, isDivided)
-    : undefined
-  const advice =
-    comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing: lost }, { ...init, quorum, refusals })
-  const remedy = advice && partitionText(views, init) + advice
-  const result = { ...found, remedy }
-  if (ending.expectsMean && isDivided) {
-    const message = `There is no common final mean with ${namesText(found.notSharedWith)}, so the sites end with different models`
-    warn(telemetry, 'final-mean-missed', lost.length > 0 ? message : `${message}. ${remedy}`)
-  }
-  if (shards?.some(({ hash }) => hash === null)) warn(telemetry, 'parts-missing', `${shardNotes(shards)[0]} ${remedy}`)
+  const sites = roster.sites.map(site => ({
+    ...site,
+    name: nameOf(site.peer),
+    isPresent: roster.isPresent(site),
+    isRefused: member.averaging.refused.has(site.peer),
+    hasSameFrozen: init.comparison.frozen.agreesWith(site),
+  }))
+  const earlier = outcome.result?.model === model ? outcome.result : undefined
+  const watchers = roster.isLarge ? roster.hops : Infinity
+  const run = { model, shards, ending, isDistinct, isReplicated: common.isReplicated }
+  const facts = { ...run, self: roster.named(transport.id), sites, earlier, views, watchers }
+  const found = init.kept ? resultOfReport(init.kept, transport.id, init) : judgeResult(facts)
+  const result = { ...found, remedy: remedyOf(found, member, { ...init, ...facts, refusals }) }
+  warnOf(result, ending, telemetry)
   outcome.record(result)
   return result
+}
+
+function remedyOf(found: Omit<RunResult, 'remedy'>, { membership }: SwarmMember, init: Concluded): string | null {
+  const { roster, comparison, ending, self } = init
+  const quorum = Math.max(init.quorum ?? 1, ...roster.sites.map(({ report }) => report?.result?.quorum ?? 1))
+  const alone = init.kept || init.earlier ? undefined : aloneText(found, roster, leastQuorum(init))
+  const isDivided = found.notSharedWith.length > 0
+  const paths = ending.expectsMean ? missingPathsText({ self: self.peer, roster, membership }, isDivided) : undefined
+  const missing = found.missing.filter(isLost)
+  const advice = comparison.remedy ?? paths ?? alone ?? remedyFor({ ...found, missing }, { ...init, quorum })
+  return advice && partitionText(init) + advice
+}
+
+function warnOf({ notSharedWith, missing, shards, remedy }: RunResult, ending: Ending, telemetry: Telemetry): void {
+  if (ending.expectsMean && notSharedWith.length > 0) {
+    const message = `There is no common final mean with ${namesText(notSharedWith)}, so the sites end with different models`
+    warn(telemetry, 'final-mean-missed', missing.some(isLost) ? message : `${message}. ${remedy}`)
+  }
+  if (shards?.some(({ hash }) => hash === null)) warn(telemetry, 'parts-missing', `${shardNotes(shards)[0]} ${remedy}`)
 }
 
 /** Derives the result from a keeper's report, for a site that did not see how the run ended. */
@@ -174,25 +120,15 @@ function missingOthers(member: SwarmMember, init: ConcludeInit, refusals: Refusa
     const lack = site.hasParticipated || (roster.isLarge && site.hasFinished) ? history.lackOf(site.peer) : undefined
     const isRefused = member.averaging.refused.has(site.peer) || refusals.sites.includes(site.peer)
     const refused = isRefused ? 'not-averaged' : undefined
-    const reason = isLeftOut(site)
-      ? 'differs'
-      : lack
-        ? (site.gone?.reason ?? lack)
-        : failed.includes(site)
-          ? 'absent'
-          : refused
+    const withoutSteps = failed.includes(site) ? 'absent' : refused
+    const reason = isLeftOut(site) ? 'differs' : lack ? (site.gone?.reason ?? lack) : withoutSteps
     return reason ? { ...roster.named(site.peer), reason } : []
   })
 }
 
-/**
- * Why the model may lack this site's own data, as far as the site knows, also from the version of a model that it took.
- */
-function ownAbsence(
-  self: string,
-  member: SwarmMember,
-  { roster, lateJoin, history, outcome, ending }: ConcludeInit,
-): MissingSite[] {
+/** Why the model may lack this site's own data, as far as it knows, also from the version of a model that it took. */
+function ownAbsence(self: string, member: SwarmMember, init: ConcludeInit): MissingSite[] {
+  const { roster, lateJoin, history, outcome, ending } = init
   const site = roster.named(self)
   if (member.isLeftOut) return [{ ...site, reason: 'differs' }]
   if (lateJoin.isTooLate) return [{ ...site, reason: 'late' }]
@@ -202,34 +138,24 @@ function ownAbsence(
   return outcome.result?.missing.filter(({ peer }) => peer === self) ?? []
 }
 
-function partitionText(views: Views, { roster }: ConcludeInit): string {
+function partitionText({ views, roster }: Concluded): string {
   const sides = sidesOf(views).map(side => `(${namesText(side.map(peer => roster.named(peer)))})`)
   const listed = sides.length > 4 ? `${sides.length} groups` : sides.join(' and ')
   return sides.length > 1 ? `The network was split into ${listed}. ` : ''
 }
 
 /** Sends this site's result to all at once, and waits for theirs as long as more arrive. This is for a large swarm. */
-async function hearOthers(
-  { clock }: SwarmMemberComponents,
-  { roster, reports, waitMs }: ConcludeInit,
-  signal: AbortSignal,
-): Promise<void> {
+async function hearOthers(clock: Clock, { roster, reports, waitMs }: ConcludeInit, signal: AbortSignal): Promise<void> {
   await reports.broadcast()
   const unheard = (): number =>
     roster.sites.filter(site => site.hasFinished && roster.isPresent(site) && !site.report?.result).length
-  for (
-    let [least, end] = [Infinity, Infinity];
-    least > 0 && clock.now() < end;
-    await clock.sleep(ASKING.everyMs, signal)
-  )
+  let [least, end] = [Infinity, Infinity]
+  for (; least > 0 && clock.now() < end; await clock.sleep(ASKING.everyMs, signal))
     if (unheard() < least) [least, end] = [unheard(), clock.now() + Math.min(waitMs, QUIET_MS)]
 }
 
-async function askOthers(
-  { clock }: SwarmMemberComponents,
-  { roster, reports, ending, shards, waitMs }: ConcludeInit,
-  signal: AbortSignal,
-): Promise<void> {
+async function askOthers(clock: Clock, init: ConcludeInit, signal: AbortSignal): Promise<void> {
+  const { roster, reports, ending, shards, waitMs } = init
   const isCrowded = (shards ? roster.sites : ending.isMean ? ending.members : []).length > ALL_ASKED
   const unheard = roster.sites.filter(site => !site.report?.result && roster.isPresent(site))
   const asked = roster.isLarge ? unheard.slice(0, ALL_ASKED) : isCrowded ? roster.followed() : roster.sites

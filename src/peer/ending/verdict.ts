@@ -3,6 +3,7 @@ import type { PeerId } from '../../network/transport.ts'
 
 export interface Lack {
   peer: PeerId
+  name?: string | undefined
   reason: MissingReason
 }
 
