@@ -80,7 +80,7 @@ export async function trainDemo(
     `Starting a bootstrap node and ${init.peers} peers on 127.0.0.1${lone}: run ${run}, directory ${directory}`,
   )
 
-  const shown = { name: directory, run, specification }
+  const shown = { name: directory, directory, run, specification }
   const dashboard = await openDashboard(context, init.dashboard, shown, resources)
   if (dashboard) dashboard.source.hasBootstrapNode = true
   const showComparison = (text: string | undefined) => {
