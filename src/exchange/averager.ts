@@ -61,6 +61,8 @@ export interface OuterOptimizer {
    * @param isExact whether the parameters were saved with it; otherwise only the momentum counts
    */
   resume(state: SavedOuterState, isExact: boolean): void
+  /** Restores only what belongs to this site, after it has caught up with the others. They hand over the rest. */
+  resumeOwn?: ((state: SavedOuterState) => void) | undefined
 }
 
 /** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */

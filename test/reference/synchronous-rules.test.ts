@@ -1,6 +1,8 @@
+import { resolve } from 'node:path'
 import test from 'ava'
 import { ALGORITHM_NAMES, traitsOf } from '../../src/core/combinations/algorithms.ts'
 import { random } from '../../src/core/random.ts'
+import { openRule } from '../../src/peer/starting/setup/open-rule.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 import { resolveDefaults } from '../../src/run/specification/resolve-defaults.ts'
 import { runPython, withPython } from '../support/references.ts'
@@ -26,8 +28,16 @@ const CASES = [
   { algorithm: 'choco', every: 1, fraction: 0.25, gamma: 0.3, codec: 'float32' },
 ]
 
+/** The rules that ship as files. Their rate falls, because they must tell a gradient from a step. */
+const RULES = [
+  { module: 'quasi-global-momentum.mjs', every: 1 },
+  { module: 'quasi-global-momentum.mjs', every: 1, options: { beta: 0.8, mu: 0.5, topology: 'star' } },
+  { module: 'gradient-tracking.mjs', every: 1 },
+  { module: 'gradient-tracking.mjs', every: 1, options: { topology: 'static-exponential' } },
+]
+
 /** A site that descends a quadratic of its own, and notes its parameters before each step. */
-function quadraticSite(examples: number) {
+function quadraticSite(examples: number, rates: readonly number[]) {
   const stream = random(examples)
   const curvature = Array.from({ length: LENGTH }, (_, i) => (i < LENGTH - 1 ? 0.5 + stream.next() : 0))
   const target = curvature.map(() => 3 * stream.normal())
@@ -50,8 +60,9 @@ function quadraticSite(examples: number) {
           await time.sleep(100)
           const gradient = (await note()).map((value, i) => curvature[i]! * (value - target[i]!))
           await averageGradient?.(gradient)
-          await loop.add(0, gradient, -0.1)
-          onStep({ step, loss: 1 })
+          const learningRate = rates[step - 1]!
+          await loop.add(0, gradient, -learningRate)
+          onStep({ step, loss: 1, learningRate })
         }
       },
     }
@@ -64,19 +75,23 @@ test('every built-in synchronous algorithm has a case', t => {
   t.deepEqual([...new Set(CASES.map(({ algorithm }) => algorithm))], synchronous)
 })
 
-for (const { weights = 'equal', ...written } of CASES) {
+for (const { weights = 'equal', ...written } of [...CASES, ...RULES] as { weights?: string; module?: string }[]) {
   withPython(`a new run of ${JSON.stringify(written)} with ${weights} weights follows NumPy at every step`, async t => {
-    const { averaging } = resolveDefaults(parseSpecification(JSON.stringify({ averaging: written })), { start: {} })
-    const sites = EXAMPLES.map(quadraticSite)
-    await trainLoops(Object.fromEntries(sites.map(({ wrap }, i) => ['abcd'[i], { wrap }])), {
-      averaging,
-      'sites.weights': weights,
-    })
+    const run = resolveDefaults(parseSpecification(JSON.stringify({ averaging: written })), { start: {} })
+    const { module } = written
+    const rates = Array.from({ length: STEPS }, (_, step) => (module ? 0.1 - 0.003 * step : 0.1))
+    const sites = EXAMPLES.map(examples => quadraticSite(examples, rates))
+    await trainLoops(
+      Object.fromEntries(sites.map(({ wrap }, i) => ['abcd'[i], { wrap }])),
+      { averaging: run.averaging, 'sites.weights': weights },
+      await openRule(run, module && resolve(import.meta.dirname, '../../experiments/rules', module)),
+    )
     for (const site of sites) await site.note()
     t.is(sites[0]!.path.length, STEPS + 1)
     const deviation = await runPython<number>('synchronous_rules.py', {
       ...written,
       kept: KEPT,
+      rates,
       weights: EXAMPLES.map(examples => (weights === 'equal' ? 1 : examples)),
       curvature: sites.map(({ curvature }) => curvature),
       target: sites.map(({ target }) => target),

@@ -2,6 +2,7 @@ import { random } from '../../src/core/random.ts'
 import type { TelemetryEvent } from '../../src/core/telemetry.ts'
 import { rootMeanSquare } from '../../src/core/vector.ts'
 import { VirtualTime } from '../../src/core/virtual-time.ts'
+import type { AveragerFactory } from '../../src/exchange/averager.ts'
 import { withReplaceableHandlers } from '../../src/network/replaceable-handlers.ts'
 import { createLinks } from '../../src/network/simulation/links.ts'
 import { simulatedNetwork } from '../../src/network/simulation/simulated-network.ts'
@@ -123,7 +124,11 @@ function loopOf(
 }
 
 /** Users' own loops, named by letters, train in virtual time. The first is the founder. */
-export async function trainLoops(sites: Record<string, VirtualLoop>, settings: Record<string, unknown> = {}) {
+export async function trainLoops(
+  sites: Record<string, VirtualLoop>,
+  settings: Record<string, unknown> = {},
+  averager?: AveragerFactory,
+) {
   const ids = Object.keys(sites)
   const specification = externalSpecification({ tensors }, { 'sites.pace': 'auto', ...settings })
   const layout = layoutOfList(tensorListSchema.parse({ tensors }), specification)
@@ -171,6 +176,7 @@ export async function trainLoops(sites: Record<string, VirtualLoop>, settings: R
       {
         specification,
         name: id,
+        averager,
         resumed,
         shareMetrics: site.shareMetrics,
         introducer: id === ids[0] ? undefined : ids[0],

@@ -49,14 +49,16 @@ export class RuleState {
     }
   }
 
-  save(): SavedOuterState {
-    const phi = new Float32Array(this.#length)
+  /** @param own the site's own state, which is saved behind the shared vectors */
+  save(own: Float32Array = new Float32Array()): SavedOuterState {
+    const phi = new Float32Array(this.length + own.length)
+    phi.set(own, this.length)
     for (const [i, piece] of this.#pieces(phi).entries()) piece.set(this.#vectors[i]!)
     return { phi, velocity: new Float32Array(), age: this.age }
   }
 
   restore({ phi, age }: SavedOuterState): void {
-    if (phi.length === this.#length) this.#set(this.#pieces(phi), age) // else it hosts other shards now
+    this.#set(this.#pieces(phi), age)
   }
 
   #adopt(vectors: readonly Float32Array[], { mark, age }: { mark: number; age: number }): void {
@@ -74,7 +76,7 @@ export class RuleState {
     this.age = age
   }
 
-  get #length(): number {
+  get length(): number {
     return this.#vectors.reduce((sum, { length }) => sum + length, 0)
   }
 

@@ -61,7 +61,7 @@ export interface Mixing {
   /** Called when the step uses the result of the last `reduce`. */
   commitGradient?(): void
   /** The algorithm's state between averaging rounds, which goes into checkpoints. */
-  outer?: Pick<OuterOptimizer, 'resume'> & { readonly state: SavedOuterState }
+  outer?: Omit<OuterOptimizer, 'hold'> & { readonly state: SavedOuterState }
 }
 
 /** Allocates a vector as long as all of this peer's parameters. */
@@ -134,7 +134,10 @@ class SynchronousAverager implements Averager {
       },
     }
     const { reduce, outer } = this.#mixing
-    if (outer) this.outer = { resume: outer.resume, hold: task => this.#turns.run(() => task(outer.state)) }
+    if (outer) {
+      const { resume, resumeOwn } = outer
+      this.outer = { resume, resumeOwn, hold: task => this.#turns.run(() => task(outer.state)) }
+    }
     if (reduce) {
       this.reduceGradient = async (gradient, _, signal, { name, onOutcome } = {}) => {
         const outcome = await this.#turns.run(() => this.#reduce(gradient, name, signal))

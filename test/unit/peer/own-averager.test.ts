@@ -126,6 +126,38 @@ test('a bug in a rule ends its cell, with the line', async t => {
   t.regex((await simulated({ module: 'bug.mjs' })).reason!, /bug\.mjs: line 13 failed: nxet is not defined/)
 })
 
+const onNeighbours = (body: string): string => `import { synchronousAverager } from 'murmur-mesh'
+export const averager = (components, settings) => synchronousAverager(components, settings, () => ({
+  async mix(group, values) { ${body} },
+}))`
+
+test("a rule's calls to its neighbours give what d-psgd gives", async t => {
+  const loss = async (rule: object) => (await simulated(rule)).samples.at(-1)!.lossMean
+  const builtIn = await loss({ algorithm: 'd-psgd' })
+  const mixed = 'for (let i = 0; i < values.length; i++) values[i] += weight * (theirs[i] - values[i])'
+  for (const [name, body] of Object.entries({
+    'gossip.mjs': "await group.gossip('ring', values)",
+    'exchange.mjs': `const [{ weight, values: theirs }] = await group.exchange({ kind: 'ring' }, values); ${mixed}`,
+    'each.mjs': `const [{ peer, weight }] = group.neighbours('ring')
+      const [{ values: theirs }] = await group.exchange('ring', to => to === peer && values, 'float32'); ${mixed}`,
+  })) {
+    saved(name, onNeighbours(body))
+    t.true(Math.abs((await loss({ module: name })) - builtIn) < 1e-4, name)
+  }
+})
+
+test('a wrong topology, codec or vector ends the cell, with the line', async t => {
+  for (const [i, [call, said]] of [
+    ["gossip('rign', values)", '"rign" is no topology.* ring'],
+    ['gossip(undefined, values)', 'Expected a topology'],
+    ["gossip('ring', values, 'int7')", 'Expected a codec, one of int8'],
+    ["exchange('ring', [1])", 'Expected to send a Float32Array'],
+  ].entries()) {
+    saved(`wrong-${i}.mjs`, onNeighbours(`await group.${call}`))
+    t.regex((await simulated({ module: `wrong-${i}.mjs` })).reason!, new RegExp(`line 3 failed: ${said}`))
+  }
+})
+
 test('an edit to a rule invalidates only the cells of its arm', async t => {
   const paths = async (code: string) => {
     saved('edited.mjs', code)
