@@ -6,6 +6,7 @@ import type { ParameterLayout, Shard } from '../../core/layout.ts'
 import type { ProcessorTime } from '../../core/processor-time.ts'
 import type { Random } from '../../core/random.ts'
 import { Reputation } from '../../core/reputation.ts'
+import { splitIndexOf } from '../../core/split-layout.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
 import type { AveragerFactory } from '../../exchange/averager.ts'
 import { Membership } from '../../network/membership/membership.ts'
@@ -310,6 +311,12 @@ export class SwarmMember {
   stragglers(): number {
     const { membership, reputation } = this
     return membership.peers().filter(member => isAwaited(member) && reputation.isProven(member.peer)).length
+  }
+
+  /** Whether a peer hosts another stage or slice than this one, so that their parameters have nothing in common. */
+  hostsOtherStage(peer: PeerId): boolean {
+    const [theirs] = this.membership.get(peer)?.shards ?? []
+    return theirs !== undefined && splitIndexOf(theirs) !== splitIndexOf(this.shards[0]!.name)
   }
 
   /** Returns the live peers that have the swarm's parameters. */
