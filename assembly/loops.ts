@@ -152,6 +152,23 @@ export function triad(target: usize, a: usize, b: usize, count: i32, scale: f32)
   }
 }
 
+/** target += scale * (a - b) */
+export function addDifference(target: usize, a: usize, b: usize, count: i32, scale: f32): void {
+  const scales = f32x4.splat(scale)
+  for (; count >= 4; count -= 4) {
+    v128.store(target, f32x4.add(v128.load(target), f32x4.mul(scales, f32x4.sub(v128.load(a), v128.load(b)))))
+    target += 16
+    a += 16
+    b += 16
+  }
+  for (; count > 0; count--) {
+    store<f32>(target, load<f32>(target) + scale * (load<f32>(a) - load<f32>(b)))
+    target += 4
+    a += 4
+    b += 4
+  }
+}
+
 /** target = keep * target + scale * values */
 export function blend(target: usize, values: usize, count: i32, keep: f32, scale: f32): void {
   const keeps = f32x4.splat(keep)

@@ -15,6 +15,7 @@ import {
   sumOfSquares,
   triad,
 } from '../../src/core/vector.ts'
+import { addDifference } from '../../src/exchange/aggregation/aggregation-rule.ts'
 import { boundsLength, type Codec } from '../../src/exchange/compression/codec.ts'
 import { float16 } from '../../src/exchange/compression/float16.ts'
 import { int8 } from '../../src/exchange/compression/int8.ts'
@@ -146,6 +147,8 @@ const operations: Record<string, (bench: Workbench, length: number, value: (stre
   dotProduct: (bench, length, value) => canonical(dotProduct(bench.vector(length, value), bench.vector(length, value))),
   allFinite: (bench, length, value) => allFinite(bench.vector(length, value)),
   blend: (bench, length, value) => blend(bench.vector(length, value), 0.9, bench.vector(length, value), -0.3),
+  addDifference: (bench, length, value) =>
+    addDifference(bench.vector(length, value), bench.vector(length, value), bench.vector(length, value), 1 / 3),
   adamw(bench, length, value) {
     const optimizer = adamw()(layoutOf(length))
     const [parameters, gradients] = [bench.vector(length, value), bench.vector(length, value)]

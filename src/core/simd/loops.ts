@@ -56,6 +56,7 @@ export interface Loops {
   ): void
   copy(target: number, values: number, count: number): void
   triad(target: number, a: number, b: number, count: number, scale: number): void
+  addDifference(target: number, a: number, b: number, count: number, scale: number): void
   blend(target: number, values: number, count: number, keep: number, scale: number): void
   sumOfSquares(values: number, count: number): number
   roughSumOfSquares(values: number, count: number): number

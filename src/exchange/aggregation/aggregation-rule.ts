@@ -1,3 +1,4 @@
+import { simdFor } from '../../core/arena.ts'
 import { addScaled } from '../../core/vector.ts'
 
 /**
@@ -20,11 +21,13 @@ export const mean: AggregationRule = (own, theirs, weight, reference) => {
 }
 
 /** Computes target += weight (a - b), which adds exactly 0 where a = b. */
-export function addDifference(
-  target: Float32Array | Float64Array,
-  a: Float32Array,
-  b: Float32Array,
-  weight: number,
-): void {
-  for (let i = 0; i < target.length; i++) target[i] = target[i]! + weight * (a[i]! - b[i]!)
+export function addDifference(target: Float32Array, a: Float32Array, b: Float32Array, weight: number): void {
+  const simd = simdFor(target.length, target, a, b)
+  if (simd) simd.loops.addDifference(target.byteOffset, a.byteOffset, b.byteOffset, target.length, weight)
+  else addDifferencePlainly(target, a, b, Math.fround(weight))
+}
+
+/** The reference for the SIMD loop, which gives the same bits. */
+function addDifferencePlainly(target: Float32Array, a: Float32Array, b: Float32Array, weight: number): void {
+  for (let i = 0; i < target.length; i++) target[i] = target[i]! + Math.fround(weight * Math.fround(a[i]! - b[i]!))
 }

@@ -15,8 +15,10 @@ export function tooShort(received: number, expected: number): MurmurError {
   })
 }
 
+const IS_LITTLE_ENDIAN = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1
+
 /** Throws on a big-endian machine. The wire is little-endian, and typed arrays go onto it as they are. */
 export function requireLittleEndian(): void {
-  if (new Uint8Array(new Uint16Array([1]).buffer)[0] === 1) return
+  if (IS_LITTLE_ENDIAN) return
   throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message: 'Big-endian machines are not supported' })
 }

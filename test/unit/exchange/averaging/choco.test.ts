@@ -1,7 +1,6 @@
 import test from 'ava'
 import { random } from '../../../../src/core/random.ts'
 import { consensusDistance } from '../../../../src/core/vector.ts'
-import { addDifference } from '../../../../src/exchange/aggregation/aggregation-rule.ts'
 import { choco } from '../../../../src/exchange/averaging/choco.ts'
 import { createTopology } from '../../../../src/exchange/topology/topologies.ts'
 import { averagingSwarm, conserved, relativeDrift } from '../../../support/averaging-pair.ts'
@@ -52,7 +51,7 @@ function simulate(gamma: number, rounds: number) {
     }
     for (const [rank, { x, copy }] of peers.entries()) {
       for (const { peer, weight } of neighbours[rank]!)
-        addDifference(x, peers[Number(peer)]!.copy, copy, gamma * weight)
+        for (let i = 0; i < DIMENSION; i++) x[i]! += gamma * weight * (peers[Number(peer)]!.copy[i]! - copy[i]!)
     }
   }
   const end = mean()
