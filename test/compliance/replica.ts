@@ -124,6 +124,7 @@ export function replicaSuite(
     { kind: 'muon', learningRate: 0.02, epsilon: 1e-5 },
     { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
     { kind: 'sgd', learningRate: 0.1, momentum: 0 },
+    { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true, weightDecay: 0.5 },
   ] as const) {
     const optimizer = createOptimizer.settings.parse(settings)
     const title = `updates of ${JSON.stringify(optimizer)} agree with the reference`

@@ -61,9 +61,29 @@ const constant = configurable(
       rise(warmup, step),
 )
 
+const stepwise = configurable(
+  settings(
+    { description: 'Constant between sudden drops.', source: 'He et al. 2016, arXiv:1512.03385' },
+    {
+      warmup: warmup(0),
+      at: z.array(z.number().gt(0).lt(1)).min(1).max(100).default([0.5, 0.75]).register(keyDocumentation, {
+        description: 'When the learning rate drops.',
+        unit: 'fractions of the run',
+      }),
+      factor: z.number().gt(0).max(1).default(0.1).register(keyDocumentation, {
+        description: 'What each drop multiplies the learning rate by.',
+      }),
+    },
+  ),
+  ({ warmup, at, factor }): ScheduleFactory =>
+    steps =>
+    step =>
+      rise(warmup, step) * factor ** at.filter(share => step / steps >= share).length,
+)
+
 const rise = (warmup: number, step: number): number => Math.min(1, (step + 1) / (warmup + 1))
 
 /** Every schedule, by its name in run.yaml. */
-export const createSchedule = oneOf('kind', { linear, cosine, constant }, 'linear')
+export const createSchedule = oneOf('kind', { linear, cosine, constant, step: stepwise }, 'linear')
 
 export type ScheduleConfig = z.output<typeof createSchedule.settings>

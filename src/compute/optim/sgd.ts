@@ -3,7 +3,8 @@ import { simdFor } from '../../core/arena.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { configurable } from '../../core/settings/configurable.ts'
 import { keyDocumentation, settings } from '../../core/settings/setting.ts'
-import { addScaled } from '../../core/vector.ts'
+import { addScaled, blend } from '../../core/vector.ts'
+import { decayRanges } from './decay.ts'
 import { learningRate, type Optimizer } from './optimizer.ts'
 
 const options = settings(
@@ -15,55 +16,69 @@ const options = settings(
       unit: 'per step',
       source: 'Sutskever et al. 2013, ICML',
     }),
+    nesterov: z.boolean().default(false).register(keyDocumentation, {
+      description: "Nesterov's momentum, in PyTorch's form.",
+    }),
+    weightDecay: z.number().min(0).max(10).default(0).register(keyDocumentation, {
+      description: 'L2 penalty on matrices, added to the clipped gradient.',
+    }),
   },
 )
 
 /**
- * Stochastic gradient descent with heavy-ball momentum (Sutskever et al. 2013). The learning rate is not part of the
- * velocity, so changes of the schedule take effect immediately: v <- momentum v + g, w <- w - rate v.
+ * Stochastic gradient descent with momentum (Sutskever et al. 2013), as in torch.optim.SGD. The learning rate is not
+ * part of the velocity, so changes of the schedule take effect immediately: g <- g + decay w, v <- momentum v + g,
+ * w <- w - rate v. With Nesterov's momentum, the last is w <- w - rate (g + momentum v).
  */
-export const sgd = configurable(options, ({ momentum }) => (layout: ParameterLayout): Optimizer => {
-  if (momentum === 0) return plainSgd
-  return {
-    state: { momentum: layout },
-    update(parameters, gradients, state, learningRate, _, gradientScale = 1) {
-      const velocity = state[0]!
-      const { length } = parameters
-      const simd = simdFor(length, parameters, gradients, velocity)
-      if (simd) {
-        const [w, g, v] = [parameters.byteOffset, gradients.byteOffset, velocity.byteOffset]
-        simd.loops.momentum(w, g, v, length, gradientScale, momentum, learningRate)
-      } else {
-        plainUpdate(parameters, gradients, velocity, { scale: gradientScale, momentum, rate: learningRate })
+export const sgd = configurable(
+  options,
+  ({ momentum, nesterov, weightDecay }) =>
+    (layout: ParameterLayout): Optimizer => {
+      const ranges = decayRanges(layout)
+      return {
+        state: momentum > 0 ? { momentum: layout } : {},
+        update(parameters, gradients, [velocity], learningRate, _, gradientScale = 1) {
+          const scale = weightDecay > 0 ? 1 : gradientScale
+          for (const { start, end, decays } of weightDecay > 0 ? ranges : [])
+            blend(
+              gradients.subarray(start, end),
+              gradientScale,
+              parameters.subarray(start, end),
+              decays ? weightDecay : 0,
+            )
+          if (velocity) {
+            const rate = nesterov ? learningRate * momentum : learningRate
+            followVelocity(parameters, gradients, velocity, { scale, momentum, rate })
+          }
+          if (!velocity || nesterov) addScaled(parameters, gradients, -learningRate * scale)
+        },
       }
     },
-  }
-})
+)
 
 /**
- * The update without SIMD, which is the reference. It rounds to float32 after every operation, like the loop in
- * assembly/loops.ts.
+ * Computes v <- momentum v + scale g and w <- w - rate v. The loop without SIMD is the reference. It rounds to float32
+ * after every operation, like the one in assembly/loops.ts.
  */
-function plainUpdate(
+function followVelocity(
   parameters: Float32Array,
   gradients: Float32Array,
   velocity: Float32Array,
   step: { scale: number; momentum: number; rate: number },
 ): void {
   const { fround } = Math
+  const { length } = parameters
   const scale = fround(step.scale)
   const momentum = fround(step.momentum)
   const rate = fround(step.rate)
-  for (let i = 0; i < parameters.length; i++) {
+  const simd = simdFor(length, parameters, gradients, velocity)
+  if (simd) {
+    simd.loops.momentum(parameters.byteOffset, gradients.byteOffset, velocity.byteOffset, length, scale, momentum, rate)
+    return
+  }
+  for (let i = 0; i < length; i++) {
     const v = fround(fround(momentum * velocity[i]!) + fround(scale * gradients[i]!))
     velocity[i] = v
     parameters[i] = parameters[i]! - fround(rate * v)
   }
-}
-
-const plainSgd: Optimizer = {
-  state: {},
-  update(parameters, gradients, _, learningRate, __, gradientScale = 1) {
-    addScaled(parameters, gradients, -learningRate * gradientScale)
-  },
 }

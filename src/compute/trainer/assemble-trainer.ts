@@ -97,7 +97,7 @@ export function assembleTrainer(
       },
       steps: length,
       learningRate: config.optimizer.learningRate,
-      weightDecay: 'weightDecay' in config.optimizer ? config.optimizer.weightDecay : 0,
+      weightDecay: config.optimizer.weightDecay,
       warmup: config.schedule.warmup,
       seed: random(config.seed)
         .fork('steps')

@@ -98,15 +98,17 @@ function muon(options: Moments): Expression {
   }
 }
 
-function sgd({ momentum }: { momentum: number }): Expression {
+function sgd({ momentum, nesterov, weightDecay }: Extract<OptimizerConfig, { kind: 'sgd' }>): Expression {
   return {
     scalars: ['rate'],
     at: rate => ({ rate }),
     update: (tensors, { rate }) =>
-      tensors.map(({ parameter, gradient, state }) => {
-        const velocity = state.momentum ? tf.add(tf.mul(state.momentum, momentum), gradient) : gradient
+      tensors.map(({ parameter, gradient, state, decays }) => {
+        const slope = decays && weightDecay > 0 ? tf.add(gradient, tf.mul(parameter, weightDecay)) : gradient
+        const velocity = state.momentum ? tf.add(tf.mul(state.momentum, momentum), slope) : slope
+        const direction = state.momentum && nesterov ? tf.add(slope, tf.mul(velocity, momentum)) : velocity
         return {
-          parameter: tf.sub(parameter, tf.mul(velocity, rate!)),
+          parameter: tf.sub(parameter, tf.mul(direction, rate!)),
           state: { ...(state.momentum && { momentum: velocity }) },
         }
       }),

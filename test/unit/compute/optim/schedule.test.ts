@@ -42,3 +42,8 @@ test('options are validated', t => {
     message: 'Expected `final` to be a number >= 0 and <= 1, got 2',
   })
 })
+
+test('a step schedule drops at its fractions of the run, after any warm-up', t => {
+  const schedule = createSchedule({ kind: 'step', warmup: 1, at: [0.75, 0.5], factor: 0.5 })(100)
+  t.deepEqual([0, 1, 49, 50, 74, 75, 500].map(schedule), [0.5, 1, 1, 0.5, 0.5, 0.25, 0.25])
+})

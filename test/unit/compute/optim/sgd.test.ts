@@ -37,3 +37,23 @@ test('momentum defaults to 0.9 and is validated', t => {
   t.is(velocity[0], Math.fround(0.9))
   t.throws(() => sgd({ momentum: 1 }), { message: 'Expected `momentum` to be a number >= 0 and < 1, got 1' })
 })
+
+test("Nesterov's momentum and weight decay give the values of torch.optim.SGD, with no decay of the bias", t => {
+  const withBias = layoutParameters([
+    { name: 'w', shape: [1, 2], part: 'part-0' },
+    { name: 'b', shape: [1], part: 'part-0' },
+  ])
+  const places = [0, 1, withBias.tensors[1]!.offset]
+  const vector = (values: readonly number[]): Float32Array =>
+    Float32Array.from({ length: withBias.length }, (_, at) => values[places.indexOf(at)] ?? 0)
+  for (const [momentum, nesterov, expected] of [
+    [0.9, true, [0.101094, -1.229441, 2.1951]],
+    [0.9, false, [0.394453, -1.450938, 2.439]],
+    [0, false, [0.631828, -1.707438, 2.7]],
+  ] as const) {
+    const optimizer = sgd({ momentum, nesterov, weightDecay: 0.25 })(withBias)
+    const [parameters, state] = [vector([1, -2, 3]), momentum > 0 ? [vector([])] : []]
+    for (let age = 0; age < 3; age++) optimizer.update(parameters, vector([1 + age, -1, 2]), state, 0.1, age, 0.5)
+    for (const [i, at] of places.entries()) t.true(Math.abs(parameters[at]! - expected[i]!) < 2e-6, `${parameters}`)
+  }
+})

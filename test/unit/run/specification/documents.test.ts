@@ -36,7 +36,13 @@ test('uncommented, another variant is valid', t => {
     ...lines.slice(sgd, lines.indexOf('', sgd)).map(line => line.replace('# ', '')),
     ...lines.slice(lines.indexOf('', sgd)),
   ]
-  t.deepEqual(parseSpecification(changed.join('\n')).optimizer, { kind: 'sgd', learningRate: 0.1, momentum: 0.9 })
+  t.deepEqual(parseSpecification(changed.join('\n')).optimizer, {
+    kind: 'sgd',
+    learningRate: 0.1,
+    momentum: 0.9,
+    nesterov: false,
+    weightDecay: 0,
+  })
 })
 
 test('a file for each kind of model chooses it and the data it needs', t => {
