@@ -5,8 +5,11 @@ import { readSecret } from './secrets.ts'
 
 /** Access to a command's HTTP server from elsewhere: its token, and its address for other machines. */
 
-/** Matches a token that is valid in a header, a cookie and a URL, and too long to guess. */
-const TOKEN = /^[\w-]{32,128}$/
+/** Matches a character that a bearer token may not have (RFC 6750, section 2.1). The others are valid in a cookie too. */
+const FOREIGN = /[^\w.~+/=-]/
+
+/** A shorter token could be guessed. */
+const LENGTH = { least: 32, most: 128 }
 
 /**
  * Returns the access token that the user set in the environment, if any. Scripts need one that outlives a restart. It
@@ -16,11 +19,13 @@ const TOKEN = /^[\w-]{32,128}$/
  */
 export function ownToken(variable: string): string | undefined {
   const token = readSecret(variable)
-  if (token === undefined || TOKEN.test(token)) return token
-  throw new MurmurError({
-    code: 'USAGE',
-    message: `${variable}: expected 32 to 128 letters, digits, - or _, got ${token.length} characters`,
-  })
+  if (token === undefined) return undefined
+  const refused = (expected: string) => new MurmurError({ code: 'USAGE', message: `${variable}: expected ${expected}` })
+  const at = token.search(FOREIGN)
+  if (at >= 0) throw refused(`only letters, digits and - _ . ~ + / =, but character ${at + 1} is none of these`)
+  if (token.length < LENGTH.least || token.length > LENGTH.most)
+    throw refused(`${LENGTH.least} to ${LENGTH.most} characters, got ${token.length}`)
+  return token
 }
 
 /**

@@ -50,10 +50,11 @@ export function tokenAccess(token: string, port: () => number): Access {
   return {
     judge(request, url, isListed) {
       // Browsers send cookies to every port of a host. One that was set over HTTPS is at least never sent in the clear.
-      const isSecure = 'encrypted' in request.socket
+      const isSecure = 'encrypted' in request.socket || request.headers['x-forwarded-proto'] === 'https'
       const name = `${isSecure ? '__Host-' : ''}murmur-${port()}`
       const known = matches(cookie(request, name)) || matches(bearer(request))
-      const linked = matches(url.searchParams.get('token'))
+      // A plus sign that was pasted into an address arrives as a space.
+      const linked = matches(url.searchParams.get('token')?.replaceAll(' ', '+'))
       if (known && !linked) return crossSite(request, isListed && matches(bearer(request))) ?? { allowed: true }
       if (linked)
         return {
@@ -106,5 +107,5 @@ function cookie({ headers }: IncomingMessage, name: string): string | undefined 
 }
 
 function bearer({ headers }: IncomingMessage): string | undefined {
-  return /^Bearer ([\w-]+)$/i.exec(headers.authorization ?? '')?.[1]
+  return /^Bearer (\S+)$/i.exec(headers.authorization ?? '')?.[1]
 }

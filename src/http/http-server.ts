@@ -9,6 +9,7 @@ import { MurmurError } from '../core/errors.ts'
 import { type Access, isLoopback, loopbackAccess, tokenAccess, type Verdict } from './access.ts'
 import { answerPreflight, shareWithOrigin } from './cors.ts'
 import { limitPerAddress } from './limit-per-address.ts'
+import { errorPage, isFromPerson, keyPage, NOTICE_HEADERS, withErrorPage } from './notice-page.ts'
 import { acceptTls, type Certificate } from './tls-on-same-port.ts'
 
 /** The body of an error, beside its 4xx or 5xx status. */
@@ -101,7 +102,11 @@ export class HttpServer {
     this.#token = token ?? (access || isLoopback(host) ? undefined : randomBytes(32).toString('base64url'))
     const byToken = this.#token === undefined ? loopbackAccess() : tokenAccess(this.#token, () => this.#address().port)
     this.#access = access ?? byToken
-    this.#route = getRequestListener(routes.fetch, {
+    const fetch: Parameters<typeof getRequestListener>[0] = (request, env) => {
+      const response = routes.fetch(request, env as HttpBindings)
+      return isFromPerson((env as HttpBindings).incoming) ? Promise.resolve(response).then(withErrorPage) : response
+    }
+    this.#route = getRequestListener(fetch, {
       hostname: 'localhost', // for a request without a Host header
       overrideGlobalObjects: false,
       errorHandler: () => Response.json(body('ADDRESS_INVALID', 'Expected a path and a host name'), { status: 400 }),
@@ -178,7 +183,7 @@ export class HttpServer {
   #url(port: number): string {
     const any = this.#host === '0.0.0.0' || this.#host === '::'
     const name = any ? 'localhost' : this.#host.includes(':') ? `[${this.#host.replace(/^\[|\]$/g, '')}]` : this.#host
-    return `http://${name}:${port}/${this.#token === undefined ? '' : `?token=${this.#token}`}`
+    return `http://${name}:${port}/${this.#token === undefined ? '' : `?token=${encodeURIComponent(this.#token)}`}`
   }
 
   #answer(request: IncomingMessage, response: ServerResponse): void {
@@ -198,10 +203,17 @@ export class HttpServer {
     if (verdict.allowed) {
       if ('setCookie' in verdict) response.setHeader('set-cookie', verdict.setCookie)
       void this.#route(request, response)
+      return
+    }
+    const { status, code, message } = verdict
+    // Whoever is refused keeps no connection from others.
+    response.setHeader('connection', 'close')
+    if (isFromPerson(request)) {
+      const page = status === 401 ? keyPage(url!.searchParams.has('token')) : errorPage(status, message)
+      response.writeHead(status, NOTICE_HEADERS).end(page)
     } else {
-      // Whoever is refused keeps no connection from others.
-      response.writeHead(verdict.status, { 'content-type': 'application/json', connection: 'close' })
-      response.end(JSON.stringify(this.#errorBody(verdict.code, verdict.message)))
+      response.writeHead(status, { 'content-type': 'application/json' })
+      response.end(JSON.stringify(this.#errorBody(code, message)))
     }
   }
 }

@@ -1,6 +1,7 @@
 import type { Context } from 'hono'
 import { etag } from 'hono/etag'
 import { errorBody, type Routes } from './http-server.ts'
+import { isFromPerson, NOTICE_HEADERS, openingPage } from './notice-page.ts'
 import type { PageFiles } from './page-files.ts'
 
 /**
@@ -18,8 +19,10 @@ export function addPage(routes: Routes, files: PageFiles, index: string): void {
   )
 }
 
-/** Redirects to the address without its token, which the server has set as a cookie by now. */
+/** Leads to the address without its token, which the server has set as a cookie by now. */
 function withoutToken(c: Context): Response {
+  // A redirect would arrive without the cookie if the link was on another site.
+  if (isFromPerson(c.env.incoming)) return c.body(openingPage(), 200, NOTICE_HEADERS)
   const { pathname, searchParams } = new URL(c.req.url)
   searchParams.delete('token')
   // Two slashes at the beginning would name another host.
