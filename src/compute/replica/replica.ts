@@ -41,6 +41,8 @@ export interface UpdateInit {
   reduce?: (gradient: Float32Array<SharedArrayBuffer>) => Promise<void>
   /** Called when the gradient is ready, just before the parameters change. Not called if they stay unchanged. */
   beforeChange?: () => void
+  /** The number of this step, from 1, and the share of the run that it completes. @default the run is well under way */
+  position?: { step: number; share: number } | undefined
   /** Whether the run ends with this step. @default false */
   isLast?: boolean
   /** Ends a wait for other peers: the update then rejects with its reason, and nothing has changed. */
