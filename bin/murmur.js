@@ -6,7 +6,7 @@ const TOO_OLD = 3 // docs/reference/exit-codes.md
 if (Number(process.versions.node.split('.')[0]) < needed) {
   const advice =
     'use "npx murmur <command>" in a clone, where npm ci installs one on most platforms. ' +
-    `Otherwise get it from https://nodejs.org, or run "npm install node@${needed}" in your project and then "npx murmur <command>"`
+    `Otherwise get it from https://nodejs.org, or run "npm pkg set allowScripts.node=true --json" and "npm install node@${needed}" in your project, and then "npx murmur <command>"`
   process.stderr.write(`murmur: found Node ${process.versions.node}, needs Node ${needed} or newer: ${advice}\n`)
   process.exitCode = TOO_OLD
 } else {

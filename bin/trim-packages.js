@@ -3,7 +3,8 @@
  *
  * onnxruntime-node has the libraries of all platforms. Its own install script downloads CUDA's from outside the npm registry, and
  * the whole installation fails where that is out of reach. It downloads nothing if it finds files of their names, and npm runs the
- * `preinstall` scripts of all packages first.
+ * `preinstall` scripts of all packages first. A clone is trimmed by `postinstall`, because npm 12 runs a project's own `preinstall`
+ * before it has installed anything.
  */
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -14,12 +15,14 @@ import { fileURLToPath } from 'node:url'
 const platform = process.env.npm_config_os || process.platform
 const architecture = process.env.npm_config_cpu || process.arch
 
+const isClone = existsSync(new URL('../src', import.meta.url))
+if (process.env.npm_lifecycle_event === (isClone ? 'preinstall' : 'postinstall')) process.exit()
+
 try {
   const libraries = join(folderOf('onnxruntime-node'), 'bin')
   for (const version of readdirSync(libraries)) keepOwn(join(libraries, version))
   for (const name of ['core', 'layers', 'backend-cpu']) dropMaps(folderOf(`@tensorflow/tfjs-${name}`))
-  if (existsSync(new URL('../src', import.meta.url)))
-    trimClone(fileURLToPath(new URL('../node_modules', import.meta.url)))
+  if (isClone) trimClone(fileURLToPath(new URL('../node_modules', import.meta.url)))
 } catch (error) {
   if (error.code !== 'MODULE_NOT_FOUND')
     console.error(`murmur: could not trim the installed packages: ${error.message}`)
