@@ -11,7 +11,11 @@ const MOST_SCHEMA_CHARACTERS = 65_536
 const name = z.string().refine(text => /^[\w.-]{1,64}$/.test(text), '1 to 64 letters, digits, `_`, `.` or `-`')
 const schema = z.unknown().optional()
 const named = z.object({ type: z.literal('function'), function: z.object({ name }) })
-const toolChoice = z.union([z.enum(['auto', 'none', 'required']), named])
+const allowed = z.object({
+  type: z.literal('allowed_tools'),
+  allowed_tools: z.object({ mode: z.enum(['auto', 'required']), tools: z.array(named).max(MOST_TOOLS) }),
+})
+const toolChoice = z.union([z.enum(['auto', 'none', 'required']), named, allowed])
 const tool = named.extend({ function: z.looseObject({ name, description: z.string().optional(), parameters: schema }) })
 
 export const formatFields = {
@@ -29,7 +33,7 @@ export const toolFields = {
   tools: z.array(tool).max(MOST_TOOLS).default([]),
   tool_choice: z
     .unknown()
-    .refine(value => toolChoice.safeParse(value).success, 'auto, none, required or a named function')
+    .refine(value => toolChoice.safeParse(value).success, 'auto, none, required, a named function or allowed_tools')
     .transform(value => value as z.output<typeof toolChoice>)
     .optional(),
   parallel_tool_calls: z.boolean().optional(),
@@ -54,14 +58,26 @@ export function chatConstraint(
 ): { tools: Tool[]; constraint: Constraint | undefined } {
   const { tools, tool_choice: choice = 'auto' } = given
   const format = formatConstraint(given)
-  if (choice === 'none' || (choice === 'auto' && tools.length === 0)) return { tools: [], constraint: format }
-  const isNamed = typeof choice === 'object'
-  const callable = toolSchemas(tools).filter(({ name }) => !isNamed || name === choice.function.name)
-  if (callable.length === 0) throw invalidField('tool_choice', 'met by a function in `tools`')
+  const { mode, names } = readChoice(choice)
+  if (mode === 'none' || (mode === 'auto' && (names ?? tools).length === 0)) return { tools: [], constraint: format }
+  const callable = toolSchemas(tools).filter(({ name }) => names?.includes(name) ?? true)
+  if (callable.length === 0 || callable.length < new Set(names).size)
+    throw invalidField('tool_choice', 'met by a function in `tools`')
   // A small model that was forced into a call tends to repeat it until the token limit.
-  const parallel = !isNamed && (given.parallel_tool_calls ?? choice === 'auto')
+  const parallel = mode !== 'named' && (given.parallel_tool_calls ?? mode === 'auto')
   const calls = { syntax: callSyntaxOf(chat), tools: callable, parallel }
-  return { tools, constraint: { content: choice === 'auto' ? (format?.content ?? 'text') : 'none', calls } }
+  return { tools, constraint: { content: mode === 'auto' ? (format?.content ?? 'text') : 'none', calls } }
+}
+
+/** Returns whether the model may or must call, and the names of the only tools that it may call, if it is limited. */
+function readChoice(choice: z.output<typeof toolChoice>): {
+  mode: 'auto' | 'none' | 'required' | 'named'
+  names?: string[]
+} {
+  if (typeof choice === 'string') return { mode: choice }
+  if (choice.type === 'function') return { mode: 'named', names: [choice.function.name] }
+  const { mode, tools } = choice.allowed_tools
+  return { mode, names: tools.map(each => each.function.name) }
 }
 
 function toolSchemas(tools: ToolFields['tools']): CallConstraint['tools'] {

@@ -125,6 +125,26 @@ test('tool_choice decides between text and calls, streamed or not', async t => {
   t.deepEqual(await answer(call('time', '{}'), json), ['tool_calls', null, 'time{}'])
 })
 
+test('allowed_tools holds calls to its list, and keeps all tools in the prompt', async t => {
+  const { answer, client, generator } = await scripted(t)
+  const only = (mode: string, ...listed: unknown[]) => ({
+    tools,
+    tool_choice: { type: 'allowed_tools', allowed_tools: { mode, tools: listed } },
+  })
+  const weather = call('weather', '{"city": "Oslo"}')
+  t.deepEqual(await answer('Hello', only('auto', tools[1])), ['stop', 'Hello'])
+  t.regex(generator.prompts[0]!, /"name": "weather"/)
+  for (const mode of ['auto', 'required']) {
+    t.regex(String((await answer(weather, only(mode, tools[0])))[2]), /^weather/)
+    t.regex(String((await answer(weather, only(mode, tools[1])))[2]), /^time/)
+  }
+  t.deepEqual(await answer('', only('required', tools[1])), ['tool_calls', null, 'time{}'])
+  t.deepEqual(await answer(weather, only('auto')), ['stop', weather])
+  const unknown = { type: 'function', function: { name: 'other' } }
+  for (const fields of [only('auto', tools[0], unknown), only('required'), only('none', tools[0])])
+    await t.throwsAsync(ask(client, fields), { message: /400.*tool_choice/ })
+})
+
 test('definitions, calls and results reach a model whose template drops them', async t => {
   const { client, generator } = await scripted(t)
   const { message } = await ask(client, { tools, tool_choice: tools[1] })
