@@ -1,6 +1,5 @@
 import { rm } from 'node:fs/promises'
 import type { Clock } from '../../core/clock.ts'
-import { isErrorCode } from '../../core/errors.ts'
 import { madeOnce } from '../../core/made-once.ts'
 import { PartialFile } from '../../core/partial-file.ts'
 import { renameFile } from '../../core/rename-file.ts'
@@ -14,9 +13,6 @@ export interface Download extends FetchInit {
   cache: HubCache
   clock: Clock
 }
-
-/** Milliseconds before each further attempt. An attempt that brings new bytes starts the list again. */
-const PAUSES = [500, 2000, 5000, 10_000]
 
 /**
  * Brings a file into its snapshot, unless it is there and intact. Of several processes one downloads and the others wait.
@@ -63,23 +59,14 @@ async function fetchVerified(download: Download, file: HubFile, partial: string)
 }
 
 async function fetchRest(download: Download, file: HubFile, partial: string): Promise<void> {
-  const { repository, clock, signal, onProgress } = download
+  const { repository, signal, onProgress } = download
   const task = `downloading ${repository.name.repository}: ${file.path}`
+  repository.requireFetchable(file)
   await using into = await PartialFile.open(partial)
   await into.requireRoom(file.bytes, 'HF_HUB_CACHE')
-  for (let failures = 0; into.length < file.bytes; failures++) {
-    const before = into.length
-    try {
-      for await (const chunk of repository.read(file, before, file.bytes, signal)) {
-        await into.append(chunk)
-        onProgress?.({ task, bytes: { done: into.length, total: file.bytes } })
-      }
-    } catch (error) {
-      if (into.length > before) failures = 0
-      if (!isErrorCode(error, 'DOWNLOAD_FAILED') || failures === PAUSES.length) throw error
-      if (error.details.status === 429) throw error // it has been waited for already
-      await clock.sleep(PAUSES[failures]!, signal)
-    }
+  for await (const chunk of repository.read(file, into.length, file.bytes, signal)) {
+    await into.append(chunk)
+    onProgress?.({ task, bytes: { done: into.length, total: file.bytes } })
   }
   await into.sync()
 }

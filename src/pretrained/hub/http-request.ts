@@ -57,6 +57,9 @@ export async function send(
   })
 }
 
+/** A complete response that makes no sense, such as a captive portal's. Asking again would not help. */
+export class ForeignResponse extends Error {}
+
 export async function readJsonBody<T>(response: AsyncIterable<Buffer>, schema: z.ZodType<T>): Promise<T> {
   const chunks: Buffer[] = []
   let bytes = 0
@@ -68,6 +71,6 @@ export async function readJsonBody<T>(response: AsyncIterable<Buffer>, schema: z
   try {
     return schema.parse(JSON.parse(Buffer.concat(chunks).toString()))
   } catch (cause) {
-    throw new Error("the response is not from the Hub's API", { cause })
+    throw new ForeignResponse("the response is not from the Hub's API", { cause })
   }
 }

@@ -9,7 +9,7 @@ const REDIRECTS = [301, 302, 303, 307, 308]
 const MOST_REDIRECTS = 10
 
 /** The Hub counts requests in windows of five minutes. */
-const RATE_LIMIT = { mostWaits: 5, longestSeconds: 600 }
+export const RATE_LIMIT = { mostWaits: 5, longestSeconds: 600 }
 
 /** Caches each download's token, so that a login is renewed at most once, and only if the Hub is asked at all. */
 const tokens = new WeakMap<HubSettings, Promise<string | undefined>>()
@@ -59,7 +59,8 @@ async function get(
   }
 }
 
-function secondsAskedFor({ headers }: IncomingMessage): number | undefined {
+/** Returns the seconds that a response asks to wait before the next request. */
+export function secondsAskedFor({ headers }: IncomingMessage): number | undefined {
   const asked = /;\s*r=0\s*;\s*t=(\d+)/.exec(String(headers.ratelimit))?.[1] ?? headers['retry-after'] ?? ''
   const seconds = /^[\d.]+$/.test(asked) ? Number(asked) : (Date.parse(asked) - Date.now()) / 1000
   return Number.isNaN(seconds) ? undefined : Math.max(0, Math.ceil(seconds))

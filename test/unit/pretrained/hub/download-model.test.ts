@@ -16,8 +16,10 @@ import test, { type ExecutionContext } from 'ava'
 import { type Clock, systemClock } from '../../../../src/core/clock.ts'
 import { downloadModel } from '../../../../src/pretrained/hub/download-model.ts'
 import { parseHubName } from '../../../../src/pretrained/hub/hub-name.ts'
+import { HubRepository } from '../../../../src/pretrained/hub/hub-repository.ts'
 import { hubSettings } from '../../../../src/pretrained/hub/hub-settings.ts'
 import type { FetchInit } from '../../../../src/pretrained/model-progress.ts'
+import { folderWith } from '../../../support/data-files.ts'
 import { ggufFile } from '../../../support/gguf-file.ts'
 import { type Files, filesIn, listen, MockHub, REPOSITORY } from '../../../support/mock-hub.ts'
 import { failing, replaceBuiltin } from '../../../support/replace-builtin.ts'
@@ -164,10 +166,48 @@ for (const ignoresRanges of [false, true]) {
 test('broken connections and server errors are retried, but not for ever', async t => {
   const { hub, download, isWhole } = await setUp(t)
   const busy = (response: ServerResponse) => response.writeHead(503).end()
-  hub.faults = Array(5).fill(busy)
+  hub.faults = Array(6).fill(busy)
   await t.throwsAsync(download('', {}, hurried), { code: 'DOWNLOAD_FAILED', message: /HTTP 503/ })
   hub.faults = [busy, (response, body) => response.write(body.subarray(0, 1000), () => response.destroy())]
   t.true(isWhole(await download('', {}, hurried)))
+})
+
+/** Serves a repository whose list names one GGUF file, after failing that list in each given way. */
+async function listingHub(t: ExecutionContext, size: number, faults: ((response: ServerResponse) => void)[]) {
+  const HF_ENDPOINT = await listen(t, ({ url }, response) => {
+    if (!url!.includes('/tree/')) return response.end(json({ sha: 'a'.repeat(40) }))
+    const fault = faults.shift()
+    return fault ? fault(response) : response.end(json([{ type: 'file', path: 'a.gguf', size, oid: 'b'.repeat(40) }]))
+  })
+  return { HF_ENDPOINT, HF_HOME: folderWith({}) }
+}
+
+test('the list of files is asked for again after what huggingface_hub retries', async t => {
+  const waits: number[] = []
+  const clock = { ...systemClock, sleep: async (ms: number) => void waits.push(ms) }
+  const list = async (...faults: ((response: ServerResponse) => void)[]) => {
+    const settings = { ...(await hubSettings(await listingHub(t, 1, faults))), clock }
+    return (await new HubRepository(settings, parseHubName(REPOSITORY)!).list(new AbortController().signal)).files
+  }
+  const status =
+    (code: number, headers = {}) =>
+    (response: ServerResponse) =>
+      response.writeHead(code, headers).end()
+  t.is((await list(status(503, { 'retry-after': '30' }))).length, 1)
+  t.deepEqual(waits, [30_000])
+  t.is((await list(...[408, 500, 502, 503, 504].map(code => status(code)))).length, 1)
+  const cut = (response: ServerResponse) => response.write('[', () => response.destroy())
+  t.is((await list(response => response.destroy(), cut)).length, 1)
+  await t.throwsAsync(list(...Array(6).fill(status(503))), { message: /HTTP 503/ })
+  await t.throwsAsync(list(status(400)), { message: /HTTP 400/ })
+})
+
+test('a file beyond the limit of plain HTTP is refused with that limit', async t => {
+  const init = { signal: new AbortController().signal, env: await listingHub(t, 51e9, []) }
+  await t.throwsAsync(downloadModel(parseHubName(REPOSITORY)!, init, hurried), {
+    code: 'DOWNLOAD_FAILED',
+    message: /a\.gguf .* has 51 GB.*at most 50 GB.*hf download/,
+  })
 })
 
 test('damaged bytes never enter the cache', async t => {
