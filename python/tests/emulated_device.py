@@ -19,6 +19,7 @@ HOST = torch.device("cpu")
 HOST_KEYS = torch._C.DispatchKeySet(torch._C.DispatchKey.CPU)
 VIEWS = {aten.as_strided, aten.view, aten._reshape_alias, aten.unfold, aten.view_as_real, aten.view_as_complex}
 TAKE_HOST_INDICES = {aten.index, aten.index_put_, aten._index_put_impl_}
+TOTAL_BYTES = 8 * 10**9
 
 
 @dataclass
@@ -51,6 +52,9 @@ class Module(backend_registration._DummyBackendModule):
 
     def set_rng_state(self, state, *_):
         torch.set_rng_state(state)
+
+    def set_per_process_memory_fraction(self, fraction):
+        rules.capacity = fraction * TOTAL_BYTES
 
     def empty_cache(self):
         pass

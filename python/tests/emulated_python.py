@@ -12,8 +12,8 @@ import emulated_device
 
 from murmur_mesh._worker import device
 
-emulated_device.rules.capacity = 8 * 10**9
-device.find_device = lambda: device.Device("emu", "an emulated GPU", True, int(emulated_device.rules.capacity))
+emulated_device.rules.capacity = total = emulated_device.TOTAL_BYTES
+device.find_device = lambda: device.Device("emu", "an emulated GPU", True, total, total, fuses_attention=False)
 
 # murmur starts its worker with `-c` and a program.
 exec(sys.argv[2])

@@ -16,7 +16,7 @@ from murmur_mesh._worker.__main__ import Worker
 from murmur_mesh._worker.architecture import linear_layers, mixture_note, skeleton
 from murmur_mesh._worker.cut import stage_skeleton
 from murmur_mesh._worker.device import CPU, Device, Plan, Sizes, find_device, gpu_problem, is_out_of_memory, make_plan
-from murmur_mesh._worker.loading import with_weights
+from murmur_mesh._worker.loading import unfused_heads, with_weights
 from murmur_mesh._worker.model import AdaptedModel
 from murmur_mesh._worker.stage import AdaptedStage
 from murmur_mesh._worker.verify import pipeline_gradient, verify
@@ -174,6 +174,7 @@ def machine(monkeypatch):
     fake.backends.mps.is_available.return_value = False
     fake.cuda.get_device_properties().is_integrated = False
     fake.cuda.mem_get_info.return_value = 5, 16
+    fake.mps.recommended_max_memory.return_value = 16
     fake.cuda.get_device_capability.return_value = 7, 0
     fake.cuda.get_arch_list.return_value = ["sm_75"]
     monkeypatch.setattr("murmur_mesh._worker.device.torch", fake)
@@ -213,6 +214,24 @@ def test_unified_memory_is_the_hosts_and_a_mac_does_not_swap(machine):
     machine.cuda.is_available.return_value, machine.backends.mps.is_available.return_value = False, True
     assert find_device().kind == "mps"
     machine.mps.set_per_process_memory_fraction.assert_called_once_with(1.0)
+
+
+def test_the_allocator_is_capped_on_cuda_and_on_a_mac(machine):
+    find_device().cap_memory(4)
+    machine.cuda.set_per_process_memory_fraction.assert_called_once_with(0.25)
+    machine.cuda.is_available.return_value, machine.backends.mps.is_available.return_value = False, True
+    find_device().cap_memory(8)
+    machine.mps.set_per_process_memory_fraction.assert_called_with(0.5)
+
+
+def test_the_plan_counts_attention_where_no_kernel_fuses_it():
+    card = Device("cuda", "a GPU", True, None)
+    bloom, granite = skeleton({"model_type": "bloom", "n_head": 4, "n_layer": 1}), skeleton(GRANITE)
+    mac = replace(card, fuses_attention=False)
+    assert [unfused_heads(*each) for each in ((bloom, card), (granite, card), (granite, mac))] == [4, 0, 2]
+    sizes = Sizes(parameters=7 * 10**6, quantizable=10**6, units=8192, blocks=4, vocabulary=100)
+    plans = [make_plan(card, replace(sizes, unfused_heads=each), 160e6, 4, 1000, None) for each in (0, 2)]
+    assert [(plan.checkpointing, plan.rows) for plan in plans] == [(False, 4), (True, 2)]
 
 
 def test_an_error_at_the_copy_to_the_host_keeps_its_cause():

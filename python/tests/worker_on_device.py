@@ -1,5 +1,6 @@
 """The worker on the emulated device. test_worker.py runs these tests in a process of their own."""
 
+import os
 from math import prod
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -48,7 +49,7 @@ class Loaded:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr("murmur_mesh._worker.loading.find_device", lambda: self.device)
             self.reply, result = self.worker.respond({"task": task, **fields}, values)
-        assert "error" not in self.reply
+        assert "error" not in self.reply, self.reply
         result = self.worker.shared.view(self.reply["shared"]) if "shared" in self.reply else result
         return torch.frombuffer(bytearray(result), dtype=torch.float32) if result else None
 
@@ -65,6 +66,17 @@ class Loaded:
             self.ask("next_logits", tokens=[1, 2], sequences=1),
             self.ask("next_logits", tokens=[1, 2, 3], sequences=1),
         ]
+
+
+def test_memory_caps_the_allocator_and_refuses_a_base_that_exceeds_it(monkeypatch):
+    monkeypatch.setattr(emu.rules, "capacity", emu.TOTAL_BYTES)
+    card = Device("emu", "a card", True, 10**9, emu.TOTAL_BYTES)
+    assert Loaded(card).reply["gpuProcess"] == os.getpid()
+    assert emu.rules.capacity == pytest.approx(10**9)
+    Loaded(card, memory={"free": 1e10, "used": 0, "limit": 5e8})
+    assert emu.rules.capacity == pytest.approx(5e8)
+    with pytest.raises(AssertionError, match="--memory leaves"):
+        Loaded(card, memory={"free": 1e10, "used": 0, "limit": 1000})
 
 
 def error(found, expected):

@@ -84,7 +84,7 @@ class Worker:
                 self.model, self._loaded = load(**request), request
                 plan = self.model.plan
                 found = {"summary": plan.summary(), "weights": plan.weights, "freeBytes": plan.device.free_bytes}
-                return {**found, "problem": problem}
+                return {**found, "problem": problem, "gpuProcess": None if plan.device.kind == "cpu" else os.getpid()}
             case "set_adapter" | "forward" | "backward" | "head" | "collect" | "extend" | "logits":  # of a stage
                 return getattr(self.model, task)(values, **request) or {}
         if "adapter" in request:

@@ -19,6 +19,18 @@ class Device:
     has_bfloat16: bool
     free_bytes: int | None
     """None where it is the host's memory, which murmur knows, file cache and container limits included."""
+    total_bytes: int | None = None
+    """The amount that the allocator's limit is a fraction of. None if it has no such limit."""
+    fuses_attention: bool = True
+    """Whether torch's attention surely has a kernel here that trains without storing its weights."""
+
+    def cap_memory(self, most: float) -> None:
+        """Makes the allocator fail beyond `most` bytes, so that a smaller batch is tried.
+
+        Without a cap, one site takes what another was promised, and Windows spills into main memory instead of failing.
+        """
+        if self.total_bytes and most < self.total_bytes:
+            getattr(torch, self.kind).set_per_process_memory_fraction(most / self.total_bytes)
 
     def release_memory(self) -> None:
         gc.collect()
@@ -81,13 +93,16 @@ def find_device() -> Device:
         has_bfloat16 = torch.cuda.is_bf16_supported(including_emulation=False)
         # With unified memory, CUDA counts the file cache as used. AMD's APUs have a share of their own.
         is_unified = not torch.version.hip and torch.cuda.get_device_properties(0).is_integrated
-        free = None if is_unified else torch.cuda.mem_get_info()[0]
-        return Device("cuda", f"{torch.cuda.get_device_name()} ({library})", has_bfloat16, free)
+        free, total = torch.cuda.mem_get_info()
+        name = f"{torch.cuda.get_device_name()} ({library})"
+        # The cards that lack bfloat16 also lack FlashAttention.
+        return Device("cuda", name, has_bfloat16, None if is_unified else free, total, fuses_attention=has_bfloat16)
     if torch.backends.mps.is_available():
         if "PYTORCH_MPS_HIGH_WATERMARK_RATIO" not in os.environ:
             torch.mps.set_per_process_memory_fraction(1.0)  # by default it swaps up to 1.7 before it raises an error
         has_bfloat16 = torch.backends.mps.is_macos_or_newer(14, 0)
-        return Device("mps", "Apple's GPU", has_bfloat16, torch.mps.recommended_max_memory())
+        most = torch.mps.recommended_max_memory()
+        return Device("mps", "Apple's GPU", has_bfloat16, most, most, fuses_attention=False)
     return CPU
 
 
@@ -118,6 +133,8 @@ class Sizes:
     width: int = 0
     adapter: int = 0
     """The float32 values of all copies of the adapter on the device."""
+    unfused_heads: int = 0
+    """The heads of a block whose attention stores a weight for each pair of tokens; 0 with a fused kernel."""
 
 
 @dataclass
@@ -155,6 +172,12 @@ class Plan:
 WEIGHTS_SHARE = 0.75
 """Of the memory. A larger base leaves too little for activations."""
 
+KEPT_SQUARES = 2
+"""Unfused attention keeps its weights for the backward pass twice: in float32, and in the base's format."""
+
+PASSING_SQUARES = 3
+"""The block that is being computed also holds its scores, their masked copy and their gradient."""
+
 
 def make_plan(
     device: Device,
@@ -172,6 +195,8 @@ def make_plan(
     def needed(rows: int, checkpointing: bool) -> float:
         units = sizes.units * (min(1, 2 / sizes.blocks) if checkpointing else 1)
         units += sizes.waiting * (sizes.blocks * sizes.width if checkpointing else sizes.units)
+        kept_blocks = 1 if checkpointing else sizes.blocks * (1 + sizes.waiting)
+        units += sizes.unfused_heads * tokens * (KEPT_SQUARES * kept_blocks + PASSING_SQUARES)
         # LoRA keeps its inputs in float32, and the loss three copies of the logits.
         activations = rows * (tokens * units + 3 * (trained or tokens) * sizes.vocabulary)
         return plan.weight_bytes(sizes) + 4 * (sizes.adapter + activations)

@@ -13,7 +13,7 @@ from . import Json, Refusal
 from .architecture import linear_layers, mixture_note, skeleton
 from .cut import stage_skeleton
 from .decoding import DecodingStage
-from .device import Plan, Sizes, find_device, make_plan
+from .device import Device, Plan, Sizes, find_device, make_plan
 from .model import AdaptedModel
 from .stage import AdaptedStage
 
@@ -91,6 +91,7 @@ def load(
     torch.set_num_threads(threads)
     empty, zeros = stage_skeleton(config, stage["blocks"]) if stage else (skeleton(config), {})
     layers = linear_layers(empty)
+    device = find_device()
     sizes = Sizes(
         parameters=empty.num_parameters(),
         quantizable=sum(prod(layer["shape"]) for layer in layers),
@@ -100,21 +101,35 @@ def load(
         waiting=stage["slots"] - 1 if stage else 0,
         width=empty.get_input_embeddings().weight.shape[1],
         adapter=(STAGE_ADAPTER_COPIES if stage and rows else ADAPTER_COPIES) * adapter_size(layers, lora),
+        unfused_heads=unfused_heads(empty, device),
     )
-    device = find_device()
     free = memory["free"] if device.free_bytes is None else device.free_bytes
     used = memory["used"] + PROCESS_BYTES if device.free_bytes is None else 0
     usable = min(free, memory.get("limit", np.inf) - used)
     plan = make_plan(device, sizes, usable, rows, tokens, weights, trained, float16)
     if lora and rows:
         plan.note = mixture_note(empty, lora["layers"])
-    if plan.weight_bytes(sizes) > free:
-        needed = f"The {'stage' if stage else 'base'} needs {plan.weight_bytes(sizes) / 1e9:.1f} GB in {plan.weights}"
-        raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {device.name} has {free / 1e9:.1f} GB free")
+    # Only a GPU's allocator can be held to --memory. On the CPU, a base that exceeds it still loads.
+    room = usable if device.total_bytes else free
+    if plan.weight_bytes(sizes) > room:
+        needed = f"The {'stage' if stage else 'base'} needs {plan.weight_bytes(sizes) / 1e9:.3g} GB in {plan.weights}"
+        has = f"--memory leaves {max(0, room) / 1e9:.3g} GB of {device.name}"
+        has = has if room < free else f"{device.name} has {free / 1e9:.1f} GB free"
+        raise Refusal("BACKEND_UNAVAILABLE", f"{needed}, and {has}")
+    device.cap_memory(room)
     base = with_weights(empty, {name: StoredTensor(**tensor) for name, tensor in tensors.items()} | zeros, plan)
     if stage and rows:
         return AdaptedStage(base, plan, lora, stage["slots"])
     return (DecodingStage if stage else AdaptedModel)(base, plan, lora)
+
+
+def unfused_heads(empty: Any, device: Device) -> int:
+    """transformers computes the attention of some families, such as BLOOM, without a fused kernel on every device."""
+    config = empty.config.get_text_config()
+    if device.fuses_attention and config._attn_implementation != "eager":
+        return 0
+    heads = getattr(config, "num_attention_heads", None) or 0  # a recurrent model has none
+    return int(max(heads) if isinstance(heads, list | tuple) else heads)
 
 
 def adapter_size(layers: list[Json], lora: Json | None) -> int:

@@ -251,7 +251,7 @@ class AdaptedModel:
             has_freed = self._drop_recomputable()
             self.plan.device.release_memory()
             if not (shrink or self._shrink)() and not has_freed:
-                remedy = "choose a smaller base" if self.plan.four_bit else "pass a low --memory for a base in 4 bits"
+                remedy = "choose a smaller base, or raise --memory if you gave it"
                 setting = "adapter.context" if self.plan.rows else "--context"
                 message = f"One example does not fit on {self.plan.device.name}: lower {setting}, or {remedy}"
                 raise Refusal("BACKEND_UNAVAILABLE", message)
