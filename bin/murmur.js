@@ -18,8 +18,6 @@ if (Number(process.versions.node.split('.')[0]) < needed) {
 
 async function main() {
   const { existsSync } = await import('node:fs')
-  // ONNX Runtime reports to its maker unless told not to. Set here, because a thread's environment does not reach native code.
-  process.env.ORT_DISABLE_TELEMETRY ??= '1'
   await keepCompiled().catch(() => {}) // a user without a home, as in a container: starts take longer
   // A clone runs its sources; the published package, which has none, what was built from them.
   const source = new URL('../src/cli/main.ts', import.meta.url)

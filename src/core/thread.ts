@@ -1,6 +1,7 @@
 import { flushCompileCache } from 'node:module'
 import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads'
 import { messageOf } from './errors.ts'
+import { setNativeEnvironment } from './native-environment.ts'
 
 /** One end of the channel between a thread and the one that started it. */
 export interface ThreadPort<Sent, Received> {
@@ -45,6 +46,7 @@ export const threadsShareMemory: boolean = true
  */
 export function startThread<Sent, Received>(_name: string, caller: string, data: unknown): Thread<Sent, Received> {
   const extension = caller.endsWith('.ts') ? 'ts' : 'js'
+  setNativeEnvironment()
   const worker = new Worker(new URL(`./worker.${extension}`, caller), { workerData: data })
   const { promise: ended, resolve } = Promise.withResolvers<ThreadEnd>()
   worker.once('error', cause => resolve({ how: `failed: ${messageOf(cause)}`, cause }))

@@ -1,6 +1,7 @@
 import type { InferenceSession } from 'onnxruntime-node'
 import { requireEngine } from '../../core/distribution.ts'
 import { MurmurError } from '../../core/errors.ts'
+import { setNativeEnvironment } from '../../core/native-environment.ts'
 import type { TracedBackend } from './engine.ts'
 import { runtimeRemedy } from './platforms.ts'
 
@@ -28,6 +29,7 @@ export const readsInPlace: boolean = true
  */
 export async function loadRuntime(_provider?: TracedBackend): Promise<Runtime> {
   requireEngine()
+  setNativeEnvironment()
   try {
     const module = await import('onnxruntime-node')
     const runtime = 'default' in module ? (module.default as Runtime) : module

@@ -1,5 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { obtainableMemory } from '../../core/free-memory.ts'
+import { addGpuProcess } from '../../core/gpu-processes.ts'
 import type { TransformersModel } from '../models/frozen-model.ts'
 import { type DeviceReport, gpuWarning } from './choose-pytorch.ts'
 import { PythonWorker } from './python-worker.ts'
@@ -38,7 +39,10 @@ export interface LoadedBase {
   deviceBytes?: number | undefined
 }
 
-type LoadReply = Omit<LoadedBase, 'worker'> & DeviceReport
+interface LoadReply extends Omit<LoadedBase, 'worker'>, DeviceReport {
+  /** The worker's own process id, if it computes on a GPU. What was started may be only a launcher, as on Windows. */
+  gpuProcess?: number | null
+}
 
 /**
  * Starts a Python worker, and loads a pretrained model into it.
@@ -56,7 +60,9 @@ export async function loadBase(
   try {
     const memory = { limit, free: obtainableMemory(), used: process.memoryUsage.rss() }
     const fields = { ...model, ...init, memory }
-    const { summary, weights, freeBytes, problem } = await worker.request<LoadReply>('load', fields, { signal })
+    const reply = await worker.request<LoadReply>('load', fields, { signal })
+    const { summary, weights, freeBytes, problem, gpuProcess } = reply
+    if (gpuProcess) void worker.ended.then(addGpuProcess(gpuProcess))
     if (problem) onWarning?.(gpuWarning(problem))
     return { worker, summary, weights, deviceBytes: freeBytes ?? undefined }
   } catch (error) {

@@ -32,6 +32,15 @@ const LOG_LENGTH = 16_000
 const PROGRAM =
   'import sys; sys.path[:] = filter(None, sys.path); from murmur_mesh._worker.__main__ import main; main()'
 
+/**
+ * How far a Python got. The furthest explains a failure: on Windows, `python3` is usually the Store's stub, which starts
+ * but is no Python.
+ */
+const PROGRESS = { absent: 0, started: 1, ranPython: 2, answered: 3 }
+
+/** The line that names an exception of Python or C++. */
+const EXCEPTION = /^([\w.]*(Error|Exception)|what\(\)):/
+
 export type Reply<Fields> = Fields & { values: Float32Array }
 
 interface Hello {
@@ -52,11 +61,12 @@ interface RequestInit {
 export class PythonWorker implements AsyncDisposable {
   versions: Readonly<Record<string, string>> = {}
   isOpen = true
+  /** Resolves with the cause when the process has ended. */
+  readonly ended: Promise<string>
   readonly #child: ChildProcessWithoutNullStreams
   readonly #chunks: AsyncIterator<Uint8Array>
-  /** Resolves with the cause when the process has ended. */
-  readonly #ended: Promise<string>
   readonly #turn = new Semaphore(1)
+  #hasAnswered = false
   #shared: FileHandle | undefined
   #unread: Uint8Array = new Uint8Array(0)
 
@@ -71,7 +81,7 @@ export class PythonWorker implements AsyncDisposable {
     child.stdin.on('error', () => {})
     this.#child = child
     this.#chunks = child.stdout[Symbol.asyncIterator]()
-    this.#ended = new Promise<string>(resolve => {
+    this.ended = new Promise<string>(resolve => {
       child.on('error', error => resolve(error.message))
       child.on('close', (code, signal) => {
         const cause = causeOfEnd(log, code, signal)
@@ -88,7 +98,7 @@ export class PythonWorker implements AsyncDisposable {
    */
   static async start(signal?: AbortSignal): Promise<PythonWorker> {
     const { MURMUR_PYTHON } = process.env
-    const failures: string[] = []
+    const failures: { text: string; progress: number }[] = []
     for (const python of MURMUR_PYTHON ? [MURMUR_PYTHON] : ['python3', 'python']) {
       const worker = new PythonWorker(python)
       try {
@@ -99,15 +109,25 @@ export class PythonWorker implements AsyncDisposable {
           if (memory) worker.#shared = await openShared(memory)
           return Object.assign(worker, { versions })
         }
-        failures.push(`${python}: its murmur-mesh is not the version that this murmur needs`)
+        const text = `${python}: its murmur-mesh is not the version that this murmur needs`
+        failures.push({ text, progress: PROGRESS.answered })
       } catch (error) {
-        failures.push(`${python}: ${worker.isOpen ? messageOf(error) : await worker.#ended}`)
+        const cause = worker.isOpen ? messageOf(error) : await worker.ended
+        failures.push({ text: `${python}: ${cause}`, progress: worker.#progress(cause) })
       }
       await worker.close()
       signal?.throwIfAborted()
     }
-    const message = `The PyTorch backend is not installed (${failures[0]}): ${INSTALL_PYTORCH}`
-    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message, details: { backend: 'pytorch', failures } })
+    const texts = failures.sort((a, b) => b.progress - a.progress).map(({ text }) => text)
+    const message = `The PyTorch backend is not installed (${texts[0]}): ${INSTALL_PYTORCH}`
+    throw new MurmurError({ code: 'BACKEND_UNAVAILABLE', message, details: { backend: 'pytorch', failures: texts } })
+  }
+
+  /** Returns how far this worker got before its start failed. */
+  #progress(cause: string): number {
+    if (this.#child.pid === undefined) return PROGRESS.absent
+    if (this.#hasAnswered) return PROGRESS.answered
+    return EXCEPTION.test(cause) ? PROGRESS.ranPython : PROGRESS.started
   }
 
   /**
@@ -130,7 +150,7 @@ export class PythonWorker implements AsyncDisposable {
   async close(): Promise<void> {
     this.#child.kill('SIGKILL')
     for (const stream of this.#child.stdio) stream?.destroy()
-    await this.#ended
+    await this.ended
     await this.#turn.run(async () => {
       await this.#shared?.close()
       this.#shared = undefined
@@ -152,6 +172,7 @@ export class PythonWorker implements AsyncDisposable {
     const [jsonBytes, valueBytes] = await this.#read(new Uint32Array(2))
     const reply: Fields & { cpuMs?: number; shared?: number; error?: { code: ErrorCode; message: string } } =
       JSON.parse(new TextDecoder().decode(await this.#read(new Uint8Array(jsonBytes!))))
+    this.#hasAnswered = true
     addChildTime(reply.cpuMs ?? 0)
     if (reply.error) throw new MurmurError({ ...reply.error, details: { backend: 'pytorch' } })
     const rest = new Float32Array((reply.shared ?? valueBytes!) / 4 - into.length)
@@ -181,7 +202,7 @@ export class PythonWorker implements AsyncDisposable {
     if (next?.value) return next.value
     throw new MurmurError({
       code: 'BACKEND_UNAVAILABLE',
-      message: `The PyTorch process has ended: ${await this.#ended}`,
+      message: `The PyTorch process has ended: ${await this.ended}`,
     })
   }
 }
@@ -192,7 +213,7 @@ export class PythonWorker implements AsyncDisposable {
  */
 function causeOfEnd(log: string, code: number | null, signal: string | null): string {
   const lines = log.trim().split(/\s*\n\s*/)
-  const error = lines.findLast(line => /^([\w.]*(Error|Exception)|what\(\)):/.test(line))?.slice(0, 400)
+  const error = lines.findLast(line => EXCEPTION.test(line))?.slice(0, 400)
   if (signal) return error ? `${signal} after ${error}` : signal
   return error ?? (lines.at(-1)!.slice(-400) || `exit code ${code}`)
 }

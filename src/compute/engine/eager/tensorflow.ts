@@ -6,6 +6,8 @@ import {
   unregisterKernel,
 } from '@tensorflow/tfjs-core'
 import { MurmurError } from '../../../core/errors.ts'
+import { addGpuProcess, gpuProcesses } from '../../../core/gpu-processes.ts'
+import { setNativeEnvironment } from '../../../core/native-environment.ts'
 import { withLegacyUtil } from './legacy-util.ts'
 import { tensorflowPackages } from './packages.ts'
 
@@ -20,13 +22,16 @@ export interface LoadedTensorflow {
  * @throws MurmurError `BACKEND_UNAVAILABLE`, with the error of each package
  */
 export async function loadTensorflow(): Promise<LoadedTensorflow> {
+  setNativeEnvironment()
   const faults: string[] = []
   for (const name of tensorflowPackages) {
     try {
       await load(name)
       const backend = engine().findBackend('tensorflow') as (KernelBackend & { isUsingGpuDevice?: boolean }) | null
       if (!backend) throw new Error('it registered no backend')
-      return { package: name, gpu: backend.isUsingGpuDevice === true }
+      const gpu = backend.isUsingGpuDevice === true
+      if (gpu && !gpuProcesses().includes(process.pid)) addGpuProcess(process.pid)
+      return { package: name, gpu }
     } catch (error) {
       forget()
       faults.push(`${name}: ${isAbsent(error, name) ? 'not installed' : firstLine(error)}`)

@@ -1,4 +1,5 @@
 import { availableParallelism, cpus } from 'node:os'
+import { gpuProcesses } from '../../../core/gpu-processes.ts'
 import type { Energy } from '../../../core/telemetry.ts'
 import { readSystem, type System } from '../resources/read-system.ts'
 import { gpuWatts } from './nvidia-smi.ts'
@@ -25,7 +26,7 @@ export class EnergyMeter {
   readonly #load: () => MachineLoad
   readonly #rapl: Rapl
   readonly #watts: number | undefined
-  readonly #usesGpu: boolean
+  readonly #backend: string
   #gpuWatts: number | undefined
   #busySeconds: number
 
@@ -34,7 +35,7 @@ export class EnergyMeter {
     this.#load = load
     this.#rapl = new Rapl(system)
     this.#watts = watts
-    this.#usesGpu = /cuda|webgpu/.test(backend)
+    this.#backend = backend
     this.#busySeconds = load().busySeconds
   }
 
@@ -43,7 +44,18 @@ export class EnergyMeter {
    * card.
    */
   async pollGpu(): Promise<void> {
-    if (this.#usesGpu) this.#gpuWatts = await gpuWatts(this.#system, process.pid)
+    const pids = this.#onGpu()
+    this.#gpuWatts = pids.length > 0 ? await gpuWatts(this.#system, pids) : undefined
+  }
+
+  /**
+   * Returns the processes that compute on a GPU. The names `pytorch` and `tensorflow` do not tell the device, and
+   * PyTorch has a process of its own.
+   */
+  #onGpu(): number[] {
+    if (/cuda|webgpu/.test(this.#backend)) return [process.pid]
+    // TensorFlow stays on its GPU after `auto` has tried it and chosen the CPU.
+    return this.#backend === 'cpu' ? [] : gpuProcesses()
   }
 
   /**
@@ -59,10 +71,11 @@ export class EnergyMeter {
       const joules = this.#gpuWatts * seconds + share * (rapl ?? 0)
       return { joules, sources: rapl === undefined ? ['nvidia-smi'] : ['nvidia-smi', 'rapl'] }
     }
+    const usesGpu = this.#onGpu().length > 0
     // On a GPU backend, the processor's energy alone would be a small share passed off as the whole.
-    if (rapl !== undefined && !this.#usesGpu) return { joules: share * rapl, sources: ['rapl'] }
+    if (rapl !== undefined && !usesGpu) return { joules: share * rapl, sources: ['rapl'] }
     if (this.#watts === undefined) return undefined
-    const fullLoadSeconds = this.#usesGpu ? share * seconds : cpuSeconds / cores
+    const fullLoadSeconds = usesGpu ? share * seconds : cpuSeconds / cores
     return { joules: this.#watts * fullLoadSeconds, sources: ['estimate'] }
   }
 }

@@ -5,6 +5,7 @@ import type { CommandContext } from '../../../../src/cli/command.ts'
 import { checkAfterTraining } from '../../../../src/cli/data/final-check.ts'
 import { pytorchFinding } from '../../../../src/cli/doctor/check-pytorch.ts'
 import { silentTask } from '../../../../src/cli/progress/task-view.ts'
+import { PythonWorker } from '../../../../src/compute/pytorch/python-worker.ts'
 import { systemClock } from '../../../../src/core/clock.ts'
 import { hashFile } from '../../../../src/core/hash-file.ts'
 import { processorTime } from '../../../../src/core/processor-time.ts'
@@ -64,6 +65,34 @@ test('without Python, the error has the install line', async t => {
   })
   scriptPython({ hello: { protocol: 1 } })
   await t.throwsAsync(train('--backend', 'pytorch'), { message: /not the version that this murmur needs.*pip install/ })
+})
+
+test('a failed start is explained by the Python that got furthest', async t => {
+  const { PATH } = process.env
+  t.teardown(() => void Object.assign(process.env, { PATH }))
+  scriptPython({ hello: { error: { code: 'BACKEND_UNAVAILABLE', message: 'peft is not installed' } } })
+  const ranked = [
+    { script: undefined },
+    { script: '#!/bin/sh\necho "Python was not found" >&2; exit 49', message: /Python was not found/ },
+    { script: '#!/bin/sh\necho "ModuleNotFoundError: murmur_mesh" >&2; exit 1', message: /ModuleNotFoundError/ },
+    { script: readFileSync(process.env.MURMUR_PYTHON!, 'utf8'), message: /peft is not installed/ },
+  ]
+  delete process.env.MURMUR_PYTHON
+  for (const [i, further] of ranked.slice(1).entries()) {
+    for (const [one, other] of [
+      ['python', 'python3'],
+      ['python3', 'python'],
+    ] as const) {
+      const folder = folderWith({})
+      for (const [name, { script }] of [
+        [one, further],
+        [other, ranked[i]!],
+      ] as const)
+        if (script) writeFileSync(join(folder, name), script, { mode: 0o755 })
+      process.env.PATH = folder
+      await t.throwsAsync(PythonWorker.start(), { message: further.message })
+    }
+  }
 })
 
 test('auto tries PyTorch only with a GPU, and goes on without it if it fails', async t => {

@@ -1,6 +1,7 @@
 import test from 'ava'
 import { costText } from '../../../../../src/cli/cost-text.ts'
 import { systemClock } from '../../../../../src/core/clock.ts'
+import { addGpuProcess } from '../../../../../src/core/gpu-processes.ts'
 import { type CostEvent, silentTelemetry } from '../../../../../src/core/telemetry.ts'
 import { CostMeter } from '../../../../../src/peer/training/cost/cost-meter.ts'
 import { type EnergyInit, EnergyMeter } from '../../../../../src/peer/training/cost/energy-meter.ts'
@@ -74,6 +75,19 @@ test('a GPU counts for the processes on it', async t => {
     return energy.take(4, 1)?.joules
   }
   t.deepEqual([await joules('GPU-a'), await joules('GPU-c'), await joules('GPU-a', 'cpu')], [401, undefined, undefined])
+})
+
+test.serial('under PyTorch the card of the Python process counts, for as long as that computes there', async t => {
+  const system = mockSystem(t, 'linux', {
+    'nvidia-smi --query-compute-apps=gpu_uuid,pid': 'GPU-a, 7\nGPU-b, 8\n',
+    'nvidia-smi --query-gpu=uuid,power.draw': 'GPU-a, 200\nGPU-b, 300\n',
+  })
+  const energy = meter(system, { backend: 'pytorch', watts: 80 })
+  const taken = () => energy.pollGpu().then(() => energy.take(5, 10))
+  const remove = addGpuProcess(8)
+  t.deepEqual(await taken(), { joules: 1500, sources: ['nvidia-smi'] })
+  remove()
+  t.deepEqual(await taken(), { joules: 100, sources: ['estimate'] })
 })
 
 test('tokens of unknown energy do not lower the mean, and one estimate marks it', async t => {
