@@ -11,6 +11,7 @@ import type { BackendChoice, BackendName } from '../engine/engine.ts'
 import { type BackendNotice, type BackendOrder, onFirstBackend } from '../engine/fallback.ts'
 import type { ModelFactory } from '../models/model-kind.ts'
 import { mixtureOf } from '../models/registry.ts'
+import type { Protection } from '../privacy/private-graph.ts'
 import type { PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
@@ -24,6 +25,7 @@ import { planBase } from './plan-base.ts'
 import { protectedData } from './protected-data.ts'
 import { pytorchFor, pytorchReplica } from './pytorch-replica.ts'
 import { requirePlainCompute, shardTrainer } from './shard-trainer.ts'
+import { fasterFirst } from './time-backends.ts'
 import type { Trainer } from './trainer.ts'
 import type { TrainerConfig } from './trainer-config.ts'
 
@@ -73,21 +75,18 @@ async function buildOn(
 ): Promise<Trainer> {
   const { model, stage, slice } = run
   const { data, protection } = protectedData(run.data, model, config, new SecretRandom())
-  const { compute } = config.own
   const { arena = createArena() } = init
-  const feedback = mixtureOf(config.model)?.feedback
-  const { backend = 'cpu', threads, precision = 'float32', microBatches = 1, strict } = compute
-  const order = slice ? undefined : await backendsFor(backend, pytorch, { threads, signal: init.signal })
+  const { backend = 'cpu', threads, strict } = config.own.compute
+  const replicaIn = (memory: Arena): OpenReplicaInit => replicaInitOf(run, config, memory, protection)
+  const found = slice ? undefined : await backendsFor(backend, pytorch, { threads, signal: init.signal })
+  const order = found && (await fasterFirst(found, { ...init, run, config, replicaIn }))
   const isOnGpu = ['cuda', 'webgpu', 'tensorflow', 'pytorch'].includes(order?.names[0] ?? 'cpu')
   await requireTrainingMemory(run, config, !isOnGpu && !init.evaluatesOnly && !isBlockwise(model))
-  const expert = openExpert(run, config, arena)
-  const { layout } = expert ?? run
-  const parameters = initialParameters(slice ?? model, layout, config.seed, arena)
   if (stage || !order) {
     const cores = threads ?? (await threadShare())
     return await shardTrainer(run, config, {
       arena,
-      parameters,
+      parameters: initialParameters(slice ?? model, run.layout, config.seed, arena),
       clock: systemClock,
       threads: cores,
       order,
@@ -95,25 +94,8 @@ async function buildOn(
       signal: init.signal,
     })
   }
-  const replicaInit: OpenReplicaInit = {
-    model,
-    layout,
-    parameters,
-    arena,
-    batchSize: config.batch,
-    microBatches,
-    optimizer: config.optimizer,
-    gradientClip: config.gradientClip,
-    averagesGradients: config.averagesGradients,
-    quantization: config.quantization,
-    precision,
-    trains: config.own.trains && trainedShards(layout, config.own.trains),
-    feedback,
-    threads,
-    protection,
-    expert,
-    packing: packingOf(data, arena, run.layout.length),
-  }
+  const replicaInit = replicaIn(arena)
+  const { expert } = replicaInit
   const components = { config, model, data, arena, protection, expert, clock: systemClock }
   const { path, plan } = await onFirstBackend(order, { strict, onNotice: init.onNotice }, async name => {
     if (name === 'pytorch') {
@@ -126,6 +108,32 @@ async function buildOn(
   const { experts, stream, partition } = config.own
   const replica = experts ? await ExpertReplica.open(path, experts.hosted, arena) : path
   return assembleTrainer({ ...components, replica, plan }, stream ?? partition.index)
+}
+
+/** Returns what a replica of the run needs on any backend, with new parameters in `arena`. */
+function replicaInitOf(run: OpenRun, config: TrainerConfig, arena: Arena, protection?: Protection): OpenReplicaInit {
+  const { threads, precision = 'float32', microBatches = 1 } = config.own.compute
+  const expert = openExpert(run, config, arena)
+  const { layout } = expert ?? run
+  return {
+    model: run.model,
+    layout,
+    parameters: initialParameters(run.model, layout, config.seed, arena),
+    arena,
+    batchSize: config.batch,
+    microBatches,
+    optimizer: config.optimizer,
+    gradientClip: config.gradientClip,
+    averagesGradients: config.averagesGradients,
+    quantization: config.quantization,
+    precision,
+    trains: config.own.trains && trainedShards(layout, config.own.trains),
+    feedback: mixtureOf(config.model)?.feedback,
+    threads,
+    protection,
+    expert,
+    packing: packingOf(run.data, arena, run.layout.length),
+  }
 }
 
 async function backendsFor(

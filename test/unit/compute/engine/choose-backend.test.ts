@@ -14,6 +14,8 @@ async function choose(works: readonly BackendName[], accelerated: readonly Backe
   return { backend, why, asked }
 }
 
+for (const vendor of ['CUDA', 'HIP', 'ROCR']) delete process.env[`${vendor}_VISIBLE_DEVICES`]
+
 const everything: readonly BackendName[] = ['cpu', 'webgpu', 'cuda', 'tensorflow', 'javascript']
 
 test('the first accelerator is selected, and later backends are not tried', async t => {
@@ -24,6 +26,16 @@ test('the first accelerator is selected, and later backends are not tried', asyn
   })
   t.is((await choose(everything, ['webgpu', 'tensorflow'])).backend, 'webgpu')
   t.is((await choose(everything, ['tensorflow'])).backend, 'tensorflow')
+})
+
+test.serial('WebGPU is not even probed where cards are allotted, since it cannot be told one', async t => {
+  t.teardown(() => void delete process.env.CUDA_VISIBLE_DEVICES)
+  for (const cards of ['', '1']) {
+    process.env.CUDA_VISIBLE_DEVICES = cards
+    const { backend, why, asked } = await choose(everything, ['webgpu'])
+    t.deepEqual([backend, asked.includes('webgpu')], ['cpu', false])
+    t.regex(why, /CUDA_VISIBLE_DEVICES/)
+  }
 })
 
 test('the cpu is preferred to WebGPU in software and to TensorFlow without a GPU', async t => {
