@@ -231,7 +231,7 @@ export class PeerModelTracker {
     const peers = this.#c.roster.isLarge ? neighboursOf(transport.id, wanted) : wanted
     // The old claims of other sites would pass for other models.
     if (peers !== wanted) for (const peer of this.#met.keys()) if (!peers.includes(peer)) this.forget(peer)
-    await Promise.all(peers.map(peer => this.#c.roster.get(peer)?.hostsLaterShard || this.#ask(peer)))
+    await Promise.all(peers.map(peer => this.#c.member.hostsOtherStage(peer) || this.#ask(peer)))
     if (!common.branches) return
     const [met, { lineage }] = [peers.flatMap(peer => this.#met.get(peer) ?? []), this]
     const sites = met.map(({ peer }) => peer)
