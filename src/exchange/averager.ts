@@ -65,6 +65,14 @@ export interface OuterOptimizer {
   resumeOwn?: ((state: SavedOuterState) => void) | undefined
 }
 
+/** The options of `SharedModel.flush`. */
+export interface FlushInit {
+  /** Whether the run should end on time, even if much of the site's change is still unsent. @default false */
+  isUrgent?: boolean
+  /** Called again and again while the rest is sent, with the share of the site's change that has been delivered. */
+  onWait?(progress: { delivered: number; waitedMs: number }): void
+}
+
 /** A model that all sites hold beside their own. Checkpoints, joiners and the result get this one. */
 export interface SharedModel {
   /** The final model, which changes no more, and the sites that had the same. Undefined until `agree` has resolved. */
@@ -78,6 +86,10 @@ export interface SharedModel {
    * final after `flush`.
    */
   readonly delivery?: Delivery | undefined
+  /** Whether this site's copy only approximates the model that the others hold, until `agree`. @default false */
+  readonly isInexact?: boolean
+  /** Whether updates that a site published while it was out of reach have yet to arrive. @default false */
+  lacksBacklogOf?(site: PeerId): boolean
   /**
    * Starts again from parameters that the trainer has been given.
    * @param version the version of those parameters. @default they are a new start
@@ -112,7 +124,7 @@ export interface SharedModel {
    * last step.
    * @param mostMs the longest time to spend on what is still unsent
    */
-  flush(signal: AbortSignal, mostMs?: number): Promise<void>
+  flush(signal: AbortSignal, mostMs?: number, init?: FlushInit): Promise<void>
   /**
    * Stops averaging, and arrives at one model with these sites.
    * @returns the sites that took part, this one included
