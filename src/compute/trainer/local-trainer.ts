@@ -195,6 +195,7 @@ export class LocalTrainer implements Trainer {
       seed,
       reduce,
       beforeChange,
+      position: { step: this.#step + 1, share: (this.#step + this.#lead + 1) / (this.#steps ?? this.#init.steps ?? 1) },
       isLast: this.#step + this.#lead + 1 === (this.#steps ?? this.#init.steps),
       signal,
     }
