@@ -11,9 +11,9 @@ import { examplesIn } from '../../src/compute/data/examples/example-batch.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
 import { openPartition } from '../../src/compute/trainer/open-run.ts'
 import { median } from '../../src/core/median.ts'
-import { identifyFiles } from '../../src/peer/starting/setup/identify-files.ts'
+import { identifyFiles } from '../../src/run/opening/identify-files.ts'
 import { measuringConfig } from '../../src/peer/starting/setup/measuring-config.ts'
-import { dataConfig } from '../../src/peer/starting/setup/settle-run.ts'
+import { dataConfig } from '../../src/run/opening/settle-run.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 const [base, data] = process.argv.slice(2) as [string, string]

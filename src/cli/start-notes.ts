@@ -1,7 +1,7 @@
 import { relative } from 'node:path'
 import { listChanges } from '../core/settings/changes.ts'
 import type { TrainingStart } from '../peer/starting/setup/run-role.ts'
-import type { Continuation, Successor } from '../run/checkpoint/place-run.ts'
+import type { Continuation, Successor } from '../run/checkpoint/successor.ts'
 import { divisionOf } from '../run/specification/division.ts'
 import { stepsOfEpochs } from '../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'

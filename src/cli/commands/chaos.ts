@@ -59,7 +59,7 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const fetched = await fetchModels(context, given, { path, overrides }) // while the Hub is in reach
   await moveToOwnNetwork(context.interrupt)
   const { runChaos } = await import('../chaos/run-chaos.ts')
-  const { identifyFiles } = await import('../../peer/starting/setup/identify-files.ts')
+  const { identifyFiles } = await import('../../run/opening/identify-files.ts')
   const { runId } = await import('../../run/specification/run-id.ts')
   const { readBaseline } = await import('../chaos/baseline.ts')
   const { newDirectory } = await import('../new-directory.ts')

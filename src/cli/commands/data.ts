@@ -41,7 +41,7 @@ async function data(context: CommandContext, options: DataOptions, named: string
   const { output, signal } = context
   const { loadSpecification } = await import('../../run/specification/load.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
-  const { identifyContents } = await import('../../peer/starting/setup/identify-files.ts')
+  const { identifyContents } = await import('../../run/opening/identify-files.ts')
   const { showTokenising } = await import('../progress/tokenising.ts')
   const { reportData } = await import('../data/data-report.ts')
   const { dataText } = await import('../data/data-text.ts')

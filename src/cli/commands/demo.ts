@@ -85,7 +85,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { withoutChoices } = await import('../../run/specification/unset-keys.ts')
   const { locateFiles } = await import('../../run/specification/locate-files.ts')
   const { splitShardsOf, runSplitDemo } = await import('../demo/split-model.ts')
-  const { identifyFiles } = await import('../../peer/starting/setup/identify-files.ts')
+  const { identifyFiles } = await import('../../run/opening/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
   const { fineTune, data, stages, experts } = options
   const asked = overridesOf(options)

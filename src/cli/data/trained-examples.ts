@@ -3,7 +3,7 @@ import type { DataFile, ReadSettings } from '../../compute/data/files/data-file.
 import type { OpenData } from '../../compute/data/open-data.ts'
 import { openPartition } from '../../compute/trainer/open-run.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { dataConfig } from '../../peer/starting/setup/settle-run.ts'
+import { dataConfig } from '../../run/opening/settle-run.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'

@@ -12,8 +12,8 @@ import { askOn, inTime, longRequest } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
 import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
-import { localStateSources, readHistory } from '../../run/checkpoint/descent.ts'
-import { changesOf, hasOtherBase, requireContinuable } from '../../run/checkpoint/place-run.ts'
+import { localStateSources, readHistory } from '../../run/checkpoint/ancestors.ts'
+import { changesOf, hasOtherBase, requireContinuable } from '../../run/checkpoint/successor.ts'
 import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { scratchVector } from '../../run/checkpoint/scratch-file.ts'
 import {
@@ -32,8 +32,8 @@ import { canonicalSpecification, runId } from '../../run/specification/run-id.ts
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import { type Announcement, readAnnouncement } from './announcement.ts'
 import type { Announcer } from './announcer.ts'
-import { inheritLocalState } from './inherit-local-state.ts'
-import { archiveRound, copySiteFiles } from './replace-run.ts'
+import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
+import { archiveRound, copySiteFiles } from '../../run/checkpoint/replace-run.ts'
 import { resultOf } from './round-result.ts'
 
 // An enrolled site that missed a round fetches its result from any other. Only parameters travel: those of the adopted

@@ -47,7 +47,7 @@ async function successorOf(
     if (round) others.set(directory, round)
   }
   if (others.size === 0) return undefined
-  const { lineageOf } = await import('./descent.ts')
+  const { lineageOf } = await import('./ancestors.ts')
   let successor: string | undefined
   for (let last = await roundOf(path); last; ) {
     const { run, round } = last

@@ -9,7 +9,7 @@ import { failedTo, makeDirectory, storageError, syncDirectory } from '../../core
 import { readHeader } from '../../pretrained/huggingface/safetensors-file.ts'
 import { listCheckpoints, stateFolderOf, writeCheckpoint } from '../checkpoint/checkpoint.ts'
 import { type PagedCheckpoint, readPagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
-import { runsFrom } from '../checkpoint/place-run.ts'
+import { runsFrom } from '../checkpoint/successor.ts'
 import { openRunDirectory, runPaths, siteDirectoryOf } from '../checkpoint/run-directory.ts'
 import { type Override, writtenIn } from '../specification/overrides.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'

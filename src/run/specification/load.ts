@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { readEditedFile } from '../../compute/data/files/read-edited-file.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { storedRuns } from '../checkpoint/place-run.ts'
+import { storedRuns } from '../checkpoint/successor.ts'
 import { isInRunDirectory, mayBeReceived, readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
 import { overridesForMaskedRun } from '../migrations/masked-run.ts'
 import { bringsOwnData, dataFiles } from './data-files.ts'

@@ -11,7 +11,7 @@ import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts
 import { adoptModel, inMemory, type ModelState } from '../../../run/checkpoint/model-state.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import type { SwarmMemberInit } from '../../member/swarm-member.ts'
-import type { FirstWeights } from './first-weights.ts'
+import type { FirstWeights } from '../../../run/opening/first-weights.ts'
 
 // Gives a peer's trainer its first state: the checkpoint of its last session, or given weights.
 

@@ -7,7 +7,7 @@ import type { Ticket } from '../../../network/access/ticket.ts'
 import type { Status } from '../../../network/membership/status.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import type { AuditLogComponents } from '../../../run/audit/audit-log.ts'
-import type { Continuation, Successor } from '../../../run/checkpoint/place-run.ts'
+import type { Continuation, Successor } from '../../../run/checkpoint/successor.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
 import type { TokenizerSource } from '../../../run/model/run-tokenizer.ts'
 import type { TrainerMachine, TrainerRole } from '../../../run/model/trainer-settings.ts'
@@ -19,7 +19,7 @@ import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 import type { EnergyInit } from '../../training/cost/energy-meter.ts'
 import type { LimitsInit } from '../../training/limits/open-limits.ts'
 import type { TransferAudit } from '../../training/recording/transfer-audit.ts'
-import type { FirstWeights } from './first-weights.ts'
+import type { FirstWeights } from '../../../run/opening/first-weights.ts'
 
 /** A peer's role in a run, as it is worked out before the peer starts. */
 export interface RunRole

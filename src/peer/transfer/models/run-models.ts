@@ -13,7 +13,7 @@ import type { BaseFile, ModelFile } from '../../../run/specification/model-file-
 import type { RunSpecification } from '../../../run/specification/schema.ts'
 import { fetchProgress, type OnProgress } from '../fetch-progress.ts'
 import type { SourcesComponents } from '../sources.ts'
-import { allowCopies, allowsCopies } from './allowed-copies.ts'
+import { allowCopies, allowsCopies } from '../../../run/model-files/allowed-copies.ts'
 import { fetchModel } from './fetch-model.ts'
 import { type ServedFile, serveModels } from './serve-models.ts'
 import { servedFile } from './served-file.ts'

@@ -5,7 +5,7 @@ import { openAwareTraining } from '../../../../src/cli/quantize/aware-training.t
 import { quantizeModel } from '../../../../src/cli/quantize/quantize-model.ts'
 import { openPartition } from '../../../../src/compute/trainer/open-run.ts'
 import { random } from '../../../../src/core/random.ts'
-import { dataConfig } from '../../../../src/peer/starting/setup/settle-run.ts'
+import { dataConfig } from '../../../../src/run/opening/settle-run.ts'
 import { openForeignModel } from '../../../../src/pretrained/foreign-model.ts'
 import { openCheckpoint } from '../../../../src/run/checkpoint/open-checkpoint.ts'
 import { fileWith, folderWith } from '../../../support/data-files.ts'

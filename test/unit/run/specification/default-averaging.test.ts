@@ -1,5 +1,5 @@
 import test from 'ava'
-import { countParameters } from '../../../../src/peer/starting/setup/count-parameters.ts'
+import { countParameters } from '../../../../src/run/opening/count-parameters.ts'
 import { loraOnGpu } from '../../../../src/run/specification/default-algorithm.ts'
 import { commentedSpecification, exampleSpecification } from '../../../../src/run/specification/documents.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { externalSpecification } from '../../../../src/peer/external/external-specification.ts'
 import type { ExternalTrainer } from '../../../../src/peer/external/external-trainer.ts'
-import { openOwnRun } from '../../../../src/peer/rounds/own-run.ts'
+import { openOwnRun } from '../../../../src/run/opening/open-own-run.ts'
 import { runFolder } from '../../../support/run-folder.ts'
 
 async function algorithmOf(t: ExecutionContext, backend: string, name: string, isUnique = true) {

@@ -13,7 +13,7 @@ import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.t
 import { listCheckpoints, writeCheckpoint } from './checkpoint.ts'
 import type { PagedCheckpoint } from './checkpoint-file.ts'
 import { deliveredState } from './delivered-model.ts'
-import { descentAfter } from './descent.ts'
+import { descentAfter } from './ancestors.ts'
 import { inheritSites } from './earlier-sites.ts'
 import { inheritExpert } from './expert-file.ts'
 import { isDirectory } from './open-checkpoint.ts'

@@ -9,10 +9,10 @@ import {
   type RunPaths,
   readRunSpecification,
   runPaths,
-} from '../../run/checkpoint/run-directory.ts'
-import { currentRound, writeAdopted } from '../../run/checkpoint/stored-rounds.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
-import { storedYaml } from '../../run/specification/stored-yaml.ts'
+} from './run-directory.ts'
+import { currentRound, writeAdopted } from './stored-rounds.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import { storedYaml } from '../specification/stored-yaml.ts'
 import { LOOP_STATE } from './inherit-local-state.ts'
 
 /** The results of a run, which move to its archive. Identity, run key and audit log belong to the site, and stay. */

@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs'
-import type { SkippedFile } from '../../../compute/data/corpus-document.ts'
-import type { ReadSettings } from '../../../compute/data/files/data-file.ts'
-import { listSome, plural } from '../../../compute/data/files/invalid-data.ts'
-import { LOST_REASONS } from '../../../compute/data/files/survey-files.ts'
-import type { Omissions } from '../../../compute/data/omissions.ts'
-import type { DataConfig } from '../../../compute/data/registry.ts'
-import { answerNeeded } from '../../../core/question.ts'
+import type { SkippedFile } from '../../compute/data/corpus-document.ts'
+import type { ReadSettings } from '../../compute/data/files/data-file.ts'
+import { listSome, plural } from '../../compute/data/files/invalid-data.ts'
+import { LOST_REASONS } from '../../compute/data/files/survey-files.ts'
+import type { Omissions } from '../../compute/data/omissions.ts'
+import type { DataConfig } from '../../compute/data/registry.ts'
+import { answerNeeded } from '../../core/question.ts'
 
 /** Losing this share of the data, or this number of examples, is worth only a warning. */
 const FEW = { share: 0.05, examples: 3 }

@@ -1,8 +1,8 @@
-import { identifyTokenizer } from '../../../run/model/run-tokenizer.ts'
-import { identifyModels } from '../../../run/model-files/identify-models.ts'
-import { ModelCache } from '../../../run/model-files/model-cache.ts'
-import { requireTokens } from '../../../run/model-files/require-tokens.ts'
-import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { identifyTokenizer } from '../model/run-tokenizer.ts'
+import { identifyModels } from '../model-files/identify-models.ts'
+import { ModelCache } from '../model-files/model-cache.ts'
+import { requireTokens } from '../model-files/require-tokens.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 import { type OwnData, settleRun } from './settle-run.ts'
 
 /**

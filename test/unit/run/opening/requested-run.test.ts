@@ -1,12 +1,12 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'ava'
-import { createRun, trainAlone } from '../../../../../src/peer/launch.ts'
-import { storedRuns } from '../../../../../src/run/checkpoint/place-run.ts'
-import { parseSpecification } from '../../../../../src/run/specification/parse.ts'
-import { runId } from '../../../../../src/run/specification/run-id.ts'
-import type { RunSpecification } from '../../../../../src/run/specification/schema.ts'
-import { folderWith } from '../../../../support/data-files.ts'
+import { createRun, trainAlone } from '../../../../src/peer/launch.ts'
+import { storedRuns } from '../../../../src/run/checkpoint/successor.ts'
+import { parseSpecification } from '../../../../src/run/specification/parse.ts'
+import { runId } from '../../../../src/run/specification/run-id.ts'
+import type { RunSpecification } from '../../../../src/run/specification/schema.ts'
+import { folderWith } from '../../../support/data-files.ts'
 
 const FILE = 'model: {layers: 1, width: 16, heads: 1}\ndata: {tokenizer: bytes}\nsteps: 2\nevaluation: {batches: 1}\n'
 const parsed = (more = '', file = FILE): RunSpecification => parseSpecification(file + more)

@@ -1,7 +1,7 @@
 import { appendFile, readFile } from 'node:fs/promises'
-import { failedTo, isErrno, storageError } from '../../../core/storage.ts'
-import { checkTag } from '../../../core/stored-formats.ts'
-import type { RunPaths } from '../../../run/checkpoint/run-directory.ts'
+import { failedTo, isErrno, storageError } from '../../core/storage.ts'
+import { checkTag } from '../../core/stored-formats.ts'
+import type { RunPaths } from '../checkpoint/run-directory.ts'
 
 // A machine stores one copy of a model for all its runs. A peer passes it on only in the runs that it has it from, or
 // in which its user named it. Otherwise, a specification with the hash of a private model would make those who have

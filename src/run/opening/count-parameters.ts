@@ -1,9 +1,9 @@
-import { createBase } from '../../../compute/models/create-frozen.ts'
-import { blocksOf, createModel, transformerOf } from '../../../compute/models/registry.ts'
-import { storedBase } from '../../../pretrained/gguf/locate-tensors.ts'
-import { openNamedTokenizer } from '../../../run/model/run-tokenizer.ts'
-import { cachedModelPath } from '../../../run/model-files/cached-model-path.ts'
-import type { RunSpecification } from '../../../run/specification/schema.ts'
+import { createBase } from '../../compute/models/create-frozen.ts'
+import { blocksOf, createModel, transformerOf } from '../../compute/models/registry.ts'
+import { storedBase } from '../../pretrained/gguf/locate-tensors.ts'
+import { openNamedTokenizer } from '../model/run-tokenizer.ts'
+import { cachedModelPath } from '../model-files/cached-model-path.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 
 /** The shape that is assumed where a run names none, because IDX files give theirs only when they are opened. */
 const MNIST = { size: [28, 28], classes: 10 } as const

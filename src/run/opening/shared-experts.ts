@@ -1,12 +1,12 @@
 import { unsharedExpert } from '../../pretrained/expert-mark.ts'
 import { expertMarkOfGguf } from '../../pretrained/gguf/open-gguf.ts'
-import { listCheckpoints } from '../../run/checkpoint/checkpoint.ts'
-import type { PlacedRun } from '../../run/checkpoint/place-run.ts'
-import { runPaths } from '../../run/checkpoint/run-directory.ts'
-import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
-import { frozenModels } from '../../run/specification/frozen-models.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
-import type { FirstWeights } from '../starting/setup/first-weights.ts'
+import { listCheckpoints } from '../checkpoint/checkpoint.ts'
+import type { PlacedRun } from '../checkpoint/successor.ts'
+import { runPaths } from '../checkpoint/run-directory.ts'
+import { cachedModelPath } from '../model-files/cached-model-path.ts'
+import { frozenModels } from '../specification/frozen-models.ts'
+import type { RunSpecification } from '../specification/schema.ts'
+import type { FirstWeights } from './first-weights.ts'
 
 /** Everything with weights that joiners get from a run's founder. */
 interface SharedInputs {

@@ -8,15 +8,15 @@ import {
   type PlacedRun,
   requireContinuable,
   runsFrom,
-} from '../../run/checkpoint/place-run.ts'
-import { runPaths } from '../../run/checkpoint/run-directory.ts'
-import { confirmSharing, readSharing, type SharingInit } from '../../run/checkpoint/sharing.ts'
-import { readRound } from '../../run/checkpoint/stored-rounds.ts'
-import { type DataChange, dataChange } from '../../run/own-data/data-fingerprint.ts'
-import { absolutePath, type DataRecord, readDataRecord } from '../../run/own-data/data-record.ts'
-import { dataFiles } from '../../run/specification/data-files.ts'
-import { runId } from '../../run/specification/run-id.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
+} from '../checkpoint/successor.ts'
+import { runPaths } from '../checkpoint/run-directory.ts'
+import { confirmSharing, readSharing, type SharingInit } from '../checkpoint/sharing.ts'
+import { readRound } from '../checkpoint/stored-rounds.ts'
+import { type DataChange, dataChange } from '../own-data/data-fingerprint.ts'
+import { absolutePath, type DataRecord, readDataRecord } from '../own-data/data-record.ts'
+import { dataFiles } from '../specification/data-files.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 
 export interface StartData extends Pick<DataRecord, 'data' | 'fingerprint'> {
   /** Whether no earlier run names these files. This decides whether data is new where contents cannot be compared. */

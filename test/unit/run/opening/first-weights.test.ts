@@ -1,11 +1,11 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { createModel } from '../../../../../src/compute/models/registry.ts'
-import { openFirstWeights } from '../../../../../src/peer/starting/setup/first-weights.ts'
-import { ggufFile } from '../../../../support/gguf-file.ts'
-import { llamaLayout, llamaSettings, parametersFor, tinyLlama } from '../../../../support/tiny-gguf.ts'
-import { processFolder } from '../../../../support/tiny-text.ts'
+import { createModel } from '../../../../src/compute/models/registry.ts'
+import { openFirstWeights } from '../../../../src/run/opening/first-weights.ts'
+import { ggufFile } from '../../../support/gguf-file.ts'
+import { llamaLayout, llamaSettings, parametersFor, tinyLlama } from '../../../support/tiny-gguf.ts'
+import { processFolder } from '../../../support/tiny-text.ts'
 
 const path = join(processFolder(), 'tiny.gguf')
 writeFileSync(path, ggufFile(tinyLlama()))

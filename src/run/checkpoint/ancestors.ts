@@ -1,4 +1,4 @@
-import { showsNoFork, withoutForks } from '../migrations/descent.ts'
+import { showsNoFork, withoutForks } from '../migrations/ancestors.ts'
 import { runId } from '../specification/run-id.ts'
 import { MOST_ANCESTORS, type RunSpecification } from '../specification/schema.ts'
 import { currentRound, type StoredRound, storedRounds } from './stored-rounds.ts'

@@ -1,10 +1,10 @@
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import { MurmurError } from '../../core/errors.ts'
-import { inheritRevocations } from '../../run/access/run-key.ts'
-import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
-import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
-import { deliveredState } from '../../run/checkpoint/delivered-model.ts'
-import { descentAfter, readHistory } from '../../run/checkpoint/descent.ts'
+import { inheritRevocations } from '../access/run-key.ts'
+import { latestPaged, writeCheckpoint } from '../checkpoint/checkpoint.ts'
+import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
+import { deliveredState } from '../checkpoint/delivered-model.ts'
+import { descentAfter, readHistory } from '../checkpoint/ancestors.ts'
 import {
   changesOf,
   hasOtherBase,
@@ -16,18 +16,18 @@ import {
   runsFrom,
   stateFor,
   swarmTokens,
-} from '../../run/checkpoint/place-run.ts'
-import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
-import { openRunDirectory, type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
-import { currentRound, readRound, type StoredRound } from '../../run/checkpoint/stored-rounds.ts'
-import { confirmText, type TextStart } from '../../run/own-data/confirm-text.ts'
-import { dataChange } from '../../run/own-data/data-fingerprint.ts'
-import { type DataRecord, readDataRecord, readRedaction, writeDataRecord } from '../../run/own-data/data-record.ts'
-import { runId } from '../../run/specification/run-id.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
+} from '../checkpoint/successor.ts'
+import { openPrivacy } from '../checkpoint/privacy-file.ts'
+import { openRunDirectory, type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
+import { currentRound, readRound, type StoredRound } from '../checkpoint/stored-rounds.ts'
+import { confirmText, type TextStart } from '../own-data/confirm-text.ts'
+import { dataChange } from '../own-data/data-fingerprint.ts'
+import { type DataRecord, readDataRecord, readRedaction, writeDataRecord } from '../own-data/data-record.ts'
+import { runId } from '../specification/run-id.ts'
+import type { RunSpecification } from '../specification/schema.ts'
 import { changeSince, type StartData } from './confirm-start.ts'
-import { inheritLocalState } from './inherit-local-state.ts'
-import { replaceRun } from './replace-run.ts'
+import { inheritLocalState } from '../checkpoint/inherit-local-state.ts'
+import { replaceRun } from '../checkpoint/replace-run.ts'
 import { requireFirstWeights } from './round-weights.ts'
 
 /** How a founder asks for a round, beside its number. */

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join, relative, resolve, sep } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { ROUNDS, runPaths } from '../../run/checkpoint/run-directory.ts'
-import { currentRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
-import { readEvents } from '../../run/records/read-events.ts'
-import { beginsWithText } from '../starting/setup/first-state.ts'
+import { ROUNDS, runPaths } from '../checkpoint/run-directory.ts'
+import { currentRound, storedRounds } from '../checkpoint/stored-rounds.ts'
+import { readEvents } from '../records/read-events.ts'
+import { beginsWithText } from '../../peer/starting/setup/first-state.ts'
 
 // Decides what `--weights` means for a directory that holds a model, which goes on from its own series of runs.
 
