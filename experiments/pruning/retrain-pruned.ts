@@ -8,11 +8,11 @@ import { networkOf } from '../../src/compute/decoder/network-of.ts'
 import { sequenceLoss } from '../../src/compute/decoder/sequence-loss.ts'
 import type { ModelMemory } from '../../src/compute/models/model-memory.ts'
 import { buildTrainer } from '../../src/compute/trainer/build-trainer.ts'
-import { identifyFiles } from '../../src/run/opening/identify-files.ts'
 import { openGguf } from '../../src/pretrained/gguf/open-gguf.ts'
 import { runPaths } from '../../src/run/checkpoint/run-directory.ts'
 import { storeTokenizer } from '../../src/run/model/run-tokenizer.ts'
 import { trainerConfig } from '../../src/run/model/trainer-settings.ts'
+import { identifyFiles } from '../../src/run/opening/identify-files.ts'
 import { parseSpecification } from '../../src/run/specification/parse.ts'
 
 /**

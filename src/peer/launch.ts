@@ -4,55 +4,58 @@ import { join } from 'node:path'
 import { shippedText } from '../compute/data/shipped-text.ts'
 import { systemClock } from '../core/clock.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
-import { threadShare } from '../core/machine-share.ts'
+import { registerPeer, threadShare } from '../core/machine-share.ts'
 import { noAveraging } from '../exchange/averaging/no-averaging.ts'
 import { ticketForOne } from '../network/access/ticket.ts'
 import { memoryNetwork } from '../network/memory.ts'
 import type { PeerId, Transport } from '../network/transport.ts'
 import { type Invitation, introducersOf } from '../run/access/invitation.ts'
 import { openRunKey, readRevocations, shownTicket } from '../run/access/run-key.ts'
-import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
 import { lineageOf } from '../run/checkpoint/ancestors.ts'
-import { type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
-import { confirmSharing, recordSharing, type SharingInit } from '../run/checkpoint/sharing.ts'
+import { listCheckpoints } from '../run/checkpoint/checkpoint.ts'
+import { completeReplacement } from '../run/checkpoint/replace-run.ts'
+import { openDirectory, type RunDirectory, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
+import { confirmSharing, readSharing, recordSharing, type SharingInit } from '../run/checkpoint/sharing.ts'
 import { readRound } from '../run/checkpoint/stored-rounds.ts'
 import { markMaskedRun, migrateMaskedRuns } from '../run/migrations/masked-run.ts'
 import { storeRouter } from '../run/model/run-router.ts'
+import type { FirstWeights } from '../run/opening/first-weights.ts'
+import { openOwnRun } from '../run/opening/open-own-run.ts'
+import type { RoundRequest, StartRequest } from '../run/opening/read-directory.ts'
 import { confirmRedaction } from '../run/own-data/confirm-redaction.ts'
 import { confirmExtension } from '../run/own-data/confirm-text.ts'
 import { dataFingerprint } from '../run/own-data/data-fingerprint.ts'
 import type { FounderInit } from '../run/own-data/founder-data.ts'
+import { recordData } from '../run/own-data/record-data.ts'
 import { siteData } from '../run/own-data/stored-data.ts'
 import { bringsOwnData, dataFiles } from '../run/specification/data-files.ts'
 import { divisionOf } from '../run/specification/division.ts'
+import { requireSecure } from '../run/specification/inherited-masks.ts'
 import { requireRoom } from '../run/specification/peer-limit.ts'
 import { withRuleFile } from '../run/specification/rule-file.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
-import { requireSecure } from './connection/boundary.ts'
 import { type FindRunInit, type FoundRun, findRun } from './connection/find-run.ts'
 import { KnownMembers, readKnownMembers, redial } from './connection/known-members.ts'
 import { type NetworkInit, openTransport, signerOf, type TransportInit } from './connection/open-transport.ts'
 import { requireKeepable } from './ending/keeping/keep-run.ts'
 import { rulesOf } from './member/rules.ts'
+import type { Announcement } from './rounds/announcement.ts'
 import { readAnnouncement } from './rounds/announcement.ts'
 import type { Announcer } from './rounds/announcer.ts'
-import { type RoundRequest, recordData } from '../run/opening/begin-round.ts'
 import { bindSite } from './rounds/bind-site.ts'
 import { enrol, isEnrolled, isStanding, readEnrolment, requireStaying } from './rounds/enrolment.ts'
 import { followRun, joinerDirectory } from './rounds/follow-run.ts'
 import { leadRound, prepareToLead } from './rounds/lead-round.ts'
 import { startAnnouncer } from './rounds/organize.ts'
-import { joinMachine, openDirectory, openOwnRun } from '../run/opening/open-own-run.ts'
 import { pruneRounds } from './rounds/prune-rounds.ts'
-import { completeReplacement } from '../run/checkpoint/replace-run.ts'
 import type { SiteOptions } from './rounds/site-options.ts'
 import { runPeer } from './run-peer.ts'
 import { type HostingInit, openHosting } from './shards/placement/hosted-experts.ts'
 import { chooseShard } from './shards/placement/hosted-shard.ts'
 import { type JoinerNeeds, joinerNeeds } from './starting/joining/needs.ts'
 import { checkOwnData, requireOwnFiles } from './starting/joining/own-files.ts'
-import type { FirstWeights } from '../run/opening/first-weights.ts'
+import { loopModelOf } from './starting/setup/loop-model.ts'
 import { openRule } from './starting/setup/open-rule.ts'
 import { type RunPeerInit, type RunRole, siteName } from './starting/setup/run-role.ts'
 import { TransferAudit } from './training/recording/transfer-audit.ts'
@@ -142,13 +145,15 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
       ...init,
       mayLackData,
       isUnique,
-      announcement,
+      loop: loopModelOf(init),
+      announced: announcement && announcedOf(announcement),
       audience: 'others',
       sharedWith: init.public ? 'anyone' : 'invited',
     },
     resources,
     signal,
   )
+  await joinMachine(resources)
   const { directory, specification } = own
   await markMaskedRun(directory.paths.root, specification)
   const run = runId(specification)
@@ -196,6 +201,17 @@ export async function startPeer(given: RunSpecification, init: StartInit, signal
     train,
     signal,
   )
+}
+
+function announcedOf({ round, removed }: Announcement): StartRequest['announced'] {
+  const { number = 0, run = '', specification, isFinished = false } = round ?? {}
+  return { round: number, run, specification, isFinished, removed }
+}
+
+/** Registers this peer, so that other peers on this machine leave it its share of the cores. */
+async function joinMachine(resources: AsyncDisposableStack): Promise<void> {
+  const registration = await registerPeer()
+  resources.defer(() => registration?.release())
 }
 
 /**
@@ -302,7 +318,7 @@ export async function joinPeer(invitation: Invitation, init: JoinInit, signal: A
     await confirmExtension(present, files, reads)
   // Whether a joiner's model may go on into a public run is for its terms to say.
   if (present && [runId(specification), ...lineageOf(specification)].includes(present.run))
-    await confirmSharing(path, { ...init, sharedWith: 'invited' })
+    confirmSharing(path, await readSharing(path), { ...init, sharedWith: 'invited' })
   await confirmRedaction(specification.data, files, signal)
   const continues = await followRun(directory.paths, specification, terms)
   const { round } = (await readAnnouncement(directory.paths)) ?? {}
@@ -434,10 +450,11 @@ export async function trainAlone(
   await migrateMaskedRuns(init.directory, { ...init, isAlone: true })
   const { router, files, ...own } = await openOwnRun(
     given,
-    { ...init, audience: 'home', isAlone: true, sharedWith: 'nobody' },
+    { ...init, loop: loopModelOf(init), audience: 'home', isAlone: true, sharedWith: 'nobody' },
     resources,
     signal,
   )
+  await joinMachine(resources)
   await site.save()
   const hosting = await openHosting({ ...own, router }, init, signal)
   const transport = memoryNetwork().transport('alone')

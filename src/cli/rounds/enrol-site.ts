@@ -52,7 +52,7 @@ export async function enrolSite(
     resources,
   )
   // An enrolled site hands its finished models to the others.
-  await confirmSharing(paths.root, { ...init, sharedWith: 'invited' })
+  confirmSharing(paths.root, await readSharing(paths.root), { ...init, sharedWith: 'invited' })
   // A service that restarts must stay up, so that it can report a round's question to the organizer.
   if (!(await readEnrolment(paths))) await confirmFiles(paths, init, context.signal)
   const enrolment = await openEnrolment(paths, invitation, resources)

@@ -30,16 +30,6 @@ export function confined(transport: Transport, run: RunSpecification): Transport
 }
 
 /**
- * Checks that a run has secure aggregation, for a site that asks for it.
- * @throws MurmurError `RUN_MISMATCH`
- */
-export function requireSecure(run: RunSpecification): void {
-  if (runFeatures(run).secure) return
-  const message = `This site asks for secure aggregation, but the run averages unmasked, with ${run.averaging.algorithm}. No update was sent: ask its organizer to start it with --secure or secure=True`
-  throw new MurmurError({ code: 'RUN_MISMATCH', message })
-}
-
-/**
  * Refuses, in a secure run, the options that would show the site's current model to others.
  * @param options the values of those options, by flag
  * @throws MurmurError `USAGE`

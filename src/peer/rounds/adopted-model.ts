@@ -10,10 +10,11 @@ import { rawBytes } from '../../core/raw-bytes.ts'
 import { receiveMessage, sendMessage } from '../../network/messages.ts'
 import { askOn, inTime, longRequest } from '../../network/request.ts'
 import type { Channel, PeerId, Transport } from '../../network/transport.ts'
+import { localStateSources, readHistory } from '../../run/checkpoint/ancestors.ts'
 import { writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import { readPagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
-import { localStateSources, readHistory } from '../../run/checkpoint/ancestors.ts'
-import { changesOf, hasOtherBase, requireContinuable } from '../../run/checkpoint/successor.ts'
+import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
+import { archiveRound, copySiteFiles } from '../../run/checkpoint/replace-run.ts'
 import { type RunPaths, runPaths } from '../../run/checkpoint/run-directory.ts'
 import { scratchVector } from '../../run/checkpoint/scratch-file.ts'
 import {
@@ -24,6 +25,7 @@ import {
   storedRounds,
   writeAdopted,
 } from '../../run/checkpoint/stored-rounds.ts'
+import { changesOf, hasOtherBase, requireContinuable } from '../../run/checkpoint/successor.ts'
 import { readDataRecord, writeDataRecord } from '../../run/own-data/data-record.ts'
 import { openReportStore, readBaseline } from '../../run/records/report-files.ts'
 import { modelHash } from '../../run/records/report-schema.ts'
@@ -32,8 +34,6 @@ import { canonicalSpecification, runId } from '../../run/specification/run-id.ts
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
 import { type Announcement, readAnnouncement } from './announcement.ts'
 import type { Announcer } from './announcer.ts'
-import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
-import { archiveRound, copySiteFiles } from '../../run/checkpoint/replace-run.ts'
 import { resultOf } from './round-result.ts'
 
 // An enrolled site that missed a round fetches its result from any other. Only parameters travel: those of the adopted

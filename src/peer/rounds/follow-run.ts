@@ -2,11 +2,16 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
+import { lineageOf, readHistory } from '../../run/checkpoint/ancestors.ts'
 import { latestPaged, writeCheckpoint } from '../../run/checkpoint/checkpoint.ts'
 import type { PagedCheckpoint } from '../../run/checkpoint/checkpoint-file.ts'
 import { deliveredState } from '../../run/checkpoint/delivered-model.ts'
-import { lineageOf, readHistory } from '../../run/checkpoint/ancestors.ts'
 import { inheritSites } from '../../run/checkpoint/earlier-sites.ts'
+import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
+import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
+import { replaceRun } from '../../run/checkpoint/replace-run.ts'
+import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
+import { currentRound, readRound, type StoredRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import {
   type Continuation,
   changesOf,
@@ -14,14 +19,9 @@ import {
   requireContinuable,
   stateFor,
 } from '../../run/checkpoint/successor.ts'
-import { openPrivacy } from '../../run/checkpoint/privacy-file.ts'
-import { type RunPaths, readRunSpecification, runPaths } from '../../run/checkpoint/run-directory.ts'
-import { currentRound, readRound, type StoredRound, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { inheritLocalState } from '../../run/checkpoint/inherit-local-state.ts'
-import { replaceRun } from '../../run/checkpoint/replace-run.ts'
 import { keyText, readTerms, requireTerms, type TermsInit } from './terms.ts'
 
 interface FollowInit extends Omit<TermsInit, 'isTrained'> {

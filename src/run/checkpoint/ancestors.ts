@@ -11,6 +11,15 @@ import { currentRound, type StoredRound, storedRounds } from './stored-rounds.ts
 export const lineageOf = ({ parent, ancestors = [] }: RunSpecification): string[] =>
   parent ? [parent, ...ancestors] : []
 
+/** Returns the keys that name a run's predecessors. Only a site that has missed a round needs more than the parent. */
+export function lineageAfter(
+  before: RunSpecification,
+  round: number | undefined,
+): Pick<RunSpecification, 'parent' | 'round' | 'ancestors'> {
+  const ancestors = before.parent && [before.parent, ...(before.ancestors ?? [])].slice(0, MOST_ANCESTORS)
+  return { parent: runId(before), ...(round && { round }), ...(round && ancestors && { ancestors }) }
+}
+
 /** What a directory knows of its series of rounds. */
 export interface History {
   rounds: readonly StoredRound[]
@@ -74,7 +83,11 @@ export function localStateSources(specification: RunSpecification, history: Hist
  * no trial, because it would only repeat the lineage.
  * @param history may show forks that `start` does not record
  */
-export function descentAfter(start: RunSpecification, last: RunSpecification, history?: History): string[] | undefined {
+export function ancestorsAfter(
+  start: RunSpecification,
+  last: RunSpecification,
+  history?: History,
+): string[] | undefined {
   const { descent, trial } = start.origin ?? {}
   const known = history ? ancestorsOf(start, history) : []
   const earlier = descent ?? withoutForks(lineageOf(start), history?.rounds ?? [], known)

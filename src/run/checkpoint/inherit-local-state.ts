@@ -1,9 +1,9 @@
 import { copyFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { stateFolderOf } from './checkpoint.ts'
-import { type History, localStateSources } from './ancestors.ts'
-import { hasExpertFile, inheritExpert } from './expert-file.ts'
 import type { RunSpecification } from '../specification/schema.ts'
+import { type History, localStateSources } from './ancestors.ts'
+import { stateFolderOf } from './checkpoint.ts'
+import { hasExpertFile, inheritExpert } from './expert-file.ts'
 
 /** The files in which a user's own loop has its local tensors and declared state. They lie at the top of a round's folder. */
 export const LOOP_STATE = /^(local|state)(-\d+-of-\d+)?\.pt$/

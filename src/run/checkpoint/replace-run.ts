@@ -3,17 +3,11 @@ import { copyFile, readdir, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { renameFile } from '../../core/rename-file.ts'
 import { makeDirectory, storageError, syncDirectory } from '../../core/storage.ts'
-import {
-  openRunDirectory,
-  ROUNDS,
-  type RunPaths,
-  readRunSpecification,
-  runPaths,
-} from './run-directory.ts'
-import { currentRound, writeAdopted } from './stored-rounds.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { storedYaml } from '../specification/stored-yaml.ts'
 import { LOOP_STATE } from './inherit-local-state.ts'
+import { openRunDirectory, ROUNDS, type RunPaths, readRunSpecification, runPaths } from './run-directory.ts'
+import { currentRound, writeAdopted } from './stored-rounds.ts'
 
 /** The results of a run, which move to its archive. Identity, run key and audit log belong to the site, and stay. */
 const MOVED = [

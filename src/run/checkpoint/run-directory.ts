@@ -254,3 +254,10 @@ export function siteDirectoryOf(checkpoint: string): string {
   const directory = resolve(checkpoint, '../..')
   return basename(dirname(directory)) === ROUNDS ? resolve(directory, '../..') : directory
 }
+
+/** Opens a run directory until `resources` are disposed. */
+export async function openDirectory(path: string, resources: AsyncDisposableStack): Promise<RunDirectory> {
+  const directory = await openRunDirectory(path)
+  resources.defer(() => directory.close())
+  return directory
+}

@@ -41,10 +41,13 @@ export const recordSharing = (directory: string, sharedWith: SharedWith): Promis
 
 /**
  * Asks before the model in a directory goes to a wider audience than it had.
- * @throws MurmurError `ANSWER_NEEDED`; see `readSharing`
+ * @throws MurmurError `ANSWER_NEEDED`
  */
-export async function confirmSharing(directory: string, { sharedWith, shareModel }: SharingInit): Promise<void> {
-  const had = await readSharing(directory)
+export function confirmSharing(
+  directory: string,
+  had: SharedWith | undefined,
+  { sharedWith, shareModel }: SharingInit,
+): void {
   if (shareModel || !had || AUDIENCES.indexOf(sharedWith) <= AUDIENCES.indexOf(had)) return
   const history = had === 'nobody' ? 'was trained alone' : 'was trained in a private run'
   const audience = sharedWith === 'anyone' ? 'Anyone who reaches a peer' : 'The other sites'

@@ -4,8 +4,8 @@ import { readStored, writeStored } from '../../core/stored-json.ts'
 import { type Request, requestOf } from '../specification/request.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import type { PlacedRun } from './successor.ts'
 import { runPaths } from './run-directory.ts'
+import type { PlacedRun } from './successor.ts'
 
 const contents = z.object({ run: z.string(), settings: z.record(z.string(), z.unknown()) })
 

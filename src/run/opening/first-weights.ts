@@ -105,3 +105,6 @@ async function ggufWeights(path: string, model: ModelConfig): Promise<FirstWeigh
   }
   return { path, siteExpert, read: (layout, into) => read(layout, into, layout) }
 }
+
+/** Returns the event text for given weights. Later rounds look for it in stored events, so it must never change. */
+export const beginsWithText = (path: string): string => `begins with the weights of ${path}`

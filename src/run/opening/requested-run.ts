@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isErrorCode } from '../../core/errors.ts'
 import { answerNeeded } from '../../core/question.ts'
-import { type PlacedRun, runsFrom } from '../checkpoint/successor.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
 import { readRequest } from '../checkpoint/stored-request.ts'
+import { type PlacedRun, runsFrom } from '../checkpoint/successor.ts'
 import { unrecordedRunOf } from '../migrations/request.ts'
 import { dataChange, dataFingerprint } from '../own-data/data-fingerprint.ts'
 import { readDataRecord } from '../own-data/data-record.ts'
@@ -16,14 +16,12 @@ import { runFeatures } from '../specification/run-features.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { isUnset } from '../specification/unset-keys.ts'
-import type { ExternalModel } from '../../peer/external/external-trainer.ts'
-import { withPinnedModel } from '../../peer/external/founded-model.ts'
 import { type OwnData, settleRun } from './settle-run.ts'
 
 interface RequestInit extends OwnData {
   directory: string
   history: RunHistory
-  external?: ExternalModel | undefined
+  loop?: { pin(given: RunSpecification, stored: readonly RunSpecification[]): RunSpecification } | undefined
   /** Set if the run begins with given weights. */
   weights?: unknown
   signal: AbortSignal
@@ -46,7 +44,7 @@ export interface RequestedRun {
 export async function requestedRun(asked: RunSpecification, init: RequestInit): Promise<RequestedRun> {
   const { runs } = await runsFrom(runPaths(init.directory).root)
   const stored = runs.map(({ specification }) => specification)
-  const given = init.external ? withPinnedModel(asked, init.external, stored) : asked
+  const given = init.loop?.pin(asked, stored) ?? asked
   const newest = runs.at(-1)
   // A run that came to nothing, often by a mistake, binds its successor to nothing.
   const last =

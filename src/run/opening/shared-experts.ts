@@ -1,35 +1,26 @@
 import { unsharedExpert } from '../../pretrained/expert-mark.ts'
 import { expertMarkOfGguf } from '../../pretrained/gguf/open-gguf.ts'
 import { listCheckpoints } from '../checkpoint/checkpoint.ts'
-import type { PlacedRun } from '../checkpoint/successor.ts'
 import { runPaths } from '../checkpoint/run-directory.ts'
+import type { PlacedRun } from '../checkpoint/successor.ts'
+import { storedRuns } from '../checkpoint/successor.ts'
 import { cachedModelPath } from '../model-files/cached-model-path.ts'
 import { frozenModels } from '../specification/frozen-models.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import type { FirstWeights } from './first-weights.ts'
 
-/** Everything with weights that joiners get from a run's founder. */
-interface SharedInputs {
-  /** The run, which names its base and teacher. */
-  specification: RunSpecification
-  weights: FirstWeights | undefined
-  /** The founder's directory, and the runs that it holds. This start goes on from their parameters. */
-  directory: string
-  stored: readonly RunSpecification[]
-}
-
 /**
- * Refuses to start a run whose joiners would get a site's expert, which an export can have carried into it.
+ * Refuses to start a run whose joiners would get a site's expert, which an export can have carried into its base,
+ * teacher or first weights, or into the last run of its directory.
  * @throws MurmurError `USAGE`
  */
-export async function requireNoSharedExpert({
-  specification,
-  weights,
-  directory,
-  stored,
-}: SharedInputs): Promise<void> {
+export async function requireNoSharedExpert(
+  specification: RunSpecification,
+  weights: FirstWeights | undefined,
+  directory: string,
+): Promise<void> {
   if (weights?.siteExpert) throw unsharedExpert(weights.path)
-  if (stored.at(-1)?.origin?.siteExpert) throw unsharedExpert(directory)
+  if ((await storedRuns(directory)).at(-1)?.origin?.siteExpert) throw unsharedExpert(directory)
   for (const { file } of frozenModels(specification)) {
     const { siteExpert } = await expertMarkOfGguf(await cachedModelPath(file))
     if (siteExpert) throw unsharedExpert(file.file)

@@ -3,8 +3,8 @@ import { withoutEscapes } from '../../compute/data/files/invalid-data.ts'
 import { findTextFiles } from '../../compute/data/text-input.ts'
 import { answerNeeded } from '../../core/question.ts'
 import { latestPaged } from '../checkpoint/checkpoint.ts'
-import type { PagedCheckpoint } from '../checkpoint/checkpoint-file.ts'
 import { type RunPaths, runPaths } from '../checkpoint/run-directory.ts'
+import { isFinished } from '../checkpoint/successor.ts'
 import { mayReadOtherText } from '../migrations/changed-text.ts'
 import { type TextChange, textChangeOf } from '../migrations/own-data.ts'
 import { canonicalSpecification, runId } from '../specification/run-id.ts'
@@ -18,7 +18,8 @@ export interface TextStart {
   trains: boolean
   /** Whether the user has agreed to other text. */
   isAgreed: boolean
-  isFinished(state: PagedCheckpoint, specification: RunSpecification): boolean
+  /** Whether the run goes on under other settings, even if it has finished. */
+  isExtended?: boolean
 }
 
 /**
@@ -30,12 +31,12 @@ export async function confirmText(
   { checkpoints, specification: file }: RunPaths,
   specification: RunSpecification,
   [record, own]: [before: DataRecord | undefined, now: SiteData],
-  { trains, isAgreed, isFinished }: TextStart,
+  { trains, isAgreed, isExtended }: TextStart,
 ): Promise<TextChange | undefined> {
   const change = textChangeOf(record, canonicalSpecification(specification))
   if (!change || isAgreed) return undefined
   const { state } = (await latestPaged(checkpoints, { runId: runId(specification) })) ?? {}
-  if (!trains || !own.data || (state && isFinished(state, specification))) return change
+  if (!trains || !own.data || (state && !isExtended && isFinished(state, specification))) return change
   if (!state?.step || !(await readsOtherText(specification, own, change))) return undefined
   const preview = `murmur data ${withoutEscapes(own.data.join(' '))} --run ${file}`
   throw answerNeeded({
@@ -52,10 +53,10 @@ export async function confirmText(
 export async function confirmExtension(
   { directory, specification }: { directory: string; specification: RunSpecification },
   own: SiteData,
-  start: Omit<TextStart, 'isFinished'>,
+  start: TextStart,
 ): Promise<void> {
   const record = await readDataRecord(directory, runId(specification))
-  await confirmText(runPaths(directory), specification, [record, own], { ...start, isFinished: () => false })
+  await confirmText(runPaths(directory), specification, [record, own], { ...start, isExtended: true })
 }
 
 /**

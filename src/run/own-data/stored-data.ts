@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path'
 import { MurmurError } from '../../core/errors.ts'
-import { changesOf } from '../checkpoint/successor.ts'
 import { readRunSpecification, runPaths } from '../checkpoint/run-directory.ts'
+import { changesOf } from '../checkpoint/successor.ts'
 import { foundersFiles } from '../migrations/founder-files.ts'
 import { dataFiles } from '../specification/data-files.ts'
 import { runId } from '../specification/run-id.ts'

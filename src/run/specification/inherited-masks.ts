@@ -28,3 +28,13 @@ export function requireMasksRetained(run: RunSpecification, last: RunSpecificati
   const message = `This directory's run uses secure aggregation, and these averaging settings do not. Add --secure to keep it. To drop it, set averaging.algorithm=${algorithm} and averaging.secure=false`
   throw new MurmurError({ code: 'RUN_MISMATCH', message })
 }
+
+/**
+ * Checks that a run has secure aggregation, for a site that asks for it.
+ * @throws MurmurError `RUN_MISMATCH`
+ */
+export function requireSecure(run: RunSpecification): void {
+  if (runFeatures(run).secure) return
+  const message = `This site asks for secure aggregation, but the run averages unmasked, with ${run.averaging.algorithm}. No update was sent: ask its organizer to start it with --secure or secure=True`
+  throw new MurmurError({ code: 'RUN_MISMATCH', message })
+}

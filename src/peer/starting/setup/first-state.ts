@@ -10,8 +10,9 @@ import { latestCheckpoint, latestPaged, stateFolderOf } from '../../../run/check
 import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts'
 import { adoptModel, inMemory, type ModelState } from '../../../run/checkpoint/model-state.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
-import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 import type { FirstWeights } from '../../../run/opening/first-weights.ts'
+import { beginsWithText } from '../../../run/opening/first-weights.ts'
+import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 
 // Gives a peer's trainer its first state: the checkpoint of its last session, or given weights.
 
@@ -100,6 +101,3 @@ export async function loadWeights(
   await trainer.adopt(parameters, 0)
   telemetry.record({ type: 'state', state: 'starting', detail: beginsWithText(weights.path) })
 }
-
-/** Returns the event text for given weights. Later rounds look for it in stored events, so it must never change. */
-export const beginsWithText = (path: string): string => `begins with the weights of ${path}`

@@ -10,7 +10,6 @@ import { memoryNetwork } from '../../../../src/network/memory.ts'
 import { serveAdopted, takeAdopted } from '../../../../src/peer/rounds/adopted-model.ts'
 import { announce, readAnnouncement, saveAnnouncement } from '../../../../src/peer/rounds/announcement.ts'
 import type { Announcer } from '../../../../src/peer/rounds/announcer.ts'
-import { beginRound } from '../../../../src/run/opening/begin-round.ts'
 import { adoptedOf } from '../../../../src/peer/rounds/end-round.ts'
 import { followRun } from '../../../../src/peer/rounds/follow-run.ts'
 import { restoreExpert } from '../../../../src/peer/starting/setup/first-expert.ts'
@@ -23,6 +22,7 @@ import type { RunSpecification } from '../../../../src/run/specification/schema.
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
 import { folderWith } from '../../../support/data-files.ts'
 import { specificationOfRound } from '../../../support/finished-round.ts'
+import { placeRun } from '../../../support/open-run.ts'
 
 const { signal } = new AbortController()
 const key = new SigningKey()
@@ -101,8 +101,8 @@ async function series(t: ExecutionContext) {
   async function train({ trial = false, attends = true } = {}): Promise<void> {
     story.push(`${trial ? 'trial' : 'round'} ${++last}${attends ? '' : ', missed'}`)
     startOf.set(last, current)
-    const init = { nextRound: true, trial, isUnique: true, hasOtherPaths: false }
-    const { specification } = (await beginRound(organizer.paths.root, asked, init))!
+    const init = { nextRound: true, trial, attempt: last.toString(16).padStart(16, '0') }
+    const { specification } = await placeRun(organizer.paths.root, asked, init)
     t.deepEqual(await startingState(organizer.paths), [current, current], `beginning: ${story}`)
     await finish(organizer.paths, specification)
     if (attends) {

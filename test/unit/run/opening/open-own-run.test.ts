@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { externalSpecification } from '../../../../src/peer/external/external-specification.ts'
 import type { ExternalTrainer } from '../../../../src/peer/external/external-trainer.ts'
+import { loopModelOf } from '../../../../src/peer/starting/setup/loop-model.ts'
 import { openOwnRun } from '../../../../src/run/opening/open-own-run.ts'
 import { runFolder } from '../../../support/run-folder.ts'
 
@@ -14,7 +15,7 @@ async function algorithmOf(t: ExecutionContext, backend: string, name: string, i
     audience: 'others' as const,
     sharedWith: 'invited' as const,
     isUnique,
-    external: { backend, tensors } as unknown as ExternalTrainer,
+    loop: loopModelOf({ external: { backend, tensors } as unknown as ExternalTrainer }),
   }
   const run = await openOwnRun(externalSpecification({ tensors }, {}), init, resources, new AbortController().signal)
   return run.specification.averaging.algorithm

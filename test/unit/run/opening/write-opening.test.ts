@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { readCheckpoint, writeCheckpoint } from '../../../../src/run/checkpoint/checkpoint.ts'
-import { placeRun } from '../../../../src/run/checkpoint/successor.ts'
 import { openRunDirectory, readRunSpecification, runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
 import { parseSpecification } from '../../../../src/run/specification/parse.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import { withoutChoices } from '../../../../src/run/specification/unset-keys.ts'
+import { placeRun } from '../../../support/open-run.ts'
 
 const settings = (yaml: string) => withoutChoices(parseSpecification(`name: a\n${yaml}`))
 
@@ -123,7 +123,11 @@ test('a run that left no checkpoint makes room', async t => {
   const directory = await openRunDirectory(path)
   await directory.claim(settings('steps: 100'))
   await directory.close()
-  t.deepEqual(await placeRun(path, settings('steps: 200')), { directory: path, specification: settings('steps: 200') })
+  t.like(await placeRun(path, settings('steps: 200')), {
+    kind: 'new',
+    directory: path,
+    specification: settings('steps: 200'),
+  })
 })
 
 test('a directory beside it that continues another run is left alone', async t => {
