@@ -88,6 +88,8 @@ export interface GradientInit {
    * @default 1
    */
   lossScale?: number
+  /** Whether the run ends with this step. A stage then sends no batch ahead, from which only the others would learn. */
+  isLast?: boolean | undefined
   /** Ends a wait for other peers, or a block-wise pass, which can take minutes. @default it never fires */
   signal?: AbortSignal | undefined
 }

@@ -7,18 +7,19 @@ import { openHead } from '../engine/stage/head-graph.ts'
 import { openRow } from '../engine/stage/row-graph.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Stage } from '../models/stages.ts'
-import { createOptimizer } from '../optim/registry.ts'
+import type { UpdateSettings } from '../optim/update-settings.ts'
 import type { HostReplica } from '../replica/host-replica.ts'
+import { buildReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
 import type { Compute } from './computing-queue.ts'
 import type { MicroBatch } from './packed-passes.ts'
 import { PredictedWeights } from './predicted-weights.ts'
 import { StageGraph, type StageGraphComponents } from './stage-graph.ts'
-import { StageReplica } from './stage-replica.ts'
 import { ownRow } from './stage-row.ts'
 
 export interface OpenStageInit
-  extends Pick<OpenReplicaInit, 'layout' | 'parameters' | 'arena' | 'batchSize' | 'optimizer' | 'gradientClip'> {
+  extends Pick<OpenReplicaInit, 'layout' | 'parameters' | 'arena' | 'batchSize'>,
+    UpdateSettings {
   clock: Clock
   /** The index of this stage, from 0. `count` is the number of stages. */
   index: number
@@ -104,6 +105,5 @@ export async function assembleStage(
       throw error
     })
   }
-  const optimizer = createOptimizer(init.optimizer)
-  return { replica: new StageReplica({ graph: host, optimizer, memory, arena, prediction }, init.gradientClip), host }
+  return { replica: buildReplica(init, { graph: host, memory, arena, prediction }), host }
 }

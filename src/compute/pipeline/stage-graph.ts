@@ -63,8 +63,6 @@ interface Passing {
  */
 export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
   readonly activationBytes: number
-  /** Whether this is the run's last step. No batch is then sent ahead, as only the other stages would learn from it. */
-  isLastStep = false
   readonly #c: StageGraphComponents
   readonly #microBatches: number
   readonly #places: Semaphore
@@ -112,9 +110,9 @@ export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
     this.updated()
   }
 
-  async lossAndGradients(batch: Batch, { signal }: GradientInit = {}): Promise<number> {
+  async lossAndGradients(batch: Batch, { signal, isLast }: GradientInit = {}): Promise<number> {
     signal?.throwIfAborted()
-    if (this.#c.head) this.#begin(batch)
+    if (this.#c.head) this.#begin(batch, isLast)
     try {
       const loss = await this.gathered.step(signal)
       this.#steps.shift()
@@ -136,9 +134,9 @@ export class StageGraph extends ShardGraph implements TrainingGraph, StageHost {
    * Queues a step's batch, and sends those that are due. A step brings one batch, but a stale pipeline needs two under
    * way. So the first stale step takes its batch twice, and later ones lag by a batch.
    */
-  #begin(given: Batch): void {
+  #begin(given: Batch, isLast = false): void {
     const batch = Object.fromEntries(Object.entries(given).map(([name, values]) => [name, values.slice()]))
-    const underWay = this.isLastStep ? 1 : 1 + this.#pace.staleness
+    const underWay = isLast ? 1 : 1 + this.#pace.staleness
     do this.#steps.push({ batch, isSent: false, turn: Promise.withResolvers() })
     while (this.#steps.length < underWay)
     this.#steps[0]!.turn.resolve()

@@ -14,23 +14,20 @@ import { zeroBatch } from '../engine/zero-batch.ts'
 import type { Model } from '../models/model.ts'
 import { clipBounds } from '../optim/clip.ts'
 import { UNPOOLED } from '../optim/pooling.ts'
-import type { OptimizerConfig } from '../optim/registry.ts'
+import type { UpdateSettings } from '../optim/update-settings.ts'
 import { DeviceVector } from './device-vector.ts'
 import { LossScale } from './loss-scale.ts'
 import { rehearse } from './rehearse.ts'
 import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'
 import { StepSessions } from './step-sessions.ts'
 
-export interface DeviceReplicaInit {
+export interface DeviceReplicaInit extends UpdateSettings {
   model: Model
   layout: ParameterLayout
   /** Examples in a batch. */
   batchSize: number
   /** Number of micro-batches per step. Must divide `batchSize`. */
   microBatches: number
-  optimizer: OptimizerConfig
-  /** Largest Euclidean norm of the gradient; 0 disables clipping. */
-  gradientClip: number
   /** Precision of traced graphs; tfjs's own backends compute in float32. */
   precision: Precision
 }
@@ -74,8 +71,7 @@ class DeviceReplica implements Replica {
   readonly threads = 1
   readonly layout: ParameterLayout
   readonly optimizerState: Replica['optimizerState']
-  readonly #microBatches: number
-  readonly #gradientClip: number
+  readonly #init: DeviceReplicaInit
   readonly #update: UpdateExpression
   readonly #lossScale: LossScale | undefined
   readonly #sessions: StepSessions
@@ -88,8 +84,7 @@ class DeviceReplica implements Replica {
     this.backend = backend
     this.layout = init.layout
     this.optimizerState = update.state
-    this.#microBatches = init.microBatches
-    this.#gradientClip = init.gradientClip
+    this.#init = init
     this.#update = update
     this.#lossScale = init.precision === 'mixed' ? new LossScale() : undefined
     this.#sessions = sessions
@@ -125,7 +120,7 @@ class DeviceReplica implements Replica {
     lossScale = 1,
   ): Promise<UpdateReport> {
     const constant = { ...this.#parameterFeeds(), [lossScaleName]: Float32Array.of(lossScale) }
-    const parts = microBatches(batch, this.#microBatches)
+    const parts = microBatches(batch, this.#init.microBatches)
     let loss = 0
     let sums: DeviceResults['device'] = {}
     try {
@@ -143,7 +138,7 @@ class DeviceReplica implements Replica {
       }
       const scalars = Object.entries({
         ...this.#update.at(learningRate, age, pooling),
-        ...clipBounds(this.#gradientClip, norms),
+        ...clipBounds(this.#init.gradientClip, norms),
       })
       const session = await this.#sessions.update()
       const { host, device } = await session.run({
@@ -168,7 +163,7 @@ class DeviceReplica implements Replica {
   async evaluate(batch: Batch): Promise<Measurement> {
     const session = await this.#sessions.evaluation()
     const parts: Measurement[] = []
-    for (const part of microBatches(batch, this.#microBatches)) {
+    for (const part of microBatches(batch, this.#init.microBatches)) {
       const { host } = await session.run({ ...this.#parameterFeeds(), ...feedsOf(part) })
       parts.push(measurementOf(host))
     }

@@ -13,9 +13,11 @@ import {
 } from '../engine/engine.ts'
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import { microBatches, microBatchSeed } from '../engine/micro-batches.ts'
-import { clipping } from '../optim/clip.ts'
 import type { OptimizerFactory } from '../optim/optimizer.ts'
+import { createOptimizer } from '../optim/registry.ts'
 import { Statistics } from '../optim/statistics.ts'
+import type { UpdateSettings } from '../optim/update-settings.ts'
+import { prepareGradient, updateSettingsOf } from '../optim/update-settings.ts'
 import { ExpertFeedback } from './expert-feedback.ts'
 import { LossScale } from './loss-scale.ts'
 import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'
@@ -33,15 +35,32 @@ export interface HostReplicaComponents {
   arena: Arena
   /** The site's pinned expert that `graph` computes with, if any. */
   expert?: SiteExpert | undefined
+  /** A stage's predicted weights for stale passes, which follow every change of the parameters. */
+  prediction?: {
+    beforeUpdate(): void
+    add(offset: number, delta: Float32Array, scale: number): void
+    forget(): void
+  }
 }
 
-export interface HostReplicaInit {
+export interface HostReplicaInit extends Omit<UpdateSettings, 'optimizer'> {
   /** Number of micro-batches per step. Must be >= 1. */
   microBatches: number
-  /** Largest Euclidean norm of the gradient; 0 disables clipping. */
-  gradientClip: number
   /** Precision of the graph. @default 'float32' */
   precision?: Precision
+}
+
+/** Builds the replica around a compiled graph. Whole models, stages, slices and simulated peers all get theirs here. */
+export function buildReplica(
+  settings: UpdateSettings,
+  {
+    microBatches = 1,
+    precision,
+    ...components
+  }: Omit<HostReplicaComponents, 'optimizer'> & Partial<Pick<HostReplicaInit, 'microBatches' | 'precision'>>,
+): HostReplica {
+  const optimizer = createOptimizer(settings.optimizer)
+  return new HostReplica({ ...components, optimizer }, { ...updateSettingsOf(settings), microBatches, precision })
 }
 
 /** A replica in main memory: the graph and the optimizer read and write it in place. */
@@ -122,19 +141,20 @@ export class HostReplica implements Replica {
 
   async #attempt(
     batch: Batch,
-    { learningRate, age, seed, reduce, beforeChange, signal, norms, pooling }: UpdateInit,
+    { learningRate, age, seed, reduce, beforeChange, signal, norms, pooling, isLast }: UpdateInit,
     lossScale?: number,
   ): Promise<UpdateReport> {
     const memory = this.#memory
     this.#c.expert?.beginStep(age)
-    const loss = await this.#lossAndGradients(batch, { lossScale, seed, signal })
+    const loss = await this.#lossAndGradients(batch, { lossScale, seed, signal, isLast })
     const gradients = this.#sum ?? memory.gradients
     if (reduce && Number.isFinite(loss) && allFinite(gradients)) await reduce(gradients)
     this.#statistics.take(gradients)
-    const { norm, scale } = clipping(gradients, this.#init.gradientClip, norms)
+    const { norm, scale } = prepareGradient(gradients, this.#init, { norms })
     if (Number.isFinite(loss) && Number.isFinite(norm)) {
       if (this.#lastGradient) copyVector(this.#lastGradient, gradients)
       this.feedback?.collect(gradients, scale)
+      this.#c.prediction?.beforeUpdate()
       beforeChange?.()
       await this.#trained.update({ parameters: memory.parameters, gradients }, { learningRate, age, scale, pooling })
       this.#statistics.apply(memory.parameters)
@@ -169,6 +189,7 @@ export class HostReplica implements Replica {
   }
 
   async add(offset: number, delta: Float32Array, scale: number): Promise<void> {
+    this.#c.prediction?.add(offset, delta, scale)
     addScaled(this.#range(offset, delta.length), delta, scale)
   }
 
@@ -193,10 +214,12 @@ export class HostReplica implements Replica {
   }
 
   write(parameters: Float32Array): void {
+    this.#c.prediction?.forget()
     this.#memory.parameters.set(parameters)
   }
 
   async restore(parameters: Float32Array, optimizer?: ReplicaVectors['optimizer']): Promise<void> {
+    this.#c.prediction?.forget()
     this.#memory.parameters.set(parameters)
     this.#trained.restore(optimizer)
   }

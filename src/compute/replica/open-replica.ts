@@ -5,12 +5,11 @@ import { threadShare } from '../../core/machine-share.ts'
 import type { WeightFormat } from '../decoder/weight-format.ts'
 import { type BuiltInBackend, isEager, type TrainingGraph, type TrainingMemory } from '../engine/engine.ts'
 import { zeroBatch } from '../engine/zero-batch.ts'
-import { createOptimizer } from '../optim/registry.ts'
 import { type Protection, privateGraph } from '../privacy/private-graph.ts'
 import { type CompileGraphInit, compileGraph } from './compile-graph.ts'
 import { type DeviceReplicaInit, deviceReplica } from './device-replica.ts'
 import type { ExamplePacking } from './example-graph.ts'
-import { HostReplica } from './host-replica.ts'
+import { buildReplica } from './host-replica.ts'
 import { quantizedGraph } from './quantized-graph.ts'
 import { rehearse } from './rehearse.ts'
 import type { Replica } from './replica.ts'
@@ -61,8 +60,7 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
   // With a `plan`, a LoRA model is computed block by block.
   if (backend === 'webgpu' && !init.protection && !init.plan && !expert)
     return await deviceReplica(backend, init.parameters, init)
-  const { model, layout, parameters, arena, microBatches, gradientClip, trains, threads, protection, quantization } =
-    init
+  const { model, layout, parameters, arena, microBatches, trains, threads, protection, quantization } = init
   const compileWhole = async (memory: TrainingMemory, count: number) => {
     const compileOn = (bound: TrainingMemory) =>
       compileGraph(model, bound, { ...init, backend, threads: count, clip: protection?.plan.clip })
@@ -87,14 +85,15 @@ export async function openReplica(backend: BuiltInBackend, init: OpenReplicaInit
       : await compileFor(memory, threads)
   const memory = { layout, parameters, gradients: arena.floats(layout.length), trains, feedback: init.feedback }
   const graph = await compile(memory)
-  return new HostReplica(
-    { graph, compile, optimizer: createOptimizer(init.optimizer), memory, arena, expert },
-    {
-      microBatches: protection || init.packing ? 1 : microBatches,
-      gradientClip,
-      precision: isEager(backend) ? undefined : init.precision,
-    },
-  )
+  return buildReplica(init, {
+    graph,
+    compile,
+    memory,
+    arena,
+    expert,
+    microBatches: protection || init.packing ? 1 : microBatches,
+    precision: isEager(backend) ? undefined : init.precision,
+  })
 }
 
 /**

@@ -5,8 +5,9 @@ import type { TrainingGraph, TrainingMemory } from '../engine/engine.ts'
 import type { AdapterSettings } from '../models/adapter.ts'
 import { joinAdapters, scaleRanks, splitGradient } from '../models/joined-adapter.ts'
 import type { Model } from '../models/model.ts'
-import { clipping } from '../optim/clip.ts'
-import { createOptimizer, type OptimizerConfig } from '../optim/registry.ts'
+import { createOptimizer } from '../optim/registry.ts'
+import type { UpdateSettings } from '../optim/update-settings.ts'
+import { prepareGradient } from '../optim/update-settings.ts'
 import type { ReplicaVectors } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
@@ -33,9 +34,7 @@ interface SiteExpertComponents {
   arena: Arena
 }
 
-interface SiteExpertInit extends Pick<AdapterSettings, 'expertRate' | 'skipExpertEvery'> {
-  optimizer: OptimizerConfig
-  gradientClip: number
+interface SiteExpertInit extends UpdateSettings, Pick<AdapterSettings, 'expertRate' | 'skipExpertEvery'> {
   seed: number
   shards: number | 'auto'
 }
@@ -125,8 +124,8 @@ export class SiteExpert {
    */
   async update(learningRate: number, microBatches: number): Promise<void> {
     if (this.#isSkipped) return
-    const { gradientClip, expertRate = EXPERT_RATE } = this.#init
-    const { norm, scale } = clipping(this.#gradients, gradientClip * microBatches)
+    const { expertRate = EXPERT_RATE } = this.#init
+    const { norm, scale } = prepareGradient(this.#gradients, this.#init, { summed: microBatches })
     if (!Number.isFinite(norm)) return
     if (!this.#remembered.first) this.remember('first')
     await this.#trained.update(

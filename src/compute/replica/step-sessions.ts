@@ -5,11 +5,10 @@ import { optimize } from '../engine/optimize.ts'
 import { type DeviceSession, openDeviceSession } from '../engine/resident/device-session.ts'
 import { accumulationGraph, type StepGraphInit, updateGraph } from '../engine/resident/step-graph.ts'
 import type { UpdateExpression } from '../engine/resident/update-expressions.ts'
+import type { UpdateSettings } from '../optim/update-settings.ts'
 
-export interface StepSessionsInit extends Omit<StepGraphInit, 'continues'> {
+export interface StepSessionsInit extends Omit<StepGraphInit, 'continues'>, UpdateSettings {
   update: UpdateExpression
-  /** Largest Euclidean norm of the gradient; 0 disables clipping. */
-  gradientClip: number
 }
 
 /** The graphs of a step on a device, each compiled at its first use. */
@@ -30,10 +29,8 @@ export class StepSessions {
 
   /** Returns the session for the last micro-batch of a step, which includes the update. */
   update(): Promise<DeviceSession> {
-    const { update, gradientClip, microBatches } = this.#init
-    return this.#session('update', () =>
-      updateGraph({ ...this.#init, continues: microBatches > 1 }, update, gradientClip),
-    )
+    const { update, microBatches } = this.#init
+    return this.#session('update', () => updateGraph({ ...this.#init, continues: microBatches > 1 }, update))
   }
 
   evaluation(): Promise<DeviceSession> {

@@ -5,11 +5,9 @@ import { openHead } from '../engine/stage/head-graph.ts'
 import { openRow, type RowGraph } from '../engine/stage/row-graph.ts'
 import type { ModelPart } from '../models/model.ts'
 import type { Slice } from '../models/slices.ts'
-import { createOptimizer } from '../optim/registry.ts'
 import { microBatchesOf, type OpenStageInit } from '../pipeline/open-stage.ts'
 import { StageGraph } from '../pipeline/stage-graph.ts'
-import { StageReplica } from '../pipeline/stage-replica.ts'
-import { HostReplica } from '../replica/host-replica.ts'
+import { buildReplica, type HostReplica } from '../replica/host-replica.ts'
 import { SliceGraph } from './slice-graph.ts'
 import { SlicedRow } from './sliced-row.ts'
 
@@ -37,13 +35,11 @@ export async function openSlice(
   const components = { clock, compute, memory, orthogonalizers: new Orthogonalizers(onnxEngine({ threads })) }
   const activations = input.shape.reduce((product, size) => product * size, batchSize)
   const place = { index, count, activations, layouts: slice.layouts, microBatches, threads }
-  const trained = { optimizer: createOptimizer(init.optimizer), memory, arena }
-  const { gradientClip } = init
   if (index > 0) {
     const branches: RowGraph[] = []
     for (const { branch } of slice.layers) branches.push(await open(branch))
     const host = new SliceGraph({ ...components, branches, arena }, place)
-    return { replica: new HostReplica({ ...trained, graph: host }, { microBatches: 1, gradientClip }), host }
+    return { replica: buildReplica(init, { graph: host, memory, arena }), host }
   }
   const layers: { norm: RowGraph; branch: RowGraph }[] = []
   for (const { norm, branch } of slice.layers) layers.push({ norm: await open(norm), branch: await open(branch) })
@@ -64,5 +60,5 @@ export async function openSlice(
       throw new Error('Expected no calls: the first slice calls the others')
     },
   }
-  return { replica: new StageReplica({ ...trained, graph }, gradientClip), host }
+  return { replica: buildReplica(init, { graph, memory, arena }), host }
 }

@@ -11,6 +11,7 @@ import type { BackendChoice, BackendName } from '../engine/engine.ts'
 import { type BackendNotice, type BackendOrder, onFirstBackend } from '../engine/fallback.ts'
 import type { ModelFactory } from '../models/model-kind.ts'
 import { mixtureOf } from '../models/registry.ts'
+import { updateSettingsOf } from '../optim/update-settings.ts'
 import type { Protection } from '../privacy/private-graph.ts'
 import type { PytorchChoice } from '../pytorch/choose-pytorch.ts'
 import { packingOf } from '../replica/example-graph.ts'
@@ -122,8 +123,7 @@ function replicaInitOf(run: OpenRun, config: TrainerConfig, arena: Arena, protec
     arena,
     batchSize: config.batch,
     microBatches,
-    optimizer: config.optimizer,
-    gradientClip: config.gradientClip,
+    ...updateSettingsOf(config),
     averagesGradients: config.averagesGradients,
     quantization: config.quantization,
     precision,

@@ -11,7 +11,6 @@ import type { StoredBase } from '../models/frozen-model.ts'
 import type { Model } from '../models/model.ts'
 import { needsPytorch } from '../models/outline.ts'
 import type { Stage } from '../models/stages.ts'
-import { createOptimizer } from '../optim/registry.ts'
 import type { SequenceGraphs, SequenceLoad } from '../pipeline/adapted-stage.ts'
 import { privateGraph } from '../privacy/private-graph.ts'
 import { choosePytorch, type PytorchChoice } from '../pytorch/choose-pytorch.ts'
@@ -19,7 +18,7 @@ import { type LoadBaseInit, loadBase } from '../pytorch/load-base.ts'
 import { pytorchGraph } from '../pytorch/pytorch-graph.ts'
 import { pytorchStage } from '../pytorch/pytorch-stage.ts'
 import type { ExamplePacking } from '../replica/example-graph.ts'
-import { HostReplica } from '../replica/host-replica.ts'
+import { buildReplica } from '../replica/host-replica.ts'
 import type { OpenReplicaInit } from '../replica/open-replica.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { TrainerDescription } from './trainer.ts'
@@ -102,10 +101,7 @@ export async function pytorchReplica(
     return protection ? privateGraph(graph, bound, protection) : graph
   }
   const graph = await (expert ? expert.graph(memory, compile) : compile(memory))
-  const replica = new HostReplica(
-    { graph, optimizer: createOptimizer(init.optimizer), memory, arena, expert },
-    { microBatches: 1, gradientClip: init.gradientClip },
-  )
+  const replica = buildReplica(config, { graph, memory, arena, expert })
   return { replica, plan: { summary: why ? `${why} ${summary}` : summary, deviceBytes } }
 }
 

@@ -4,6 +4,7 @@ import { isBlockwise } from '../blockwise/prepare-base.ts'
 import { type BackendName, isEager, type TracedBackend } from '../engine/engine.ts'
 import { type BackendOrder, type FallbackInit, onFirstBackend } from '../engine/fallback.ts'
 import { onnxEngine } from '../engine/onnx-engine.ts'
+import { updateSettingsOf } from '../optim/update-settings.ts'
 import { openAdaptedStage } from '../pipeline/adapted-stage.ts'
 import { loadBlockwiseStage } from '../pipeline/blockwise-stage.ts'
 import type { Compute } from '../pipeline/computing-queue.ts'
@@ -40,8 +41,15 @@ export async function shardTrainer(
   init: ShardTrainerInit,
 ): Promise<Trainer> {
   const { arena, clock, position, threads, signal } = init
-  const { optimizer, gradientClip, batch: batchSize, own, division } = config
-  const place = { ...init, layout, batchSize, optimizer, gradientClip, index: own.part ?? 0, count: division!.count }
+  const { optimizer, batch: batchSize, own, division } = config
+  const place = {
+    ...init,
+    ...updateSettingsOf(config),
+    layout,
+    batchSize,
+    index: own.part ?? 0,
+    count: division!.count,
+  }
   const components = { config, model, data, arena, clock, position }
   const stream = own.stream ?? own.partition.index
   if (!stage) {

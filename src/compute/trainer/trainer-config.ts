@@ -9,24 +9,21 @@ import type { BackendChoice, Precision } from '../engine/engine.ts'
 import type { DistillationSettings } from '../models/distillation-settings.ts'
 import type { FrozenModels } from '../models/frozen-model.ts'
 import type { ModelConfig } from '../models/registry.ts'
-import type { OptimizerConfig } from '../optim/registry.ts'
 import type { ScheduleConfig } from '../optim/schedule.ts'
+import type { UpdateSettings } from '../optim/update-settings.ts'
 import type { PrivateSteps } from '../privacy/accountant.ts'
 import type { PrivacyOptions } from '../privacy/privacy-settings.ts'
 
 /** The configuration of a trainer, as plain data that can be sent to its thread. */
-export interface TrainerConfig {
+export interface TrainerConfig extends UpdateSettings {
   model: ModelConfig
   data: DataConfig
-  optimizer: OptimizerConfig
   schedule: ScheduleConfig
   /** Examples in a batch. */
   batch: number
   /** Length of the run, which the schedule spans: local steps, or tokens of the whole swarm. One of them is set. */
   steps?: number | undefined
   tokens?: number | undefined
-  /** Largest Euclidean norm of the gradient; 0 disables clipping. */
-  gradientClip: number
   /** Determines the initial parameters, the data split and, with `stream`, the order of the batches. */
   seed: number
   shards: number | 'auto'

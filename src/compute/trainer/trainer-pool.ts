@@ -12,13 +12,12 @@ import { type EvaluationSession, openEvaluation } from '../engine/evaluation-ses
 import { type Measurement, meanMeasurement } from '../engine/measurement.ts'
 import type { Model } from '../models/model.ts'
 import { mixtureOf } from '../models/registry.ts'
-import { createOptimizer } from '../optim/registry.ts'
 import { checkPrivacy } from '../privacy/privacy-settings.ts'
 import { privateGraph } from '../privacy/private-graph.ts'
 import { compileGraph } from '../replica/compile-graph.ts'
 import { packingOf } from '../replica/example-graph.ts'
 import { ExpertReplica } from '../replica/expert-replica.ts'
-import { HostReplica } from '../replica/host-replica.ts'
+import { buildReplica } from '../replica/host-replica.ts'
 import { type AssembleTrainerComponents, assembleTrainer, initialParameters, stepTokens } from './assemble-trainer.ts'
 import { requireTrainingMemory } from './estimate-memory.ts'
 import { type OpenRun, openPartition, openRun } from './open-run.ts'
@@ -129,13 +128,8 @@ export class TrainerPool {
       return adapt(protection ? privateGraph(graph, changed, protection) : graph, changed.gradients)
     }
     const graph = await compile(memory)
-    const path = new HostReplica(
-      { graph, compile, optimizer: createOptimizer(config.optimizer), memory, arena },
-      {
-        microBatches: protection || data.lengths ? 1 : (config.own.compute.microBatches ?? 1),
-        gradientClip: config.gradientClip,
-      },
-    )
+    const microBatches = protection || data.lengths ? 1 : (config.own.compute.microBatches ?? 1)
+    const path = buildReplica(config, { graph, compile, memory, arena, microBatches })
     const replica = config.own.experts ? await ExpertReplica.open(path, [expert], arena) : path
     const components = { config, model: this.#run.model, data, replica, arena, clock, position, protection }
     return { trainer: assembleTrainer(components, stream), parameters: memory.parameters, trains: () => trained }

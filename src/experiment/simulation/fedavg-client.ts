@@ -1,9 +1,8 @@
 import type { Examples } from '../../compute/data/open-data.ts'
 import type { Batch } from '../../compute/engine/engine.ts'
-import { createOptimizer } from '../../compute/optim/registry.ts'
 import { compileGraph } from '../../compute/replica/compile-graph.ts'
 import { packingOf } from '../../compute/replica/example-graph.ts'
-import { HostReplica } from '../../compute/replica/host-replica.ts'
+import { buildReplica, type HostReplica } from '../../compute/replica/host-replica.ts'
 import type { TrainerPool } from '../../compute/trainer/trainer-pool.ts'
 import { type Arena, createArena } from '../../core/arena.ts'
 import { MurmurError } from '../../core/errors.ts'
@@ -57,8 +56,7 @@ export class FedAvgClient implements AsyncDisposable {
       microBatches: 1,
       packing: packingOf(run.data, arena, layout.length),
     })
-    const components = { graph, memory, arena, optimizer: createOptimizer(config.optimizer) }
-    return new FedAvgClient(new HostReplica(components, { microBatches: 1, gradientClip: config.gradientClip }), arena)
+    return new FedAvgClient(buildReplica(config, { graph, memory, arena }), arena)
   }
 
   /** The parameters that the last call of `train` ended with. */

@@ -2,6 +2,7 @@ import type { ExpertData } from '../../compute/data/open-data.ts'
 import type { TokenizerConfig } from '../../compute/data/open-tokenizer.ts'
 import { shippedText } from '../../compute/data/shipped-text.ts'
 import type { FrozenModels } from '../../compute/models/frozen-model.ts'
+import { updateSettingsOf } from '../../compute/optim/update-settings.ts'
 import type { PrivacyOptions } from '../../compute/privacy/privacy-settings.ts'
 import type { ComputeInit, TrainerConfig } from '../../compute/trainer/trainer-config.ts'
 import { type SiteData, withReading } from '../own-data/site-data.ts'
@@ -54,20 +55,18 @@ export interface TrainerMachine extends Pick<SiteData, 'reading'> {
 export function trainerConfig(role: TrainerRole, machine: TrainerMachine): TrainerConfig {
   const { data: paths, files, model: file, compute, privacy } = machine
   const { specification, partition, stream, tokenizer, tokenizerContent, experts, trains, part, models } = role
-  const { model, teacher, data, optimizer, schedule, batch, steps, tokens, gradientClip, seed, shards, evaluation } =
-    specification
+  const { model, teacher, data, schedule, batch, steps, tokens, seed, shards, evaluation } = specification
   const { redaction = { replace: false }, ...reading } = machine.reading ?? {}
   const isScanned = redaction.replace || paths?.some(path => path !== shippedText)
   return {
     model,
     data: withReading(data, reading),
-    optimizer,
+    ...updateSettingsOf(specification),
     schedule,
     batch,
     steps: specification.time === undefined ? steps : STEPS_OF_TIME,
     tokens,
     hasOwnData: trainsTogether(specification),
-    gradientClip,
     seed,
     shards,
     division: part === undefined ? undefined : divisionOf(specification),

@@ -2,8 +2,8 @@ import * as z from 'zod'
 import { openData } from '../../compute/data/registry.ts'
 import { distillationSettings } from '../../compute/models/distillation-settings.ts'
 import { createModel, dataKindOf, mostSlices, transformerOf } from '../../compute/models/registry.ts'
-import { createOptimizer } from '../../compute/optim/registry.ts'
 import { createSchedule } from '../../compute/optim/schedule.ts'
+import { UPDATE_KEYS } from '../../compute/optim/update-settings.ts'
 import { algorithmsWith, traitsOf } from '../../core/combinations/algorithms.ts'
 import { conflictsOf } from '../../core/combinations/conflicts.ts'
 import { isMapping } from '../../core/settings/merge.ts'
@@ -169,13 +169,7 @@ export const specificationSchema = z
       description:
         'How sites with their own data count (docs/guides/sites.md). New runs on such data have it; without it, peers train freely.',
     }),
-    optimizer: createOptimizer.settings
-      .prefault({})
-      .register(keyDocumentation, { description: 'The optimizer and its hyperparameters.' }),
-    gradientClip: z.number().min(0).max(1_000_000).default(1).register(keyDocumentation, {
-      description: 'Gradient clipping: the maximum L2 norm; 0 turns it off.',
-      source: 'Brown et al. 2020, arXiv:2005.14165, appendix B',
-    }),
+    ...UPDATE_KEYS,
     schedule: createSchedule.settings
       .prefault({})
       .register(keyDocumentation, { description: 'The learning-rate schedule.' }),

@@ -14,6 +14,7 @@ import {
 import type { ParameterLayout } from '../../../core/layout.ts'
 import type { Model, NamedTensors } from '../../models/model.ts'
 import { decays } from '../../optim/decay.ts'
+import type { UpdateSettings } from '../../optim/update-settings.ts'
 import type { Precision } from '../engine.ts'
 import { lossAndGradients, lossScaleName } from '../gradients.ts'
 import type { Graph } from '../graph.ts'
@@ -72,12 +73,11 @@ export async function accumulationGraph(init: StepGraphInit): Promise<Graph> {
 /**
  * The graph of the last micro-batch and the update: parameters, optimizer state, batch, scalars -> its share of the
  * mean `loss`, `gradientNorm` of the whole batch, and the new parameters and state.
- * @param gradientClip largest Euclidean norm of the gradient; 0 disables clipping
  * @throws MurmurError `KERNEL_UNSUPPORTED`
  */
-export async function updateGraph(init: StepGraphInit, update: UpdateExpression, gradientClip: number): Promise<Graph> {
+export async function updateGraph(init: StepGraphInit & UpdateSettings, update: UpdateExpression): Promise<Graph> {
   await registerGradients()
-  const { layout } = init
+  const { layout, gradientClip } = init
   const inputs = [
     ...inputsOf(init),
     ...Object.entries(update.state).flatMap(([vector, own]) => parameterInputs(own, stateName(vector))),

@@ -53,8 +53,8 @@ async function graphsOf(model: Model): Promise<Map<string, Graph>> {
       graphs.set(`${name}, ${precision}`, optimize(graph, { backend: 'webgpu', precision }))
     add('accumulation', await accumulationGraph(init))
     for (const kind of ['adamw', 'muon', 'sgd'] as const) {
-      const update = updateExpression(createOptimizer.settings.parse({ kind }), layout)
-      add(kind, await updateGraph(init, update, 1))
+      const optimizer = createOptimizer.settings.parse({ kind })
+      add(kind, await updateGraph({ ...init, optimizer, gradientClip: 1 }, updateExpression(optimizer, layout)))
     }
   }
   return graphs

@@ -53,8 +53,10 @@ function countingStage(time: VirtualTime, index: number) {
   const train = async (steps: number, signal?: AbortSignal, before?: (step: number) => void) => {
     for (let step = 0; step < steps; step++) {
       before?.(step)
-      graph.isLastStep = step === steps - 1
-      await graph.lossAndGradients({ inputs: new Int32Array(MICRO_BATCHES).fill(step) }, { signal })
+      await graph.lossAndGradients(
+        { inputs: new Int32Array(MICRO_BATCHES).fill(step) },
+        { signal, isLast: step === steps - 1 },
+      )
       prediction.beforeUpdate()
       parameters[0]!++
       graph.updated()
