@@ -357,12 +357,23 @@ export class ExternalHost implements PeerTrainer {
     this.statistics?.overlap(offset, into, (part, common) => part.set(common))
   }
 
-  async apply(offset: number, delta: Float32Array, scale: number): Promise<Stamp> {
+  async apply(
+    offset: number,
+    delta: Float32Array,
+    scale: number,
+    _withSlope?: boolean,
+    latest = Infinity,
+  ): Promise<Stamp & { isLate?: boolean }> {
     if (!allFinite(delta) || !Number.isFinite(scale))
       throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
-    this.statistics?.overlap(offset, delta, (part, common) => addScaled(common, part, scale))
-    await this.#turns.run(() => this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale)))
-    return { step: this.paged.step }
+    return await this.#turns.run(async () => {
+      // The loop does not stop for a delta, so it counts as applied at the step at which it begins to arrive.
+      const { step } = this.paged
+      if (step > latest) return { step, isLate: true }
+      this.statistics?.overlap(offset, delta, (part, common) => addScaled(common, part, scale))
+      await this.#spans.write(offset, delta, (own, part) => this.#trainer.add(own, part, scale))
+      return { step: Math.min(latest, this.paged.step) }
+    })
   }
 
   async readMoments(offset: number, into: Moments): Promise<boolean> {
