@@ -1,8 +1,10 @@
 """Gives all arms and sites of `murmur experiment` the same start. Outside an experiment, nothing here has an effect."""
 
 import hashlib
+import itertools
 import json
 import os
+import time
 from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -37,3 +39,21 @@ def record_start(directory: Path, tensors: Iterable["Tensor"], examples: int | N
     temporary = directory / f"start.json.{os.getpid()}"
     temporary.write_text(json.dumps(start), encoding="utf-8")
     temporary.replace(directory / "start.json")
+
+
+class SlowSteps:
+    """Makes this site's steps as slow as the experiment's `compute` says."""
+
+    def __init__(self) -> None:
+        path = os.environ.get("MURMUR_STEP_TIMES") if is_in_experiment() else None
+        times = json.loads(Path(path).read_text(encoding="utf-8")) if path else {"base": 0, "factors": [1]}
+        self._base_seconds: float = times["base"] / 1000
+        self._factors = itertools.cycle(times["factors"])
+
+    def stretch(self, seconds: float) -> float:
+        """Sleeps after a step that computed for so long, and returns how long it has taken then."""
+        rest = max(self._base_seconds, seconds) * next(self._factors) - seconds
+        if rest <= 0:
+            return seconds
+        time.sleep(rest)
+        return seconds + rest

@@ -13,6 +13,7 @@ from torch.optim import Optimizer
 from ._clipping import Clipping, OwnClipping
 from ._connection import Connection
 from ._errors import MurmurError, warn
+from ._experiment import SlowSteps
 from ._optimizer_state import updated_by
 from ._pooling import Pooling
 from ._session import Session
@@ -51,6 +52,7 @@ class Steps:
         self._gradient_norm = math.nan
         self._sums = Sums(training, turns, connection, self._clipping)
         self._skips = self._optimizer and Skips(self._optimizer, training.site)
+        self._slow_steps = SlowSteps()
         self._is_skipped = False
         self._was_finite = True
         self._reported_at = self._returned_at = time.perf_counter()
@@ -142,7 +144,7 @@ class Steps:
         return is_taken
 
     def count_step(self) -> None:
-        training, step_seconds = self._training, time.perf_counter() - self._returned_at
+        training, step_seconds = self._training, self._slow_steps.stretch(time.perf_counter() - self._returned_at)
         own, self._accumulated = self._accumulated, _Accumulated()
         self._steps_by_batches[own.count] += 1
         is_skipped, self._is_skipped = self._is_skipped, False
