@@ -3,13 +3,8 @@ import type { BorrowedBlocks, Lender } from '../exchange/lending/borrowed-blocks
 import type { DivisibleModel } from '../pretrained/blocks/divisible-model.ts'
 import { neededMemory } from '../pretrained/blocks/needed-memory.ts'
 import type { Offload } from '../pretrained/open-model.ts'
-import type { CommandContext } from './command.ts'
-
-/** Options of the commands whose model may be too large for this machine. */
-export interface BorrowOptions {
-  borrow?: string[]
-  borrowAlways?: true
-}
+import type { TaskContext } from './task-context.ts'
+import type { BorrowOptions } from './task-options.ts'
 
 export const EXPOSURE =
   'The hosts in --borrow get the activations of every prompt and answer, and can reconstruct the text from them'
@@ -19,7 +14,7 @@ export const EXPOSURE =
  * `--borrow-always`. Returns undefined without `--borrow`. A lender is a machine that runs `murmur lend`.
  */
 export function offloadOf(
-  context: CommandContext,
+  context: TaskContext,
   { borrow, borrowAlways }: BorrowOptions,
   resources: AsyncDisposableStack,
   onBorrowed: (blocks: BorrowedBlocks) => void,
@@ -45,7 +40,7 @@ export function offloadOf(
  * @throws MurmurError see `visit` and `borrowBlocks`
  */
 async function borrowLayers(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   model: DivisibleModel,
   invitations: readonly string[],
   room: { sequences: number; context: number },

@@ -32,7 +32,7 @@ export async function openProbes(
   const probes = new Probes({ host, port }, signal)
   const served = await probes.server.start()
   resources.defer(() => probes.server.stop())
-  if (output.json) output.result({ type: 'probes', ...served }, () => '')
+  output.event({ type: 'probes', ...served })
   output.line(`Probes at ${served.url}healthz and /readyz`)
   return probes
 }

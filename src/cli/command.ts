@@ -1,5 +1,3 @@
-import { existsSync, realpathSync } from 'node:fs'
-import { delimiter, join, relative } from 'node:path'
 import type { Command, Option } from 'commander'
 import { type Clock, systemClock } from '../core/clock.ts'
 import { isWheel, requireEngine } from '../core/distribution.ts'
@@ -11,14 +9,12 @@ import type { Interrupt } from './interrupt.ts'
 import type { Output } from './output.ts'
 import { ModelArgument } from './path-options.ts'
 import { ROUND_VARIABLE } from './rounds/round-options.ts'
+import type { TaskContext } from './task-context.ts'
 
 /** What a command uses besides its arguments. */
-export interface CommandContext {
+export interface CommandContext extends TaskContext {
   output: Output
   interrupt: Interrupt
-  /** The signal that fires when the user asks the command to stop. */
-  signal: AbortSignal
-  clock: Clock
   /** The options that the user has set, on the command line or in the environment. */
   given?: readonly Option[]
   /** The health probes, to which a command adds what it runs. Present only with --health. */
@@ -123,22 +119,4 @@ export function addCommand(parent: Command, { name, summary, description, exampl
     .description(description ?? '')
     .option('--json', 'Print results as JSON, one object per line')
     .option('--quiet', 'Print only results and errors')
-}
-
-/**
- * Returns what to type instead of `murmur` in suggested commands, so that they run this program. The package `murmur`
- * belongs to somebody else, and npx fetches it where neither a clone nor an installed murmur-mesh has the command.
- * @param script the file that this process was started with
- */
-export function commandName(environment: NodeJS.ProcessEnv = process.env, script = startedScript()): string {
-  if (isWheel) return 'murmur'
-  if (/[\\/]_npx[\\/]/.test(script)) return 'npx murmur-mesh'
-  if (environment.npm_command !== undefined) return 'npx murmur'
-  const folders = (environment.PATH ?? '').split(delimiter)
-  return folders.some(folder => existsSync(join(folder, 'murmur'))) ? 'murmur' : `node ${relative('.', script)}`
-}
-
-/** Returns the real path of the started script. In a clone, npx starts it through a symbolic link. */
-function startedScript(): string {
-  return realpathSync(process.argv[1]!)
 }

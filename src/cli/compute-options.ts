@@ -1,26 +1,11 @@
 import { availableParallelism } from 'node:os'
 import { type Command, Option } from 'commander'
 import { weightFormats } from '../compute/decoder/weight-format.ts'
-import { type BackendChoice, backendChoices, type Precision, precisions } from '../compute/engine/engine.ts'
-import type { ComputeInit } from '../compute/trainer/trainer-config.ts'
+import { backendChoices, precisions } from '../compute/engine/engine.ts'
 import { bytes, integer } from './arguments.ts'
 
 /** The largest value of --threads. With many more threads than cores, one step can take minutes. */
 export const MOST_THREADS = 4 * availableParallelism()
-
-/** Options of every command that runs a model. */
-export interface EngineOptions {
-  backend: BackendChoice
-  threads?: number
-  strict?: boolean
-}
-
-/** The further options of commands that run a model's training graph. */
-export interface ComputeOptions extends EngineOptions {
-  precision: Precision
-  microBatches: number
-  memory?: number
-}
 
 export function addEngineOptions(command: Command, standardThreads = '1'): Command {
   return command
@@ -59,15 +44,4 @@ export function addComputeOptions(command: Command): Command {
       'Memory limit, such as 8GB: of the whole process when fine-tuning, else of parameters, gradients and optimizer state',
       bytes,
     )
-}
-
-export function computeInit({
-  backend,
-  threads,
-  strict,
-  precision,
-  microBatches,
-  memory,
-}: ComputeOptions): ComputeInit {
-  return { backend, threads, strict, precision, microBatches, memory }
 }

@@ -1,7 +1,8 @@
 import { type Command, Option } from 'commander'
 import { type EscalationMode, escalationModes } from '../serve/escalation/escalation.ts'
 import { number } from './arguments.ts'
-import { addRuleOptions, type RedactionOptions } from './redaction-options.ts'
+import { addRuleOptions } from './redaction-options.ts'
+import type { RedactionOptions } from './task-options.ts'
 
 /** The options that say when a server with `--larger` passes a request to a larger remote model, and what that sees. */
 export interface EscalationOptions extends RedactionOptions {

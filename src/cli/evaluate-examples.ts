@@ -11,11 +11,11 @@ import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
 import { tuningFormat } from '../pretrained/tuning-format.ts'
 import { scoredChat } from '../run/adapters/trained-chat.ts'
 import { trainerFolders } from '../run/model/trainer-folders.ts'
-import type { CommandContext } from './command.ts'
 import { formatDuration, formatLoss, formatPercent } from './format.ts'
 import { defaultWeights, openScorer, type ScorerOptions } from './open-scorer.ts'
 import { timeLeft } from './progress/time-left.ts'
 import { showTokenising } from './progress/tokenising.ts'
+import type { TaskContext } from './task-context.ts'
 
 /**
  * The limits on the number of answers generated in one batch. With int4 weights each answer needs its own copy of the
@@ -60,7 +60,7 @@ export interface MeasuredExamples extends ExampleScore {
  * @throws MurmurError see `openExamples`, `openScorer`
  */
 export async function evaluateExamples(
-  command: CommandContext,
+  command: TaskContext,
   model: AnyModel,
   init: ExampleFiles & AnswerOptions & Partial<AnswerChoice> & { without?: ReadonlySet<number> },
 ): Promise<MeasuredExamples & { skipped: number }> {
@@ -82,7 +82,7 @@ export async function evaluateExamples(
  * @throws MurmurError see `ExampleSet.open`
  */
 export async function openExamples(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   model: AnyModel,
   { found, settings }: ExampleFiles,
 ): Promise<ExampleSet> {
@@ -117,7 +117,7 @@ export function chooseAnswers(model: AnyModel, set: Examples, { answers, show = 
  * @throws MurmurError see `openScorer`
  */
 export async function measureExamples(
-  command: CommandContext,
+  command: TaskContext,
   model: AnyModel,
   set: Examples,
   { samples, isScored, ...options }: ScorerOptions & AnswerChoice,

@@ -5,10 +5,10 @@ import { threadShare } from '../core/machine-share.ts'
 import type { LanguageModel } from '../pretrained/language-model.ts'
 import { type AnyModel, loadWhole, type StreamedModel } from '../pretrained/streamed-model.ts'
 import { heldOutText } from '../run/model/held-out-text.ts'
-import type { CommandContext } from './command.ts'
-import type { ComputeOptions } from './compute-options.ts'
 import { openDecoder } from './open-decoder.ts'
 import { defaultWeights, openScorer, type ScorerOptions } from './open-scorer.ts'
+import type { TaskContext } from './task-context.ts'
+import type { ComputeOptions } from './task-options.ts'
 
 interface EvaluateTextOptions extends ComputeOptions, Pick<ScorerOptions, 'weights'> {
   data?: string[]
@@ -27,7 +27,7 @@ interface TextEvaluation {
 
 /** Measures a model that has no run, and so no validation set, on a text. @throws MurmurError `USAGE`; see `heldOutText` */
 export async function evaluatePretrained(
-  context: CommandContext,
+  context: TaskContext,
   model: StreamedModel,
   options: EvaluateTextOptions,
 ): Promise<TextEvaluation> {
@@ -44,7 +44,7 @@ export async function evaluatePretrained(
  * @throws MurmurError see `heldOutText`
  */
 export async function textLoss(
-  context: CommandContext,
+  context: TaskContext,
   model: AnyModel & { path: string },
   { data, batches, ...options }: ScorerOptions & Pick<EvaluateTextOptions, 'data' | 'batches'>,
 ): Promise<TextEvaluation> {

@@ -1,11 +1,11 @@
 import type { RunOrigin } from '../run/model-files/own-models.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
-import type { FetchingContext } from './progress/fetching.ts'
+import type { TaskContext } from './task-context.ts'
 
 /**
  * Returns a model's local path, after downloading it if necessary. This is `findModel` with progress on the terminal.
  */
-export async function modelPath(context: FetchingContext, model: string, { isStart = false } = {}): Promise<string> {
+export async function modelPath(context: TaskContext, model: string, { isStart = false } = {}): Promise<string> {
   const { findModel } = await import('../run/model-files/find-model.ts')
   const { showFetching } = await import('./progress/fetching.ts')
   return await showFetching(context, init => findModel(model, { ...init, isStart }))
@@ -13,7 +13,7 @@ export async function modelPath(context: FetchingContext, model: string, { isSta
 
 /** Fetches the models that a specification names. This is `fetchOwnModels` with progress on the terminal. */
 export async function fetchModels(
-  context: FetchingContext,
+  context: TaskContext,
   given: RunSpecification,
   origin: RunOrigin,
 ): Promise<RunSpecification> {

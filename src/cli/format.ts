@@ -1,3 +1,4 @@
+import { stripVTControlCharacters } from 'node:util'
 import prettyBytes from 'pretty-bytes'
 import prettyMilliseconds from 'pretty-ms'
 import { count, score } from '../browser/format.ts'
@@ -61,4 +62,11 @@ function localDateAndClock(time: number): [date: string, clock: string] {
     `${local.getFullYear()}-${two(local.getMonth() + 1)}-${two(local.getDate())}`,
     `${two(local.getHours())}:${two(local.getMinutes())}`,
   ]
+}
+
+/**
+ * Removes escape sequences and replaces control characters, because other peers' text must not control the terminal.
+ */
+export function printable(text: string): string {
+  return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, ' ')
 }

@@ -1,33 +1,18 @@
 import { existsSync } from 'node:fs'
-import { type DataUnit, dataUnit } from '../core/data-unit.ts'
+import type { ModelConfig } from '../compute/models/registry.ts'
 import type { ExchangeCounts } from '../core/exchange-counts.ts'
+import { rootMeanSquare } from '../core/vector.ts'
+import { openForeignModel } from '../pretrained/foreign-model.ts'
 import { latestCheckpoint, readCheckpoint } from '../run/checkpoint/checkpoint.ts'
 import type { CheckpointState } from '../run/checkpoint/checkpoint-file.ts'
 import { isDirectory } from '../run/checkpoint/open-checkpoint.ts'
 import { type RunPaths, readRunSpecification, runPaths } from '../run/checkpoint/run-directory.ts'
 import { readEvents } from '../run/records/read-events.ts'
-import { lengthFor } from '../run/records/run-length.ts'
 import { type StalenessQuantiles, stalenessQuantiles } from '../run/records/staleness-counts.ts'
 import { type PeerSummary, summarize, tokensPerSecond, trainingShare } from '../run/records/summary.ts'
-import { divisionOf } from '../run/specification/division.ts'
-import { frozenModels } from '../run/specification/frozen-models.ts'
 import { runId } from '../run/specification/run-id.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
-import { predictsTokens } from '../run/specification/sites.ts'
-import {
-  describeTokenizer,
-  formatBytes,
-  formatCount,
-  formatDuration,
-  formatLoss,
-  formatMetrics,
-  formatPercent,
-} from './format.ts'
-import { inspectTensors, type TensorInspection, tensorLines } from './inspected-tensors.ts'
-import { describeModel } from './model-inspection.ts'
-import type { Output } from './output.ts'
-import { callsText } from './progress/render-peer.ts'
-import { pairs } from './table.ts'
+import type { Reporter } from './task-context.ts'
 
 /** What `murmur inspect` prints: a checkpoint, or a run directory with its newest checkpoint. */
 export interface Inspection {
@@ -38,7 +23,7 @@ export interface Inspection {
   records: RecordsInspection | undefined
 }
 
-interface CheckpointInspection {
+export interface CheckpointInspection {
   path: string
   run: string
   step: number
@@ -50,7 +35,7 @@ interface CheckpointInspection {
   tensors: TensorInspection[]
 }
 
-interface RecordsInspection {
+export interface RecordsInspection {
   peer: string
   shards: readonly string[]
   state: PeerSummary['state']
@@ -80,7 +65,7 @@ interface RecordsInspection {
  * Reads a run directory or a single checkpoint for `murmur inspect`.
  * @throws MurmurError `CHECKPOINT_INVALID`, `SPECIFICATION_INVALID`, `STORAGE_FAILED`, `USAGE`
  */
-export async function inspectPath(path: string, output: Output, signal: AbortSignal): Promise<Inspection> {
+export async function inspectPath(path: string, output: Reporter, signal: AbortSignal): Promise<Inspection> {
   const paths = runPaths(path)
   if (await isDirectory(paths.checkpoints)) return await inspectRun(paths, output, signal)
   const { path: file, state, problems } = await readCheckpoint(path)
@@ -90,7 +75,7 @@ export async function inspectPath(path: string, output: Output, signal: AbortSig
   return { path: file, run: state.runId, specification, checkpoint, records: undefined }
 }
 
-async function inspectRun(paths: RunPaths, output: Output, signal: AbortSignal): Promise<Inspection> {
+async function inspectRun(paths: RunPaths, output: Reporter, signal: AbortSignal): Promise<Inspection> {
   const specification = await readRunSpecification(paths)
   const found = await latestCheckpoint(paths.checkpoints)
   for (const problem of found?.problems ?? []) output.warn(problem.message)
@@ -145,98 +130,56 @@ async function inspectRecords(path: string, signal: AbortSignal): Promise<Record
   }
 }
 
-/** Formats an inspection as text, without side effects. */
-export function renderInspection(inspection: Inspection, withTensors: boolean): string {
-  const { path, run, specification, checkpoint, records } = inspection
-  const sections = [
-    pairs([['path', path], ['run', run], ...specificationPairs(specification)]),
-    checkpoint ? checkpointLines(checkpoint, dataUnit(specification)) : ['No checkpoint yet'],
-    records &&
-      recordLines(
-        records,
-        lengthFor(records, specification ?? {}).steps,
-        dataUnit(specification),
-        specification && predictsTokens(specification),
-      ),
-    checkpoint && withTensors && tensorLines(checkpoint.tensors),
-  ]
-  return sections
-    .filter(lines => lines !== undefined && lines !== false)
-    .map(lines => lines.join('\n'))
-    .join('\n\n')
+/** What `murmur inspect` prints of a pretrained model. */
+export interface ModelInspection {
+  path: string
+  model: ModelConfig
+  vocabulary: number
+  /** The end-of-text tokens, decoded. */
+  ends: readonly string[]
+  parameters: number
+  tensors: readonly TensorInspection[]
 }
 
-function specificationPairs(specification: RunSpecification | undefined): [string, string | undefined][] {
-  if (!specification) return []
-  const { name, parent, model, data, averaging, steps, tokens, batch } = specification
-  if (model.kind === 'external')
-    return [
-      ['name', name],
-      ['model', 'external'],
-      ['averaging', averagingText(averaging)],
-    ]
-  const division = divisionOf(specification)
-  const paths = data.kind === 'text' ? data.paths.join(', ') || 'package documentation' : data.images
-  return [
-    ['name', name],
-    ['continues', parent && `run ${parent}`],
-    ['model', `${describeModel(model)}${division ? `, in ${division.count} ${division.kind}s` : ''}`],
-    ...frozenModels(specification).map(({ key, file }): [string, string] => [
-      key,
-      `${file.file}, SHA-256 ${file.sha256}`,
-    ]),
-    ['data', `${data.kind}, ${paths}`],
-    ['tokenizer', data.kind === 'text' ? describeTokenizer(data.tokenizer) : undefined],
-    tokens === undefined
-      ? ['steps', `${steps} of batch ${batch}`]
-      : [`${dataUnit(specification)}s`, `${formatCount(tokens)} of all peers together, batch ${batch}`],
-    ['averaging', averagingText(averaging)],
-  ]
+/**
+ * Inspects a pretrained model. Returns undefined for a run directory or a checkpoint.
+ * @throws MurmurError see `openForeignModel`
+ */
+export async function inspectModel(path: string): Promise<ModelInspection | undefined> {
+  const opened = await openForeignModel(path)
+  if (!opened) return undefined
+  const { layout, parameters } = opened.memory
+  return {
+    path: opened.path,
+    model: opened.settings,
+    vocabulary: opened.tokenizer.vocabulary,
+    ends: opened.ends.map(token => opened.tokenizer.decode([token])),
+    parameters: layout.length,
+    tensors: inspectTensors(layout.tensors, parameters),
+  }
 }
 
-function averagingText(averaging: RunSpecification['averaging']): string {
-  if (averaging.algorithm === 'none') return 'none'
-  const { algorithm, every } = averaging
-  return every === 'auto' ? `${algorithm}, at an adaptive interval` : `${algorithm} every ${every} steps`
+export interface TensorInspection {
+  name: string
+  shape: readonly number[]
+  parameters: number
+  /** The root mean square of the tensor's values. */
+  rms: number
 }
 
-function checkpointLines(checkpoint: CheckpointInspection, unit: DataUnit): string[] {
-  const { path, step, tokens, parameters, tensors, optimizer, hosts } = checkpoint
-  return pairs([
-    ['checkpoint', path],
-    ['step', String(step)],
-    [`${unit}s`, formatCount(tokens)],
-    ['parameters', `${parameters} in ${tensors.length} tensors`],
-    ['shards', hosts?.join(', ')],
-    ['optimizer', optimizer.length > 0 ? optimizer.join(', ') : 'no state'],
-  ])
-}
-
-function recordLines(
-  records: RecordsInspection,
-  steps: number | undefined,
-  unit: DataUnit,
-  ofTokens = false,
-): string[] {
-  const { exchanges, staleness, validationLoss: validation, tokensPerSecond: rate, trainingShare: share } = records
-  const failed = Object.entries(exchanges.failed).map(([reason, n]) => `${n} ${reason}`)
-  return pairs([
-    ['peer', records.peer],
-    ['state', `${records.state}, ${formatDuration(records.to - records.from)} from first to last event`],
-    ['step', steps === undefined ? String(records.step) : `${records.step}/${steps}`],
-    ['loss', records.loss === undefined ? undefined : formatLoss(records.loss)],
-    [
-      'validation',
-      validation &&
-        `${formatLoss(validation.last)}, from ${formatLoss(validation.first)}${formatMetrics(records.metrics, ofTokens)}`,
-    ],
-    ['speed', rate === undefined ? undefined : `${formatCount(rate)} ${unit}s/s`],
-    ['training', share === undefined ? undefined : `${formatPercent(share)} of the time after warm-up`],
-    ['exchanges', `${exchanges.ok}/${exchanges.tried} succeeded${failed.length > 0 ? ` (${failed.join(', ')})` : ''}`],
-    ['staleness', exchanges.ok > 0 ? `p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max}` : undefined],
-    ['part', records.calls && callsText(records.calls)],
-    ['traffic', `${formatBytes(records.bytesSent)} sent, ${formatBytes(records.bytesReceived)} received`],
-    ['warnings', records.warnings > 0 ? `${records.warnings}, last: ${records.lastWarning}` : undefined],
-    ['damaged', records.damagedLines > 0 ? `${records.damagedLines} lines of events.jsonl` : undefined],
-  ])
+/**
+ * Returns the size and magnitude of each tensor, for `murmur inspect`.
+ * @param parameters the values of all tensors, one after the other
+ */
+function inspectTensors(
+  tensors: readonly { name: string; shape: readonly number[] }[],
+  parameters: Float32Array,
+): TensorInspection[] {
+  let offset = 0
+  return tensors.map(({ name, shape }) => {
+    const length = shape.reduce((product, size) => product * size, 1)
+    const values = parameters.subarray(offset, offset + length)
+    offset += length
+    return { name, shape, parameters: length, rms: rootMeanSquare(values) }
+  })
 }

@@ -5,9 +5,9 @@ import { isStaged } from '../pretrained/blocks/staged-model.ts'
 import { type GeneratorInit, generatorOf } from '../pretrained/open-model.ts'
 import { type AnyModel, isStreamed } from '../pretrained/streamed-model.ts'
 import { openPytorch } from '../pretrained/transformers/open-pytorch.ts'
-import type { BorrowOptions } from './borrow-layers.ts'
-import type { CommandContext } from './command.ts'
 import { showFetching } from './progress/fetching.ts'
+import type { TaskContext } from './task-context.ts'
+import type { BorrowOptions } from './task-options.ts'
 
 export type ScorerOptions = Pick<GeneratorInit, 'backend' | 'threads' | 'strict' | 'weights'> & BorrowOptions
 
@@ -22,7 +22,7 @@ const MOST_EXACT = 250e6
  * @throws MurmurError see `generatorOf`
  */
 export async function openScorer(
-  command: CommandContext,
+  command: TaskContext,
   model: AnyModel,
   { backend, threads, strict, weights: asked, borrow }: ScorerOptions,
   context: number,

@@ -2,8 +2,8 @@ import type { MayHoldExpert } from '../pretrained/expert-mark.ts'
 import { refuseSoftPrompt } from '../pretrained/refuse-soft-prompt.ts'
 import { ownDefaults, sharedChat } from '../run/adapters/trained-chat.ts'
 import { type OpenedLanguageModel, openLanguageModel } from '../run/model/open-language-model.ts'
-import type { CommandContext } from './command.ts'
 import { fetchShards } from './fetch-shards.ts'
+import type { TaskContext } from './task-context.ts'
 import { announceExpert } from './written-expert.ts'
 
 export interface RewriteOptions {
@@ -22,7 +22,7 @@ export interface RewriteOptions {
  * @throws MurmurError `USAGE` for a soft prompt; see `openLanguageModel` and `announceExpert`
  */
 export async function openToRewrite(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   source: string,
   options: RewriteOptions,
   task: string,

@@ -10,10 +10,10 @@ import {
 } from '../pretrained/variants/family-file.ts'
 import { fastVariant, fittingVariants, leastRoom, memoryFor } from '../pretrained/variants/fitting-variant.ts'
 import { variantPath } from '../pretrained/variants/variant-path.ts'
-import type { CommandContext } from './command.ts'
 import { formatRough } from './format.ts'
+import type { TaskContext } from './task-context.ts'
+import type { WriterOptions } from './task-options.ts'
 import { timeModel } from './time-model.ts'
-import type { WriterOptions } from './writer-options.ts'
 
 /** The options that choose a variant of a family, and the number of tokens that it needs room for. */
 export interface VariantInit extends Pick<WriterOptions, 'variant' | 'latency' | 'weights' | 'threads'> {
@@ -30,11 +30,7 @@ export interface VariantInit extends Pick<WriterOptions, 'variant' | 'latency' |
  * @throws MurmurError `USAGE` if no variant fits, or an option applies only to families; see `readFamily` and
  * `variantPath`
  */
-export async function openVariant(
-  { output, signal }: CommandContext,
-  path: string,
-  init: VariantInit,
-): Promise<string> {
+export async function openVariant({ output, signal }: TaskContext, path: string, init: VariantInit): Promise<string> {
   const folder = await familyFolder(path)
   if (folder === undefined) {
     if (init.variant === undefined && init.latency === undefined) return path

@@ -4,12 +4,12 @@ import type { GeneratingModel } from '../pretrained/open-model.ts'
 import { openGeneratingModel } from '../run/model/open-generating-model.ts'
 import type { ServedModel } from '../serve/served-model.ts'
 import { offloadOf } from './borrow-layers.ts'
-import type { CommandContext } from './command.ts'
 import { fetchShards } from './fetch-shards.ts'
 import { adviseBorrowing, stagedCheckpoint } from './lend/staged-run.ts'
 import { openVariant } from './open-variant.ts'
 import { showFetching } from './progress/fetching.ts'
-import { audienceOf, type WriterOptions } from './writer-options.ts'
+import type { TaskContext } from './task-context.ts'
+import { audienceOf, type WriterOptions } from './task-options.ts'
 
 interface WriterRoom extends Pick<OpenGeneratorInit, 'context' | 'sequences'> {
   /** The number of tokens in the prompt and the answer together. @default as many as there is room for */
@@ -22,7 +22,7 @@ interface WriterRoom extends Pick<OpenGeneratorInit, 'context' | 'sequences'> {
  * @throws MurmurError see `openVariant`, `borrowLayers` and `openGeneratingModel`
  */
 export async function openWriter(
-  context: CommandContext,
+  context: TaskContext,
   place: string,
   options: WriterOptions,
   room: WriterRoom,

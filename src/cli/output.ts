@@ -5,7 +5,7 @@ import { systemClock } from '../core/clock.ts'
 import type { ErrorCode, ErrorData } from '../core/errors.ts'
 import { type ColorStream, type Paint, paintFor, plainPaint } from './paint.ts'
 import type { Canvas, PeerView, PeerViewInit } from './progress/peer-view.ts'
-import type { TaskView } from './progress/task-view.ts'
+import type { Reporter, TaskView } from './task-context.ts'
 
 /** A process's output stream: a terminal, a pipe or a file. */
 export interface OutputStream extends Writable, ColorStream {
@@ -39,7 +39,7 @@ interface Screen {
  * The one place that writes to stdout and stderr: results to the first, everything else to the second. Output to a
  * closed stream is dropped.
  */
-export class Output {
+export class Output implements Reporter {
   readonly json: boolean
   /** Styles the text of results. It leaves the text plain unless stdout is a terminal that shows colours. */
   readonly paint: Paint
@@ -73,6 +73,12 @@ export class Output {
   /** Prints a result: `value` as one line of JSON with --json, else the text, which may have several lines. */
   result(value: unknown, text: () => string): void {
     this.#write(this.#stdout, `${this.json ? JSON.stringify(value) : text()}\n`)
+  }
+
+  /** Prints `value` as one line of JSON with --json, else the line `instead`, if there is one. */
+  event(value: unknown, instead?: string): void {
+    if (this.json) this.result(value, () => '')
+    else if (instead !== undefined) this.line(instead)
   }
 
   /** Prints the next piece of a growing text result. Resolves when stdout accepts more. */

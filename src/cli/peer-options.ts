@@ -7,13 +7,14 @@ import type { NetworkInit } from '../peer/connection/open-transport.ts'
 import type { JoinInit, LaunchInit, StartInit } from '../peer/launch.ts'
 import { integer, label, number, peerName, privacy } from './arguments.ts'
 import { failOnInterruptOption, healthOption, waitTimeoutOption } from './cluster-options.ts'
-import { addComputeOptions, type ComputeOptions, computeInit } from './compute-options.ts'
+import { addComputeOptions } from './compute-options.ts'
 import { shareModelOption } from './consent-options.ts'
 import type { EnergyOptions } from './energy-options.ts'
 import { addNetworkOptions, type NetworkOptions, networkInit } from './network-options.ts'
 import { dataOption, modelOption, validationOption } from './path-options.ts'
-import { addRedactionOptions, type RedactionOptions } from './redaction-options.ts'
+import { addRedactionOptions } from './redaction-options.ts'
 import { readSecret } from './secrets.ts'
+import { type ComputeOptions, computeInit, type RedactionOptions } from './task-options.ts'
 
 /** Options of every command that trains. */
 export interface TrainingOptions extends ComputeOptions, EnergyOptions, RedactionOptions {

@@ -1,3 +1,4 @@
+import { commandName } from '../core/command-name.ts'
 import { dataUnit } from '../core/data-unit.ts'
 import { isErrorCode, MurmurError } from '../core/errors.ts'
 import { isExpert } from '../core/expert-layout.ts'
@@ -24,8 +25,7 @@ import { runFeatures } from '../run/specification/run-features.ts'
 import type { RunSpecification } from '../run/specification/schema.ts'
 import { predictsTokens, trainsTogether } from '../run/specification/sites.ts'
 import { bestText } from './best-text.ts'
-import { type CommandContext, commandName } from './command.ts'
-import type { ComputeOptions } from './compute-options.ts'
+import type { CommandContext } from './command.ts'
 import { costText } from './cost-text.ts'
 import { type DashboardOption, openDashboard } from './dashboard-option.ts'
 import { checkAfterTraining } from './data/final-check.ts'
@@ -37,7 +37,8 @@ import { privacyText } from './progress/render-peer.ts'
 import { finalMeanText } from './progress/render-plain.ts'
 import { TimeSpent } from './progress/time-spent.ts'
 import { noteReach } from './reach-note.ts'
-import { notComparedText, reportText } from './report/report-text.ts'
+import { reportText } from './report/report-tables.ts'
+import { notComparedText } from './report/report-text.ts'
 import { hasSecretAccess } from './secrets.ts'
 import { type ServeOption, serveTrained } from './serve-option.ts'
 import { stalenessText } from './staleness-text.ts'
@@ -50,6 +51,7 @@ import {
   shareText,
   successorText,
 } from './start-notes.ts'
+import type { ComputeOptions } from './task-options.ts'
 import type { OwnPage } from './web/open-page.ts'
 import type { newestModel } from './web/page-model.ts'
 import { type SharedTextOption, serveWeb } from './web-option.ts'
@@ -92,7 +94,7 @@ export async function showPeer(
             summary = summarize(summary, event)
             view.write(event)
             dashboard?.source.write(event)
-            if (output.json) output.result(event, () => '')
+            output.event(event)
           },
         },
       ],

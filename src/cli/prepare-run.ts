@@ -27,22 +27,20 @@ import { LENGTHS, type Override } from '../run/specification/overrides.ts'
 import { parseSpecification } from '../run/specification/parse.ts'
 import { withRequest } from '../run/specification/request.ts'
 import { isSettled, type RunSpecification } from '../run/specification/schema.ts'
-import type { CommandContext } from './command.ts'
 import { fetchData } from './data/fetch-data.ts'
 import { readingOf } from './data/reading-option.ts'
 import { fetchModels, modelPath } from './fetch-models.ts'
-import { directoryOfHost, type TrainingOptions } from './peer-options.ts'
+import { directoryOfHost } from './peer-options.ts'
 import { showTokenising } from './progress/tokenising.ts'
-import { type RedactionOptions, redactionOf } from './redaction-options.ts'
-import type { LeadOptions } from './rounds/round-options.ts'
-import { isNextRound, overridesOf, type SettingOptions } from './setting-options.ts'
+import type { TaskContext } from './task-context.ts'
+import { type ComputeOptions, type RedactionOptions, type RunSettings, redactionOf } from './task-options.ts'
 
 /**
  * Does the slow work that comes before a run has an id, with its progress on the terminal: downloads, and counting
  * examples for `epochs`.
  */
 export async function prepareRun(
-  context: CommandContext,
+  context: TaskContext,
   given: RunSpecification,
   origin: RunOrigin & { directory: string },
   options: OwnData & RedactionOptions,
@@ -67,7 +65,7 @@ export async function prepareRun(
 
 /** Finds the data and the tokenizer that this site trains with: those named now, or else those of its last start. */
 async function ownFiles(
-  context: CommandContext,
+  context: TaskContext,
   given: RunSpecification,
   { path = '', directory, located }: RunOrigin & { directory: string; located: RunSpecification },
   options: OwnData & RedactionOptions,
@@ -100,22 +98,24 @@ async function ownFiles(
   return { data, validation, reading, tokenizerFolder, isStored, history }
 }
 
-export type StartOptions = SettingOptions &
-  RedactionOptions &
-  Pick<LeadOptions, 'trial'> &
-  Pick<OwnData, 'isAlone'> &
-  Pick<
-    TrainingOptions,
-    'directory' | 'data' | 'validation' | 'model' | 'rule' | 'weights' | 'privacy' | 'partition' | 'memory'
-  >
+export interface StartOptions
+  extends RunSettings,
+    RedactionOptions,
+    Pick<OwnData, 'isAlone' | 'privacy' | 'partition'>,
+    Pick<ComputeOptions, 'memory'>,
+    Partial<Record<'directory' | 'model' | 'rule' | 'weights', string>> {
+  data?: readonly string[]
+  validation?: readonly string[]
+  trial?: boolean
+}
 
-/** Returns the command line's settings, on top of those that a PEFT adapter in --weights implies. */
+/** Returns the user's settings, on top of those that a PEFT adapter in --weights implies. */
 async function runOverrides(
-  context: CommandContext,
+  context: TaskContext,
   path: string | undefined,
   options: StartOptions,
 ): Promise<Override[]> {
-  const given = overridesOf(options)
+  const given = [...options.overrides]
   const peft = options.weights && (await describePeft(await modelPath(context, options.weights, { isStart: true })))
   if (!peft) return given
   const hasBase = path !== undefined || given.some(({ key }) => key === 'base' || key === 'base.file')
@@ -129,7 +129,7 @@ async function runOverrides(
  * share it, so that all arrive at the same run id, key and directory.
  */
 export async function prepareStart(
-  context: CommandContext,
+  context: TaskContext,
   given: string | undefined,
   options: StartOptions,
   runKey?: string,
@@ -156,11 +156,11 @@ export async function prepareStart(
     })
   // With a run key, one command starts many nodes, which may share a file system: each gets a directory of its own.
   const placed = (usual: string): string => options.directory ?? (runKey ? directoryOfHost(usual) : usual)
-  const nextRound = isNextRound(options)
+  const { nextRound = false } = options
   const name = overrides.findLast(({ key }) => key === 'name')
   const usual = (): string => defaultDirectory(parseSpecification('', { overrides: name ? [name] : [] }).name)
   const path = given ?? (nextRound ? await inheritedSettings(placed(usual()), options) : undefined)
-  if (nextRound && path === undefined && !options.base && !options.set?.length) {
+  if (nextRound && path === undefined && !options.namesModel) {
     const message = `${placed(usual())} holds no round whose settings --round next could inherit: check --directory, or give the first round --base, --set or a run.yaml`
     throw new MurmurError({ code: 'USAGE', message })
   }

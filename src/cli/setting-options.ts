@@ -1,19 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Override } from '../run/specification/overrides.ts'
+import type { RunSettings } from './task-options.ts'
+
+/** The options that each stand for one key of run.yaml. */
+const SETTINGS = ['epochs', 'steps', 'tokens', 'time', 'earlyStopping', 'batch', 'learningRate', 'seed'] as const
 
 /** Options for settings of the run. They have priority over run.yaml, whose checks apply to them too. */
-export interface SettingOptions {
+export interface SettingOptions extends Partial<Record<(typeof SETTINGS)[number] | 'base' | 'round', Override>> {
   set?: Override[]
-  base?: Override
-  epochs?: Override
-  steps?: Override
-  tokens?: Override
-  time?: Override
-  earlyStopping?: Override
-  batch?: Override
-  learningRate?: Override
-  seed?: Override
-  round?: Override
   secure?: boolean
 }
 
@@ -62,42 +56,23 @@ export function addSettingOptions(command: Command): Command {
 }
 
 /** Converts the options into overrides of run.yaml's keys. A later override has priority over an earlier one. */
-export function overridesOf({
-  set = [],
-  base,
-  epochs,
-  steps,
-  tokens,
-  time,
-  earlyStopping,
-  batch,
-  learningRate,
-  seed,
-  round,
-  secure,
-}: SettingOptions): Override[] {
+export function overridesOf(options: SettingOptions): Override[] {
+  const { set = [], base, round, secure } = options
   // The order lets `--set` name another algorithm than `--secure` does, but not turn secure aggregation off.
   const [algorithm, masks] = Object.entries(secure ? SECURE_SETTINGS : {}).map(
     ([key, value]): Override => ({ key, value: String(value), from: '--secure' }),
   )
-  return [
-    base,
-    algorithm,
-    ...set,
-    masks,
-    epochs,
-    steps,
-    tokens,
-    time,
-    earlyStopping,
-    batch,
-    learningRate,
-    seed,
-    isNextRound({ round }) ? undefined : round,
-  ].filter(override => override !== undefined)
+  const named = [...SETTINGS.map(name => options[name]), round?.value === 'next' ? undefined : round]
+  return [base, algorithm, ...set, masks, ...named].filter(override => override !== undefined)
 }
 
-export const isNextRound = ({ round }: Pick<SettingOptions, 'round'>): boolean => round?.value === 'next'
+/** Returns the options as tasks take them. */
+export const withSettings = <Options extends SettingOptions>(options: Options): Options & RunSettings => ({
+  ...options,
+  overrides: overridesOf(options),
+  nextRound: options.round?.value === 'next',
+  namesModel: Boolean(options.base || options.set?.length),
+})
 
 export function baseOption(): Option {
   return new Option(

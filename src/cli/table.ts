@@ -1,4 +1,5 @@
-import { pad, printable, textWidth } from './progress/line.ts'
+import { printable } from './format.ts'
+import { pad, textWidth } from './progress/line.ts'
 
 /** Lays out rows in aligned columns, each as wide as its widest cell. Numbers align to the right. */
 export function table(titles: readonly string[], rows: readonly (readonly (string | number)[])[]): string[] {

@@ -3,7 +3,7 @@ import { TextGenerator } from '../compute/generate/generator.ts'
 import { MurmurError } from '../core/errors.ts'
 import type { CommandContext } from './command.ts'
 import { openWriter } from './open-writer.ts'
-import type { WriterOptions } from './writer-options.ts'
+import type { WriterOptions } from './task-options.ts'
 
 export interface GenerateOptions extends WriterOptions {
   prompt: string

@@ -1,26 +1,7 @@
 import type { Command } from 'commander'
-import type { WeightFormat } from '../compute/decoder/weight-format.ts'
-import type { ModelUse } from '../run/checkpoint/model-audience.ts'
 import { number, repeated } from './arguments.ts'
-import type { BorrowOptions } from './borrow-layers.ts'
-import { addEngineOptions, type EngineOptions, weightsOption } from './compute-options.ts'
+import { addEngineOptions, weightsOption } from './compute-options.ts'
 import { dataOption, expertOption, fromOption, modelOption, noExpertOption } from './path-options.ts'
-
-/** The options of the commands that generate text. */
-export interface WriterOptions extends EngineOptions, BorrowOptions {
-  weights?: WeightFormat
-  data?: string[]
-  model?: string
-  expert?: string | false
-  from?: string[]
-  variant?: string
-  latency?: number
-  /** Whether the model answers other peers' requests, which only `serve` offers. */
-  share?: true
-  shareExpert?: boolean
-}
-
-export const audienceOf = ({ share }: Pick<WriterOptions, 'share'>): ModelUse['audience'] => (share ? 'others' : 'home')
 
 export function addWriterOptions(command: Command, standardThreads?: string): Command {
   command

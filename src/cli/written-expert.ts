@@ -1,6 +1,6 @@
 import { MurmurError } from '../core/errors.ts'
 import type { MayHoldExpert } from '../pretrained/expert-mark.ts'
-import type { Output } from './output.ts'
+import type { Reporter } from './task-context.ts'
 
 /**
  * Tells the user, also under --quiet, that a command's files will hold a site's expert.
@@ -8,7 +8,7 @@ import type { Output } from './output.ts'
  * @throws MurmurError `USAGE` under --no-expert, if the expert is merged into the source
  */
 export function announceExpert(
-  output: Pick<Output, 'notice'>,
+  output: Pick<Reporter, 'notice'>,
   { siteExpert, path }: MayHoldExpert & { path: string },
   options: { expert?: string | false | undefined },
 ): MayHoldExpert {

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { inspectModel } from '../../src/cli/model-inspection.ts'
+import { inspectModel } from '../../src/cli/inspection.ts'
 import { listCheckpoints } from '../../src/run/checkpoint/checkpoint.ts'
 import { mixedTextFile } from '../support/mixed-text.ts'
 import { spawnMurmur } from '../support/murmur-process.ts'

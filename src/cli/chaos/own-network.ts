@@ -1,6 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import type { Interrupt } from '../interrupt.ts'
 import { RULES, SYSTEM_PROGRAMS } from './namespace-sites.ts'
 
 /** This environment variable is set in a process that has a network of its own. */
@@ -9,6 +8,12 @@ const MARK = 'MURMUR_OWN_NETWORK'
 /** A shell command that tries what `NamespaceSites` will do, to find out whether the system permits it. */
 const TRIAL = `site=$(mktemp) && trap 'umount "$site"; rm "$site"' EXIT && unshare --net="$site" true &&
   ip link add name trial type veth peer name eth0 netns "$site" && nsenter --net="$site" true && nft -f -`
+
+/** The command's handling of Ctrl-C. */
+interface Stoppable {
+  stop(): void
+  abort(reason: string): void
+}
 
 export const hasOwnNetwork = (): boolean => process.env[MARK] !== undefined
 
@@ -28,7 +33,7 @@ export function inOwnNetwork(program: readonly string[]): string[] | undefined {
  * Hands this command over to a process in a network of its own, and exits as that one does. Returns only if there can
  * be no such network, or if this already is that process.
  */
-export async function moveToOwnNetwork(interrupt: Interrupt): Promise<void> {
+export async function moveToOwnNetwork(interrupt: Stoppable): Promise<void> {
   if (hasOwnNetwork()) return followStarter(interrupt)
   const line = inOwnNetwork([process.execPath, ...process.execArgv, ...process.argv.slice(1)])
   if (!line) return
@@ -52,7 +57,7 @@ export async function moveToOwnNetwork(interrupt: Interrupt): Promise<void> {
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /** Ends this command when the one that started it is gone. */
-function followStarter(interrupt: Interrupt): void {
+function followStarter(interrupt: Stoppable): void {
   process.once('disconnect', () => interrupt.abort('The command that started this one is gone'))
   process.channel?.unref()
 }

@@ -1,7 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { quantile } from 'd3-array'
-import { MurmurError } from '../../core/errors.ts'
 import { random } from '../../core/random.ts'
 import { faultSchedule } from '../../experiment/faults/fault-schedule.ts'
 import { hashOfModel } from '../../peer/training/report/scorecard.ts'
@@ -11,15 +10,14 @@ import { dataFiles } from '../../run/specification/data-files.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { storedYaml } from '../../run/specification/stored-yaml.ts'
-import type { CommandContext } from '../command.ts'
 import { formatDuration } from '../format.ts'
+import type { TaskContext } from '../task-context.ts'
 import { type Achievement, writeBaseline } from './baseline.ts'
 import { Callers } from './callers.ts'
 import { type ChaosPeer, ChaosSwarm, type ChaosSwarmInit } from './chaos-swarm.ts'
 import { Injector } from './injector.ts'
 import { lossGap, ModelSamples } from './loss-curve.ts'
 import { NamespaceSites } from './namespace-sites.ts'
-import { type ChaosOutcome, outcomeText } from './outcome.ts'
 import { hasOwnNetwork } from './own-network.ts'
 import { type ResourceTrend, resourceTrend } from './resource-trend.ts'
 import { ShapedLinks } from './shaped-links.ts'
@@ -46,6 +44,38 @@ export interface ChaosInit {
   finish: boolean
 }
 
+/** Result of `murmur chaos`: the last `--json` object. */
+export interface ChaosOutcome {
+  /** The number of peers in the swarm at any time. */
+  peers: number
+  /** Faults that happened. */
+  events: number
+  /** Peers that a new one has replaced. */
+  replaced: number
+  /** Share of the faults that hit nobody but their target, which recovered. */
+  survived: number
+  /**
+   * The averaged model's validation loss divided by the undisturbed run's at equal tokens, minus 1. Absent without such
+   * a run.
+   */
+  lossGap?: number
+  /** Useful tokens for the same processor time, relative to the undisturbed run. Absent without such a run. */
+  goodput?: number
+  /** The time from the end of a fault until its peer trained again, or, if its links had failed, averaged again. */
+  recoverSeconds: { p50: number; p95: number }
+  /** Failed exchanges by reason, counted by those who began them. */
+  exchangesLost: Record<string, number>
+  /** Connections that a peer lost after its clock was right again, and that no other fault explains. */
+  disconnectionsAfterClockJumps: number
+}
+
+interface ChaosResult {
+  outcome: ChaosOutcome
+  resources: ResourceTrend | undefined
+  /** What shows that the swarm did not survive. */
+  problems: string[]
+}
+
 interface Disturbed extends Achievement {
   survival: Survival
   exchangesLost: Record<string, number>
@@ -54,13 +84,11 @@ interface Disturbed extends Achievement {
 }
 
 /** Disturbs a swarm and, for a comparison, then trains an undisturbed one on as many tokens. */
-export async function runChaos(context: CommandContext, init: ChaosInit): Promise<void> {
-  const { output, interrupt } = context
-  interrupt.describeStop('ending all processes')
+export async function runChaos(context: TaskContext, init: ChaosInit): Promise<ChaosResult> {
   const surroundings = surround(context, init)
   const disturbed = await runDisturbed(context, init, surroundings)
   const { survival, exchangesLost, disconnectionsAfterClockJumps, resources } = disturbed
-  if (output.json && resources) output.result({ type: 'resources', ...resources }, () => '')
+  if (resources) context.output.event({ type: 'resources', ...resources })
   const { tokens } = disturbed
   const undisturbed =
     init.baseline ?? (init.comparison ? await runUndisturbed(context, init, { ...surroundings, tokens }) : undefined)
@@ -78,10 +106,7 @@ export async function runChaos(context: CommandContext, init: ChaosInit): Promis
     exchangesLost,
     disconnectionsAfterClockJumps,
   }
-  output.result(outcome, () => outcomeText(outcome, resources))
-  if (problems.length === 0) return
-  const message = `The swarm did not survive: ${problems.join('; ')}`
-  throw new MurmurError({ code: 'NOT_SURVIVED', message, details: { ...outcome, problems } })
+  return { outcome, resources, problems }
 }
 
 /** The links and sites between the processes of a swarm. */
@@ -91,7 +116,7 @@ interface Surroundings {
   sites: Sites
 }
 
-function surround({ clock }: CommandContext, { seed, directory }: ChaosInit): Surroundings {
+function surround({ clock }: TaskContext, { seed, directory }: ChaosInit): Surroundings {
   const links = new ShapedLinks({ clock, random: random(seed).fork('chaos').fork('links') })
   const callers = new Callers(clock)
   const sites = hasOwnNetwork()
@@ -100,7 +125,7 @@ function surround({ clock }: CommandContext, { seed, directory }: ChaosInit): Su
   return { links, callers, sites }
 }
 
-async function runDisturbed(context: CommandContext, init: ChaosInit, surroundings: Surroundings): Promise<Disturbed> {
+async function runDisturbed(context: TaskContext, init: ChaosInit, surroundings: Surroundings): Promise<Disturbed> {
   const { output, clock, signal } = context
   const stream = random(init.seed).fork('chaos')
   const swarm: ChaosSwarm = new ChaosSwarm(
@@ -114,8 +139,10 @@ async function runDisturbed(context: CommandContext, init: ChaosInit, surroundin
     injector: new Injector({ ...surroundings, clock, swarm, random: stream.fork('injector') }),
     onFault({ kind, lasts }, { name }) {
       const [at, peer] = [clock.now() - begun, kind === 'no-bootstrap' ? 'bootstrap' : name]
-      if (output.json) output.result({ type: 'fault', seconds: at / 1000, kind, peer, lasts: lasts / 1000 }, () => '')
-      else output.line(`${formatDuration(at).padStart(7)}  ${kind.padEnd(16)} ${peer}`)
+      output.event(
+        { type: 'fault', seconds: at / 1000, kind, peer, lasts: lasts / 1000 },
+        `${formatDuration(at).padStart(7)}  ${kind.padEnd(16)} ${peer}`,
+      )
     },
     onProblem: problem => output.warn(problem),
   })
@@ -139,7 +166,7 @@ async function runDisturbed(context: CommandContext, init: ChaosInit, surroundin
 }
 
 async function runUndisturbed(
-  context: CommandContext,
+  context: TaskContext,
   init: ChaosInit,
   { tokens, ...surroundings }: Surroundings & { tokens: number },
 ): Promise<Achievement> {
@@ -176,7 +203,7 @@ async function swarmInit(
 
 /** Measures a swarm that has begun to train. @param train resolves when the swarm has trained enough */
 async function achievementOf(
-  { clock, signal, output }: CommandContext,
+  { clock, signal, output }: TaskContext,
   swarm: ChaosSwarm,
   { specification, model, peers }: ChaosInit,
   train: () => Promise<void>,

@@ -1,12 +1,13 @@
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { type Command, Option } from 'commander'
+import { commandName } from '../../core/command-name.ts'
 import { peerNameOf } from '../../core/peer-name.ts'
 import type { BootstrapNode, BootstrapNodeInit } from '../../network/libp2p/bootstrap-node.ts'
 import { type AdmissionOptions, openGate } from '../../peer/connection/open-gate.ts'
 import { addAdmissionOptions } from '../admission-options.ts'
 import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatCount, shortPeer } from '../format.ts'
 import { announceOption, listenOption } from '../network-options.ts'
 import { noteReach } from '../reach-note.ts'
@@ -79,8 +80,10 @@ async function bootstrap(context: CommandContext, options: BootstrapOptions): Pr
     node.watch(({ peer, connected }) => {
       const peers = node.connected().length
       // If the parent process has died, this write to stdout fails, which ends the node.
-      if (output.json) output.result({ peer, connected, peers }, () => '')
-      else output.line(`${shortPeer(peer)} ${connected ? 'connected' : 'disconnected'}, ${formatCount(peers)} in total`)
+      output.event(
+        { peer, connected, peers },
+        `${shortPeer(peer)} ${connected ? 'connected' : 'disconnected'}, ${formatCount(peers)} in total`,
+      )
     })
     interrupt.describeStop('closing connections')
     if (!signal.aborted) await once(signal, 'abort')

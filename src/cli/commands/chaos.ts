@@ -1,10 +1,15 @@
 import { join } from 'node:path'
 import type { Command } from 'commander'
+import { MurmurError } from '../../core/errors.ts'
 import type { Override } from '../../run/specification/overrides.ts'
 import { integer, number } from '../arguments.ts'
+import type { ResourceTrend } from '../chaos/resource-trend.ts'
+import type { ChaosOutcome } from '../chaos/run-chaos.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { fetchModels } from '../fetch-models.ts'
+import { formatPercent } from '../format.ts'
 import { setOption } from '../setting-options.ts'
+import { pairs } from '../table.ts'
 
 interface ChaosOptions {
   seed: number
@@ -67,11 +72,16 @@ async function chaos(context: CommandContext, options: ChaosOptions, path: strin
   const specification = { ...identified, data: { ...identified.data, partitions: peers } }
   const known = baseline === undefined ? undefined : await readBaseline(baseline, { run: runId(specification), peers })
   const time = new Date(context.clock.date()).toISOString().slice(0, 19).replaceAll(':', '-')
-  await runChaos(context, {
+  context.interrupt.describeStop('ending all processes')
+  const { outcome, resources, problems } = await runChaos(context, {
     ...{ specification, model, rule, seed, minutes, peers, every, comparison, finish },
     baseline: known,
     directory: await newDirectory(directory ?? join('runs', `chaos-${time}`)),
   })
+  context.output.result(outcome, () => outcomeText(outcome, resources))
+  if (problems.length === 0) return
+  const message = `The swarm did not survive: ${problems.join('; ')}`
+  throw new MurmurError({ code: 'NOT_SURVIVED', message, details: { ...outcome, problems } })
 }
 
 /** The seconds that a run with --finish goes on for, so that the last faults end and their peers come back. */
@@ -96,3 +106,31 @@ const TINY = [
   setting('evaluation.every', ENDLESS),
   setting('evaluation.batches', 64),
 ]
+
+const OF_UNDISTURBED = "of the undisturbed run's tokens for the same processor time"
+
+function outcomeText(outcome: ChaosOutcome, resources?: ResourceTrend): string {
+  const { peers, events, replaced, survived, lossGap, goodput, recoverSeconds, exchangesLost } = outcome
+  const lost = Object.entries(exchangesLost).map(([reason, count]) => `${count} ${reason}`)
+  return pairs([
+    ['survived', `${formatPercent(survived)} of ${events} faults on ${peers} peers, ${replaced} of them replaced`],
+    ['loss', lossGap === undefined ? undefined : `${signed(lossGap)} relative to the undisturbed run at equal tokens`],
+    ['goodput', goodput === undefined ? undefined : `${formatPercent(goodput)} ${OF_UNDISTURBED}`],
+    ['recovery', `${recoverSeconds.p50.toFixed(1)} s median, ${recoverSeconds.p95.toFixed(1)} s for 95%`],
+    ['lost exchanges', lost.join(', ') || 'none'],
+    ['after clock jumps', `${outcome.disconnectionsAfterClockJumps} connections lost`],
+    ['each process', resources && resourcesText(resources)],
+  ]).join('\n')
+}
+
+function resourcesText({ minutes, memory, heap, handles, connections }: ResourceTrend): string {
+  const megabytes = [memory, heap]
+    .map(({ value, perHour }) => `${Math.round(value / 1e6)} MB (${signedCount(perHour / 1e6)} an hour)`)
+    .join(' resident, ')
+  const others = `${handles.value} handles (${signedCount(handles.perHour)}), ${connections.value} connections (${signedCount(connections.perHour)})`
+  return `${megabytes} heap, ${others}, over ${Math.round(minutes)} minutes`
+}
+
+const signedCount = (value: number) => `${value < 0 ? '' : '+'}${value.toFixed(1)}`
+
+const signed = (share: number) => `${share < 0 ? '' : '+'}${(100 * share).toFixed(2)}%`

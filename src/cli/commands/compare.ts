@@ -1,7 +1,8 @@
 import { type Command, Option } from 'commander'
 import { weightFormats } from '../../compute/decoder/weight-format.ts'
+import { commandName } from '../../core/command-name.ts'
 import { integer } from '../arguments.ts'
-import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import type { ArmOptions } from '../compare/run-arms.ts'
 import { addComputeOptions } from '../compute-options.ts'
 

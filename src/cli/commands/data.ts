@@ -1,16 +1,12 @@
-import { dirname } from 'node:path'
 import type { Command } from 'commander'
 import { integer } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { fetchData } from '../data/fetch-data.ts'
-import { fetchModels } from '../fetch-models.ts'
-import { addRedactionOptions, type RedactionOptions, redactionOf } from '../redaction-options.ts'
-import { baseOption, overridesOf, type SettingOptions, setOption } from '../setting-options.ts'
+import type { PreviewOptions } from '../data/preview-data.ts'
+import { addRedactionOptions } from '../redaction-options.ts'
+import { baseOption, type SettingOptions, setOption, withSettings } from '../setting-options.ts'
+import type { RunSettings } from '../task-options.ts'
 
-interface DataOptions extends SettingOptions, RedactionOptions {
-  run?: string
-  show: number
-}
+type DataOptions = SettingOptions & Omit<PreviewOptions, keyof RunSettings>
 
 export function addData(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -37,35 +33,8 @@ export function addData(program: Command, run: Runner): void {
 }
 
 async function data(context: CommandContext, options: DataOptions, named: string[]): Promise<void> {
-  const paths = await fetchData(context, named)
-  const { output, signal } = context
-  const { loadSpecification } = await import('../../run/specification/load.ts')
-  const { locateFiles } = await import('../../run/specification/locate-files.ts')
-  const { identifyContents } = await import('../../run/opening/identify-files.ts')
-  const { showTokenising } = await import('../progress/tokenising.ts')
-  const { reportData } = await import('../data/data-report.ts')
+  const { previewData } = await import('../data/preview-data.ts')
   const { dataText } = await import('../data/data-text.ts')
-  const { readRedaction } = await import('../../run/own-data/data-record.ts')
-  const { withRemembered } = await import('../../run/own-data/site-data.ts')
-  const redaction = await redactionOf(options)
-  const overrides = overridesOf(options)
-  const { specification: written } = await loadSpecification(options.run, { overrides, data: paths })
-  const given = locateFiles(written, { path: options.run, overrides, data: paths }, output)
-  const specification = await identifyContents(
-    await fetchModels(context, given, { path: options.run, overrides }),
-    '.',
-    signal,
-  )
-  const hasModel = options.run !== undefined || overrides.some(({ key }) => !key.startsWith('data'))
-  const { isInRunDirectory } = await import('../../run/checkpoint/run-directory.ts')
-  const isOwn =
-    !(options.run && isInRunDirectory(options.run)) || overrides.some(({ key }) => key.startsWith('data.fields'))
-  const ownFields = isOwn && given.data.kind === 'text' ? given.data.fields : undefined
-  const remembered =
-    options.run && isInRunDirectory(options.run) ? await readRedaction(dirname(options.run)) : undefined
-  const { reading } = withRemembered({ reading: { redaction } }, { reading: { redaction: remembered } })
-  const report = await showTokenising(output, onProgress =>
-    reportData(specification, { data: paths, reading, show: options.show, hasModel, ownFields, signal, onProgress }),
-  )
-  output.result(report, () => dataText(report, output.paint))
+  const report = await previewData(context, named, withSettings(options))
+  context.output.result(report, () => dataText(report, context.output.paint))
 }

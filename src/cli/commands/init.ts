@@ -1,8 +1,9 @@
 import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
+import { commandName } from '../../core/command-name.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isErrno, storageError } from '../../core/storage.ts'
-import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addSettingOptions, overridesOf, type SettingOptions } from '../setting-options.ts'
 
 export function addInit(program: Command, run: Runner): void {

@@ -30,16 +30,17 @@ export function addInspect(program: Command, run: Runner): void {
 
 async function inspect(context: CommandContext, options: InspectOptions, text: string): Promise<void> {
   const { output, signal } = context
+  const { renderInspection, renderModel, renderPreview } = await import('../inspection-text.ts')
   const { isInvitation, parseInvitation } = await import('../../run/access/invitation.ts')
   if (isInvitation(text) && !existsSync(text)) {
     const { previewInvitation } = await import('../rounds/preview-invitation.ts')
-    return await previewInvitation(context, parseInvitation(text), options.directory)
+    const preview = await previewInvitation(parseInvitation(text), options.directory, signal)
+    return output.result(preview, () => renderPreview(preview, parseInvitation(text)))
   }
   const path = await modelPath(context, text)
-  const { inspectModel, renderModel } = await import('../model-inspection.ts')
+  const { inspectModel, inspectPath } = await import('../inspection.ts')
   const model = await inspectModel(path)
   if (model) return output.result(model, () => renderModel(model, options.tensors ?? false))
-  const { inspectPath, renderInspection } = await import('../inspection.ts')
   const inspection = await inspectPath(path, output, signal)
   output.result(inspection, () => renderInspection(inspection, options.tensors ?? false))
 }

@@ -1,9 +1,10 @@
 import { existsSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
+import { commandName } from '../../core/command-name.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { addressOption } from '../address-option.ts'
 import { duration, peerId } from '../arguments.ts'
-import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { shareModelOption } from '../consent-options.ts'
 import { continuedDirectory } from '../latest-directory.ts'
 import { dataOption, modelOption, validationOption } from '../path-options.ts'
@@ -12,9 +13,10 @@ import type { StartOptions } from '../prepare-run.ts'
 import { noteReach } from '../reach-note.ts'
 import { addRedactionOptions } from '../redaction-options.ts'
 import { readSecret } from '../secrets.ts'
-import { addSettingOptions, overridesOf } from '../setting-options.ts'
+import { addSettingOptions, overridesOf, type SettingOptions, withSettings } from '../setting-options.ts'
+import type { RunSettings } from '../task-options.ts'
 
-interface InviteOptions extends StartOptions {
+interface InviteOptions extends SettingOptions, Omit<StartOptions, keyof RunSettings> {
   address?: string[]
   expires?: number
   for?: string
@@ -68,12 +70,8 @@ export function addInvite(program: Command, run: Runner): void {
 async function invite(context: CommandContext, options: InviteOptions, path: string | undefined): Promise<void> {
   const place = path ?? options.directory ?? DEFAULT_DIRECTORY
   if (options.revoke !== undefined) {
-    const { lines, ...result } = await (await import('../steer.ts')).revoke(
-      await continuedDirectory(context, place),
-      options.revoke,
-      context.signal,
-    )
-    return context.output.result(result, () => lines.join('\n'))
+    const { removeSite } = await import('../steer.ts')
+    return await removeSite(context, await continuedDirectory(context, place), options.revoke)
   }
   const addresses = options.address && (await checked(options.address))
   const isPlanned = existsSync(place) ? !statSync(place).isDirectory() : addresses !== undefined
@@ -108,7 +106,7 @@ async function createPlannedRun(
   if (!options.address) throw addressNeeded()
   const { prepareStart } = await import('../prepare-run.ts')
   const { createRun } = await import('../../peer/launch.ts')
-  const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
+  const { identified, own } = await prepareStart(context, path, withSettings(options), readSecret('MURMUR_RUN_KEY'))
   return await createRun(
     identified,
     { ...own, migrate: options.migrate, shareModel: options.shareModel },

@@ -108,7 +108,7 @@ async function join(
   const reading = { ...readingOf(SITE_KEYS, options.set), redaction: chosen.redaction }
   const invitation = parseInvitation(text)
   const onFound = (found: FoundRun) => {
-    if (context.output.json) context.output.result({ type: 'needs', ...found }, () => '')
+    context.output.event({ type: 'needs', ...found })
     context.output.line(needsText(found, options))
   }
   const onWaiting = (message: string): void => context.output.line(message)

@@ -1,18 +1,14 @@
 import { type Command, Option } from 'commander'
 import { backendChoices } from '../../compute/engine/engine.ts'
-import type { TransformerInit } from '../../compute/models/transformer.ts'
-import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
-import type { Override } from '../../run/specification/overrides.ts'
-import type { RunSpecification } from '../../run/specification/schema.ts'
+import { MurmurError } from '../../core/errors.ts'
 import { bytes, integer, number, numbers } from '../arguments.ts'
 import { addCommand, type CommandContext, type Runner } from '../command.ts'
-import { formatBytes } from '../format.ts'
 import { dataOption, PRETRAINED, validationOption } from '../path-options.ts'
-import type { TimedModel } from '../plan/described-peers.ts'
-import type { FoundSwarm } from '../plan/find-swarm.ts'
 import type { PlanOptions } from '../plan/plan-fine-tuning.ts'
-import { planText } from '../plan/plan-text.ts'
-import { addSettingOptions, overridesOf } from '../setting-options.ts'
+import { addSettingOptions, type SettingOptions, withSettings } from '../setting-options.ts'
+import type { RunSettings } from '../task-options.ts'
+
+type Options = SettingOptions & Omit<PlanOptions, keyof RunSettings>
 
 export function addPlan(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -65,117 +61,10 @@ export function addPlan(program: Command, run: Runner): void {
   addSettingOptions(command).action(run(plan))
 }
 
-async function plan(context: CommandContext, options: PlanOptions, run: string | undefined): Promise<void> {
-  const { isPretrained, planModel } = await import('../plan/plan-model.ts')
-  if (run !== undefined && (await isPretrained(run))) return await planModel(context, run, options)
-  const { findSwarm } = await import('../plan/find-swarm.ts')
-  const swarm = await findSwarm(run, context.signal)
-  const specification = await plannedSpecification(run, swarm, overridesOf(options), context)
-  const { requireRoom } = await import('../../run/specification/peer-limit.ts')
-  requireRoom(specification, options.peers ?? options.speeds?.length ?? 1)
-  const isSecure = 'secure' in specification.averaging && specification.averaging.secure
-  if (isSecure && swarm) context.output.warn('This plan leaves out secure aggregation: for its cost, pass the run.yaml')
-  if ((specification.base || isSecure) && !swarm) {
-    const { planFineTuning } = await import('../plan/plan-fine-tuning.ts')
-    return await planFineTuning(context, run, options)
-  }
-  if (specification.base && specification.stages) {
-    const { planStages } = await import('../plan/plan-stages.ts')
-    return await planStages(context, specification, options, { swarm })
-  }
-  if (options.data || options.validation || options.backend)
-    context.output.warn('--data, --validation and --backend have no effect without a base')
-  const { availableParallelism } = await import('node:os')
-  const { MurmurError } = await import('../../core/errors.ts')
-  const { mixtureOf } = await import('../../compute/models/registry.ts')
-  const { planForms } = await import('../../experiment/plan/plan-forms.ts')
-  const { timeParts } = await import('../../experiment/plan/time-parts.ts')
-  const { plannedLinks, plannedPeers } = await import('../plan/described-peers.ts')
-  const { batch, optimizer, averaging } = specification
-  const model = await languageModel(specification, swarm?.tokenizer)
-  const { threads = availableParallelism() } = options
-  context.output.line('Timing the parts of the model on this machine')
-  const times = await timeParts(model, batch, threads)
-  const every = averaging.algorithm === 'none' || averaging.every === 'auto' ? USUAL_PERIOD : averaging.every
-  const peers = plannedPeers(options, swarm && { ...swarm, ...(await timedModel(swarm, { model, times }, threads)) })
-  const links = plannedLinks(options, swarm)
-  const { resolveDefaults } = await import('../../run/specification/resolve-defaults.ts')
-  const { stageSettings } = await import('../../run/specification/stage-settings.ts')
-  const { stalenessText } = await import('../staleness-text.ts')
-  const staged =
-    swarm && specification.stages ? specification : resolveDefaults({ ...specification, stages: 2 }, { start: {} })
-  const init: PlanInit = {
-    pipeline: stageSettings(staged),
-    model,
-    mixture: mixtureOf(specification.model),
-    batch,
-    optimizer,
-    every,
-    peers,
-    links,
-    times,
-  }
-  const planned = await planForms(init)
-  const pipelines = planned.forms.filter(({ form }) => form.startsWith('stages'))
-  const notes = [...planned.notes, ...pipelines.map(({ form, choice }) => `${form}: ${stalenessText(staged, choice)}`)]
-  context.output.result({ peers, links, ...planned }, () => planText({ ...planned, notes }, init))
-  if (planned.chosen !== null) return
-  const least = formatBytes(Math.min(...planned.forms.map(form => form.memory)))
-  const given = formatBytes(Math.min(...peers.map(({ memory }) => memory)))
-  const advice = peers.length <= model.layers ? ': with more peers, the model can be split into more stages' : ''
-  const message = `Expected --memory of at least ${least}, which the smallest layout needs, got ${given}${advice}`
-  throw new MurmurError({ code: 'USAGE', message })
-}
-
-/** The local steps between two exchanges that a plan assumes, if the run names no fixed period. */
-const USUAL_PERIOD = 20
-
-/** Returns the specification of a file or of a running swarm, with the user's changes. */
-async function plannedSpecification(
-  run: string | undefined,
-  swarm: FoundSwarm | undefined,
-  overrides: readonly Override[],
-  { output }: CommandContext,
-): Promise<RunSpecification> {
-  if (!swarm) {
-    const { loadSpecification } = await import('../../run/specification/load.ts')
-    const { locateFiles } = await import('../../run/specification/locate-files.ts')
-    return locateFiles((await loadSpecification(run, { overrides })).specification, { path: run, overrides }, output)
-  }
-  const { parseSpecification } = await import('../../run/specification/parse.ts')
-  return parseSpecification(JSON.stringify(swarm.specification), { overrides })
-}
-
-/** Times the model that the swarm is training on this machine. The peers' reported speeds refer to that model. */
-async function timedModel(
-  { specification, tokenizer }: FoundSwarm,
-  planned: TimedModel,
-  threads: number,
-): Promise<TimedModel> {
-  const { isDeepStrictEqual } = await import('node:util')
-  const model = await languageModel(specification, tokenizer)
-  if (isDeepStrictEqual(model, planned.model)) return planned
-  const { timeParts } = await import('../../experiment/plan/time-parts.ts')
-  return { model, times: await timeParts(model, specification.batch, threads) }
-}
-
-/**
- * Returns the settings of the run's transformer, without experts.
- * @param file the contents of the tokenizer file, if the specification comes from a swarm
- */
-async function languageModel({ model, data }: RunSpecification, file?: Uint8Array): Promise<TransformerInit> {
-  const { MurmurError } = await import('../../core/errors.ts')
-  const { openTokenizer } = await import('../../compute/data/open-tokenizer.ts')
-  const { parseTokenizer } = await import('../../compute/data/parse-tokenizer.ts')
-  const { transformerOf } = await import('../../compute/models/registry.ts')
-  const transformer = transformerOf(model)
-  if (!transformer || data.kind !== 'text') {
-    const message = `Expected a run with model.kind gpt or llama, which can be divided, got ${model.kind}`
-    throw new MurmurError({ code: 'USAGE', message })
-  }
-  const isFetched = file && data.tokenizer.kind === 'file' && data.tokenizer.sha256 !== ''
-  const { vocabulary } = isFetched
-    ? await parseTokenizer(file, "the run's tokenizer")
-    : await openTokenizer(data.tokenizer, process.cwd())
-  return { ...transformer, ...(transformer.kind === 'gpt' && { experts: undefined, route: undefined }), vocabulary }
+async function plan(context: CommandContext, options: Options, run: string | undefined): Promise<void> {
+  const { planRun } = await import('../plan/plan-run.ts')
+  const { describePlan } = await import('../plan/plan-text.ts')
+  const planned = await planRun(context, run, withSettings(options))
+  context.output.result(planned.figures, () => describePlan(planned))
+  if (planned.obstacle) throw new MurmurError({ code: 'USAGE', message: planned.obstacle })
 }

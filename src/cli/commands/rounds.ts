@@ -71,5 +71,10 @@ async function adopt(
 }
 
 async function use(context: CommandContext, options: UseOptions, round: number | undefined): Promise<void> {
-  await (await import('../rounds/use-round.ts')).useRound(context, options, round)
+  const { useRound } = await import('../rounds/use-round.ts')
+  const { roundText } = await import('../rounds/follow-rounds.ts')
+  await useRound(context, options, round, chosen => {
+    const text = `Servers with --follow now take ${roundText(chosen)}, until another round finishes`
+    context.output.result({ round, model: chosen.model }, () => text)
+  })
 }

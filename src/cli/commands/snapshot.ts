@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { addCommand, type CommandContext, commandName, type Runner } from '../command.ts'
+import { commandName } from '../../core/command-name.ts'
+import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { formatBytes, formatCount } from '../format.ts'
 import { dataOption, modelOption } from '../path-options.ts'
 

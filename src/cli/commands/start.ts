@@ -8,7 +8,7 @@ import { addPeerOptions, addWeightsOption, type PeerOptions, peerInit } from '..
 import { addLeadOptions, type LeadOptions } from '../rounds/round-options.ts'
 import { readSecret } from '../secrets.ts'
 import { addServeOption, type ServeOption } from '../serve-option.ts'
-import { addSettingOptions, type SettingOptions } from '../setting-options.ts'
+import { addSettingOptions, type SettingOptions, withSettings } from '../setting-options.ts'
 import { addSharedTextOption, type SharedTextOption } from '../web-option.ts'
 
 export function addStart(program: Command, run: Runner): void {
@@ -66,7 +66,7 @@ async function start(
   const { chosenOptions, noteStoredOptions } = await import('../rounds/site-flags.ts')
   const { runPaths } = await import('../../run/checkpoint/run-directory.ts')
   const admission = await openGate(options, context.signal)
-  const { identified, own } = await prepareStart(context, path, options, readSecret('MURMUR_RUN_KEY'))
+  const { identified, own } = await prepareStart(context, path, withSettings(options), readSecret('MURMUR_RUN_KEY'))
   const name = options.name ?? (own.nextRound ? await lastName(own.directory) : undefined)
   const chosen = await chosenOptions(context, options, 'founder')
   await noteStoredOptions(context, runPaths(own.directory), chosen)

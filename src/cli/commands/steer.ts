@@ -79,12 +79,7 @@ async function reset(context: CommandContext, { directory }: { directory: string
 }
 
 async function remove(context: CommandContext, { directory }: { directory: string }, site: string): Promise<void> {
-  const { lines, ...result } = await (await import('../steer.ts')).revoke(
-    await continuedDirectory(context, directory),
-    site,
-    context.signal,
-  )
-  context.output.result(result, () => lines.join('\n'))
+  await (await import('../steer.ts')).removeSite(context, await continuedDirectory(context, directory), site)
 }
 
 async function leave(

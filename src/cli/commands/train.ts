@@ -3,7 +3,7 @@ import { addCommand, type CommandContext, type Runner } from '../command.ts'
 import { addEnergyOptions } from '../energy-options.ts'
 import { modelPath } from '../fetch-models.ts'
 import { addTrainingOptions, addWeightsOption, type TrainingOptions, trainingInit } from '../peer-options.ts'
-import { addSettingOptions, type SettingOptions } from '../setting-options.ts'
+import { addSettingOptions, type SettingOptions, withSettings } from '../setting-options.ts'
 
 export function addTrain(program: Command, run: Runner): void {
   const command = addCommand(program, {
@@ -32,7 +32,7 @@ async function train(
   const { trainAlone } = await import('../../peer/launch.ts')
   const { prepareStart } = await import('../prepare-run.ts')
   const { showPeer } = await import('../peer-session.ts')
-  const { identified, own } = await prepareStart(context, path, { ...options, isAlone: true })
+  const { identified, own } = await prepareStart(context, path, { ...withSettings(options), isAlone: true })
   const chosen = await (await import('../rounds/site-flags.ts')).chosenOptions(context, options, 'founder')
   const weights = options.weights && (await modelPath(context, options.weights, { isStart: true }))
   await showPeer(

@@ -6,7 +6,6 @@ import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import { streamBase } from '../../run/adapters/adapted-model.ts'
 import { storedSitePrompt } from '../../run/adapters/stored-system-message.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
-import type { CommandContext } from '../command.ts'
 import { type EvaluationOptions, examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
 import { type RunCheckpoint, trainedAmong } from '../data/trained-examples.ts'
 import {
@@ -21,6 +20,7 @@ import {
 import { modelPath } from '../fetch-models.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import { SHARED_ROWS } from '../report/report-text.ts'
+import type { TaskContext } from '../task-context.ts'
 import { type Comparison, differencesOf } from './comparison.ts'
 
 type CompareOptions = EvaluationOptions & AnswerOptions & { data?: string[] }
@@ -36,7 +36,7 @@ interface Candidate {
  * @throws MurmurError `USAGE` without examples; see `streamLanguageModel`, `measureExamples`
  */
 export async function compareModels(
-  context: CommandContext,
+  context: TaskContext,
   names: readonly string[],
   options: CompareOptions,
 ): Promise<Comparison> {
@@ -91,7 +91,7 @@ export async function compareModels(
 }
 
 async function openCandidates(
-  context: CommandContext,
+  context: TaskContext,
   names: readonly string[],
   options: CompareOptions,
 ): Promise<Candidate[]> {
@@ -114,7 +114,7 @@ async function openCandidates(
 }
 
 async function exampleFiles(
-  context: CommandContext,
+  context: TaskContext,
   run: RunCheckpoint | undefined,
   options: CompareOptions,
 ): Promise<ExampleFiles> {

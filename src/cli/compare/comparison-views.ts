@@ -1,11 +1,6 @@
 import { element } from '../../experiment/figure/svg.ts'
-import { printable, truncate } from '../progress/line.ts'
 import { pageTable, plainPage, tag } from '../report/plain-page.ts'
-import { pairs, table } from '../table.ts'
 import { type Comparison, comparisonTables } from './comparison.ts'
-
-/** The most characters of one text that a terminal shows, counted in columns. The page has all of it. */
-const LONGEST = 1000
 
 const STYLE = `main{max-width:90rem}section{border-top:1px solid var(--rule);margin-top:1.4rem}
 section p{white-space:pre-wrap;overflow-wrap:anywhere;margin:0}h3{color:var(--faint);font-weight:500;margin-top:.6rem;overflow-wrap:anywhere}
@@ -14,24 +9,13 @@ section p{white-space:pre-wrap;overflow-wrap:anywhere;margin:0}h3{color:var(--fa
 
 type Labelled = [label: string, text: string]
 
-const textsOf = ({ models, samples }: Comparison): Labelled[][] =>
+/** Returns the prompt, the reference and the answers of each sample. */
+export const textsOf = ({ models, samples }: Comparison): Labelled[][] =>
   samples.map(({ prompt, reference, answers }) => [
     ['prompt', prompt],
     ['reference', reference],
     ...answers.map(({ text, ended }, i): Labelled => [`${models[i]!.model}${ended ? '' : ' (did not end)'}`, text]),
   ])
-
-/** Formats the result of `murmur evaluate` with several models for a terminal: sample answers, then scores. */
-export function comparisonText(comparison: Comparison): string {
-  const samples = textsOf(comparison).map(texts =>
-    pairs(texts.map(([label, text]) => [printable(label), truncate(text, LONGEST)])),
-  )
-  const tables = comparisonTables(comparison).map(({ heading, titles, rows }) => [
-    printable(heading),
-    ...table(titles, rows),
-  ])
-  return [...samples, ...tables].map(lines => lines.join('\n')).join('\n\n')
-}
 
 /** Returns the page of `murmur evaluate --html`, with the models' answers side by side. */
 export function comparisonPage(comparison: Comparison): string {

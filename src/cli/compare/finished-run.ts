@@ -14,9 +14,9 @@ import type { SiteData } from '../../run/own-data/site-data.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
 import { readReport } from '../../run/records/report-files.ts'
 import { runId } from '../../run/specification/run-id.ts'
-import type { CommandContext } from '../command.ts'
 import { modelPath } from '../fetch-models.ts'
 import { showTokenising } from '../progress/tokenising.ts'
+import type { TaskContext } from '../task-context.ts'
 
 export interface FinishedRun {
   /** The run's final checkpoint. */
@@ -33,7 +33,7 @@ export interface FinishedRun {
  * Opens a finished joint fine-tuning, with the data that this site gave it.
  * @throws MurmurError `USAGE` for anything else; see `checkpointData`
  */
-export async function openFinishedRun(context: CommandContext, path: string): Promise<FinishedRun> {
+export async function openFinishedRun(context: TaskContext, path: string): Promise<FinishedRun> {
   const { output, signal } = context
   const refusal = (problem: string): MurmurError =>
     new MurmurError({ code: 'USAGE', message: `${path} ${problem}`, details: { path } })

@@ -10,12 +10,12 @@ import { readBaseline } from '../../run/records/report-files.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import type { CommandContext } from '../command.ts'
-import { type ComputeOptions, computeInit } from '../compute-options.ts'
 import { type AnswerOptions, chooseAnswers, measureExamples } from '../evaluate-examples.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import { formatBytes, formatDuration } from '../format.ts'
 import { runTimes } from '../report/run-times.ts'
+import type { TaskContext } from '../task-context.ts'
+import { type ComputeOptions, computeInit } from '../task-options.ts'
 import { ARMS, type Arm, type ArmComparison } from './arm-comparison.ts'
 import { armPath, comparisonIn, openArmRecord, writeArmRecord } from './arm-store.ts'
 import { LEAST_PAIRS } from './comparison.ts'
@@ -37,7 +37,7 @@ const BYTES_PER_PARAMETER = 12
  * yet.
  * @throws MurmurError see `openFinishedRun`, `openTestSet`, `trainArm`
  */
-export async function runArms(context: CommandContext, path: string, options: ArmOptions): Promise<ArmComparison> {
+export async function runArms(context: TaskContext, path: string, options: ArmOptions): Promise<ArmComparison> {
   const { output, signal } = context
   const { run, delivered, report, files, split } = await openFinishedRun(context, path)
   const { specification } = run

@@ -3,9 +3,9 @@ import { MurmurError } from '../../core/errors.ts'
 import { sha256Of } from '../../core/sha256.ts'
 import type { AnyModel } from '../../pretrained/streamed-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
-import type { CommandContext } from '../command.ts'
 import { examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
 import { commonExamples, type Examples, openExamples } from '../evaluate-examples.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /** The most held-out examples that are measured. They are in random order, so the first ones are a fair sample. */
 const MOST_HELD_OUT = 1000
@@ -24,7 +24,7 @@ interface TestSource {
  * @throws MurmurError `USAGE`; see `openExamples`
  */
 export async function openTestSet(
-  context: CommandContext,
+  context: TaskContext,
   source: TestSource,
   resources: DisposableStack,
 ): Promise<Examples & { skipped: number; isText?: true }> {

@@ -5,8 +5,8 @@ import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { stepsOfEpochs } from '../../run/specification/epoch-steps.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { siteSettings } from '../../run/specification/sites.ts'
-import type { CommandContext } from '../command.ts'
 import { formatDuration, formatLoss } from '../format.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /**
  * The bounds of tuning the personal model: one epoch, but at least `leastSteps` and at most the share `ofRun` of the
@@ -61,7 +61,7 @@ export function armRecipes(
  * @throws MurmurError see `trainAlone`
  */
 export async function trainArm(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   recipe: Recipe,
   init: Omit<Parameters<typeof trainAlone>[1], 'sinks'>,
 ): Promise<void> {

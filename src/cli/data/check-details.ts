@@ -11,9 +11,9 @@ import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import { readPersonalDetails, writePersonalDetails } from '../../run/own-data/details-record.ts'
 import { withReading } from '../../run/own-data/site-data.ts'
-import type { CommandContext } from '../command.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import { openScorer, type ScorerOptions } from '../open-scorer.ts'
+import type { TaskContext } from '../task-context.ts'
 import { type EvaluationOptions, evaluationData } from './evaluation-data.ts'
 
 /**
@@ -21,7 +21,7 @@ import { type EvaluationOptions, evaluationData } from './evaluation-data.ts'
  * @throws MurmurError `USAGE` for a model of no run on text; see `evaluationData`, `openScorer`
  */
 export async function checkDetails(
-  context: CommandContext,
+  context: TaskContext,
   path: string,
   options: EvaluationOptions & ScorerOptions,
 ): Promise<CompletedDetails> {
@@ -63,7 +63,7 @@ export async function checkDetails(
 }
 
 async function countCompleted(
-  context: CommandContext,
+  context: TaskContext,
   model: AnyModel,
   details: readonly Probe[][],
   { name, ...options }: ScorerOptions & { name: string },

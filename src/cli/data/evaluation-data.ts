@@ -2,13 +2,13 @@ import { requireFields } from '../../compute/data/files/survey-files.ts'
 import { findTextFiles, type TextInput } from '../../compute/data/text-input.ts'
 import { type SiteData, withReading } from '../../run/own-data/site-data.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
-import type { CommandContext } from '../command.ts'
+import type { Override } from '../../run/specification/overrides.ts'
 import type { ExampleFiles } from '../evaluate-examples.ts'
-import type { SettingOptions } from '../setting-options.ts'
+import type { TaskContext } from '../task-context.ts'
 import { readingOf } from './reading-option.ts'
 import { type RunCheckpoint, splitOfRun } from './trained-examples.ts'
 
-export type EvaluationOptions = SiteData & Pick<SettingOptions, 'set'> & { from?: string[] }
+export type EvaluationOptions = SiteData & { set?: Override[]; from?: string[] }
 
 const readingIn = ({ set }: EvaluationOptions): TextInput['settings'] =>
   readingOf(['fields', 'columns', 'system', 'hiddenRows'], set)
@@ -41,7 +41,7 @@ export async function examplesToEvaluate(
 
 /** The files with a run's validation examples, and the hashes of those; undefined for other data. @throws MurmurError see `splitOfRun` */
 export async function heldOutExamples(
-  context: CommandContext,
+  context: TaskContext,
   checkpoint: RunCheckpoint,
 ): Promise<(ExampleFiles & { hashes: number[] }) | undefined> {
   const { data } = checkpoint.specification

@@ -1,8 +1,8 @@
 import type { Runner } from '../command.ts'
-import type { FetchingContext } from '../progress/fetching.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /** Turns the Hub data sets among some paths into local ones. Only for paths that this machine's user gave. */
-export async function fetchData(context: FetchingContext, paths: readonly string[]): Promise<string[]> {
+export async function fetchData(context: TaskContext, paths: readonly string[]): Promise<string[]> {
   const local = [...paths]
   for (const [i, path] of paths.entries()) {
     if (!path.startsWith('hf://')) continue

@@ -1,11 +1,12 @@
 import { expertsOf } from '../../compute/models/registry.ts'
+import { commandName } from '../../core/command-name.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { isPersonal, placeholdersText } from '../../core/personal-details.ts'
 import type { Listening } from '../../peer/starting/setup/run-role.ts'
 import { readPersonalDetails } from '../../run/own-data/details-record.ts'
 import { divisionOf } from '../../run/specification/division.ts'
-import { type CommandContext, commandName } from '../command.ts'
-import type { ComputeOptions } from '../compute-options.ts'
+import type { CommandContext } from '../command.ts'
+import type { ComputeOptions } from '../task-options.ts'
 
 /** If training ran on one of these backends, the check runs there too. Otherwise the CPU's decoder is faster. */
 const ACCELERATED = ['pytorch', 'cuda', 'webgpu'] as const

@@ -7,8 +7,8 @@ import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
 import { dataConfig } from '../../run/opening/settle-run.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
-import type { CommandContext } from '../command.ts'
 import { showTokenising } from '../progress/tokenising.ts'
+import type { TaskContext } from '../task-context.ts'
 
 export type RunCheckpoint = Pick<OpenedCheckpoint, 'path' | 'specification' | 'tokenizer'>
 
@@ -18,7 +18,7 @@ export type RunCheckpoint = Pick<OpenedCheckpoint, 'path' | 'specification' | 't
  * @throws MurmurError `DATA_INVALID`
  */
 export async function trainedAmong(
-  context: CommandContext,
+  context: TaskContext,
   checkpoint: RunCheckpoint,
   { found, settings }: { found: { files: readonly DataFile[] }; settings: ReadSettings },
   { only, name }: { only?: ReadonlySet<number>; name?: string } = {},
@@ -45,7 +45,7 @@ export async function trainedAmong(
 
 /** How this site's data was split for a run; undefined if it has none. @throws MurmurError see `checkpointData`, `openPartition` */
 export async function splitOfRun(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   checkpoint: RunCheckpoint,
 ): Promise<Pick<OpenData, 'trainedHashes' | 'heldHashes'> | undefined> {
   const own = await checkpointData(checkpoint, {})
@@ -59,7 +59,7 @@ export async function splitOfRun(
   return data
 }
 
-async function trainedHashes(context: CommandContext, checkpoint: RunCheckpoint): Promise<Set<number>> {
+async function trainedHashes(context: TaskContext, checkpoint: RunCheckpoint): Promise<Set<number>> {
   const { output, signal } = context
   try {
     return new Set((await splitOfRun(context, checkpoint))?.trainedHashes?.())

@@ -1,7 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import { reachOf, relaysOf } from '../../network/reach.ts'
-import { shortPeer } from '../format.ts'
-import { printable } from '../progress/line.ts'
+import { printable, shortPeer } from '../format.ts'
 import type { AddressReport, InvitationReport, MemberReport } from './examine-invitation.ts'
 import type { Finding } from './finding.ts'
 

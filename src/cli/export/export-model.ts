@@ -20,8 +20,8 @@ import { runLanguageModel } from '../../run/model/run-language-model.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
 import { lostSitesOf } from '../../run/records/lost-sites.ts'
 import { missingText } from '../../run/records/result-text.ts'
-import type { CommandContext } from '../command.ts'
 import { fetchShards } from '../fetch-shards.ts'
+import type { TaskContext } from '../task-context.ts'
 import { announceExpert } from '../written-expert.ts'
 import { checkFolder, sayDefaults } from './check-prompts.ts'
 import { type WrittenGguf, writeGgufModel } from './write-gguf-model.ts'
@@ -52,10 +52,10 @@ export interface Exported extends MayHoldExpert {
   gguf?: WrittenGguf
 }
 
-type ExportContext = CommandContext & { staged: StagedFiles }
+type ExportContext = TaskContext & { staged: StagedFiles }
 
 /** Writes a checkpoint or a pretrained model in each of the formats asked for. If one fails, no file has changed. */
-export async function exportModel(context: CommandContext, path: string, options: ExportOptions): Promise<Exported> {
+export async function exportModel(context: TaskContext, path: string, options: ExportOptions): Promise<Exported> {
   return await StagedFiles.during(staged => stageExport({ ...context, staged }, path, options))
 }
 
@@ -88,7 +88,7 @@ async function stageExport(context: ExportContext, path: string, options: Export
 }
 
 async function wholeCheckpoint(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   path: string,
   options: ExportOptions,
 ): Promise<OpenedCheckpoint> {

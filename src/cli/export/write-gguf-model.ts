@@ -7,7 +7,7 @@ import { writeGguf } from '../../pretrained/gguf/write-gguf.ts'
 import { writeFiles } from '../../pretrained/huggingface/write-files.ts'
 import type { StagedFiles } from '../../pretrained/staged-files.ts'
 import { type AnyModel, isStreamed } from '../../pretrained/streamed-model.ts'
-import type { CommandContext } from '../command.ts'
+import type { TaskContext } from '../task-context.ts'
 import { checkGguf, checkModelfile } from './check-prompts.ts'
 
 export interface WrittenGguf {
@@ -22,7 +22,7 @@ export const modelfileOf = (gguf: string): string => `${gguf.replace(/\.gguf$/i,
 
 /** Writes a GGUF file for llama.cpp, and beside it the Modelfile that Ollama needs. */
 export async function writeGgufModel(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   path: string,
   model: AnyModel,
   weights: GgufWeightFormat,

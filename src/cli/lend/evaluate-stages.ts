@@ -4,10 +4,10 @@ import type { StagedModel } from '../../pretrained/blocks/staged-model.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { rowsOf } from '../../run/model/held-out-text.ts'
 import { trainerConfig } from '../../run/model/trainer-settings.ts'
-import type { CommandContext } from '../command.ts'
 import { type EvaluationOptions, evaluationData } from '../data/evaluation-data.ts'
 import { openScorer, type ScorerOptions } from '../open-scorer.ts'
 import { showTokenising } from '../progress/tokenising.ts'
+import type { TaskContext } from '../task-context.ts'
 
 interface TextScore {
   loss: number
@@ -23,7 +23,7 @@ interface TextScore {
  * @throws MurmurError see `evaluationData`, `openPartition` and `openScorer`
  */
 export async function evaluateStagedText(
-  command: CommandContext,
+  command: TaskContext,
   checkpoint: OpenedCheckpoint,
   model: StagedModel,
   options: EvaluationOptions & ScorerOptions & { batches?: number },

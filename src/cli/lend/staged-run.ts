@@ -1,16 +1,16 @@
 import { existsSync } from 'node:fs'
+import { commandName } from '../../core/command-name.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import { splitShardName } from '../../core/split-layout.ts'
 import { isGguf } from '../../pretrained/gguf/is-gguf.ts'
 import { modelFolderOf } from '../../pretrained/huggingface/model-folder.ts'
 import { familyFolder } from '../../pretrained/variants/family-file.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
-import { commandName } from '../command.ts'
-import type { Output } from '../output.ts'
+import type { Reporter } from '../task-context.ts'
 
 /** Opens the checkpoint of a run with `stages`; undefined for any other model. @throws MurmurError see `openCheckpoint` */
 export async function stagedCheckpoint(
-  output: Pick<Output, 'warn'>,
+  output: Pick<Reporter, 'warn'>,
   path: string,
 ): Promise<OpenedCheckpoint | undefined> {
   if (!existsSync(path) || (await isGguf(path)) || (await modelFolderOf(path)) || (await familyFolder(path)))

@@ -6,10 +6,11 @@ import { layersOf, type StagedModel } from '../../pretrained/blocks/staged-model
 import { promptWarning } from '../../run/adapters/trained-chat.ts'
 import type { OpenedCheckpoint } from '../../run/checkpoint/open-checkpoint.ts'
 import { openHeldStage } from '../../run/model-files/held-stage.ts'
-import { type BorrowOptions, EXPOSURE, visitLenders } from '../borrow-layers.ts'
-import type { CommandContext } from '../command.ts'
+import { EXPOSURE, visitLenders } from '../borrow-layers.ts'
 import { shortPeer } from '../format.ts'
 import { showFetching } from '../progress/fetching.ts'
+import type { TaskContext } from '../task-context.ts'
+import type { BorrowOptions } from '../task-options.ts'
 import { notAtSite } from './staged-run.ts'
 
 export type HostsOptions = BorrowOptions &
@@ -21,7 +22,7 @@ export type HostsOptions = BorrowOptions &
  * @throws MurmurError `USAGE` for a later stage; see `openHeldStage`
  */
 export async function openSiteStage(
-  { output }: CommandContext,
+  { output }: TaskContext,
   path: string,
   checkpoint: OpenedCheckpoint,
 ): Promise<StagedModel> {
@@ -37,7 +38,7 @@ export async function openSiteStage(
  * @throws MurmurError see `visitLenders`, `borrowStages` and `openFirstStage`
  */
 export async function generateThroughHosts(
-  command: CommandContext,
+  command: TaskContext,
   model: StagedModel,
   { borrow = [], backend, threads, strict, weights, builtInWeights }: HostsOptions,
   { context, sequences = 1 }: Pick<StageInit, 'context' | 'sequences'>,
@@ -57,7 +58,7 @@ export async function generateThroughHosts(
   return { ...opened, checkLenders: later.checkLender }
 }
 
-function hostNotes({ output }: CommandContext): BorrowStagesComponents['onHost'] {
+function hostNotes({ output }: TaskContext): BorrowStagesComponents['onHost'] {
   const hosts = new Map<string, string>()
   return ({ name, range, trained }, loan) => {
     const before = hosts.get(name)

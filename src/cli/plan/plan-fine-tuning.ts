@@ -6,6 +6,7 @@ import { openPartition } from '../../compute/trainer/open-run.ts'
 import { usesGpu } from '../../compute/trainer/uses-gpu.ts'
 import { MurmurError } from '../../core/errors.ts'
 import { LEAST_MEMBERS } from '../../exchange/secure/group-bounds.ts'
+import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
 import { measuringConfig } from '../../peer/starting/setup/measuring-config.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { identifyTokenizer, storeTokenizer } from '../../run/model/run-tokenizer.ts'
@@ -15,32 +16,41 @@ import { loadSpecification } from '../../run/specification/load.ts'
 import { requireRoom } from '../../run/specification/peer-limit.ts'
 import { resolveDefaults } from '../../run/specification/resolve-defaults.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
-import type { CommandContext } from '../command.ts'
-import { formatBytes, formatDuration } from '../format.ts'
+import type { RunSpecification } from '../../run/specification/schema.ts'
 import { prepareRun } from '../prepare-run.ts'
-import { overridesOf, type SettingOptions } from '../setting-options.ts'
-import { pairs } from '../table.ts'
+import type { TaskContext } from '../task-context.ts'
+import type { RunSettings } from '../task-options.ts'
 import { type DescribedPeers, plannedLinks, plannedPeers } from './described-peers.ts'
-import { estimateRun } from './estimate-run.ts'
-import { planStages } from './plan-stages.ts'
-import { timeSteps } from './time-steps.ts'
+import { estimateRun, type RunEstimate } from './estimate-run.ts'
+import { planStages, type StagesPlan } from './plan-stages.ts'
+import { type StepTimes, timeSteps } from './time-steps.ts'
 
-export interface PlanOptions extends SettingOptions, DescribedPeers {
+export interface PlanOptions extends RunSettings, DescribedPeers {
   threads?: number
   backend?: BackendChoice
   data?: string[]
   validation?: string[]
 }
 
-/** Prints what `start` with the same settings would cost. @throws MurmurError see `prepareRun`, `timeSteps` */
+export interface FineTuningPlan {
+  kind: 'fine-tuning'
+  figures: Pick<PlanInit, 'peers' | 'links'> & {
+    fineTuning: RunEstimate &
+      Pick<StepTimes, 'stepMs' | 'stepCpuMs' | 'parameters'> & { totalMs: number; algorithm: string }
+  }
+  run: RunSpecification
+  description: StepTimes['description']
+}
+
+/** Estimates what `start` with the same settings would cost. @throws MurmurError see `prepareRun`, `timeSteps` */
 export async function planFineTuning(
-  context: CommandContext,
+  context: TaskContext,
   path: string | undefined,
   options: PlanOptions,
-): Promise<void> {
+): Promise<FineTuningPlan | StagesPlan> {
   const { data, backend = 'auto', threads } = options
   const [memory] = [options.memory].flat()
-  const overrides = overridesOf(options)
+  const { overrides } = options
   const loaded = await loadSpecification(path, { overrides, data })
   if (loaded.specification.teacher)
     throw new MurmurError({
@@ -82,36 +92,7 @@ export async function planFineTuning(
     speed: Math.min(...peers.map(({ speed }) => speed)),
     ...links,
   })
-  const parts = Object.entries(estimate.ms).filter(([, ms]) => ms > 0)
-  const totalMs = parts.reduce((sum, [, ms]) => sum + ms, 0)
-  const { algorithm } = run.averaging
-  const { steps, disk, sent, download } = estimate
-  context.output.result(
-    { peers, links, fineTuning: { ...estimate, totalMs, stepMs, stepCpuMs, parameters, algorithm } },
-    () =>
-      pairs([
-        ['sites', `${peers.length}, each with a machine of its own, as much data as here, and ${links.bandwidth} Mb/s`],
-        ['data', description.data],
-        [
-          'steps',
-          `${steps}; one takes ${formatDuration(stepMs)} here, on ${description.backend} with --threads ${description.threads}`,
-        ],
-        [
-          'duration',
-          `about ${formatDuration(totalMs)}: ${parts.map(([name, ms]) => `${name} ${formatDuration(ms)}`).join(', ')}`,
-        ],
-        [
-          'memory',
-          `${formatBytes(estimate.memory)}${description.backend === 'pytorch' ? `, beside PyTorch's. ${description.memory?.summary}` : ''}`,
-        ],
-        ['disk', `${formatBytes(disk)} for ${run.base ? 'the cached base and ' : ''}checkpoints`],
-        ['traffic', `about ${formatBytes(sent)} each way at each site, with ${isSecure ? 'secure ' : ''}${algorithm}`],
-        ['impractical', estimate.impractical],
-        [
-          'joining',
-          peers[1] &&
-            `${formatDuration(download.ms)} more, if each joiner has to fetch ${formatBytes(download.bytes)} first`,
-        ],
-      ]).join('\n'),
-  )
+  const totalMs = Object.values(estimate.ms).reduce((sum, ms) => sum + ms, 0)
+  const fineTuning = { ...estimate, totalMs, stepMs, stepCpuMs, parameters, algorithm: run.averaging.algorithm }
+  return { kind: 'fine-tuning', figures: { peers, links, fineTuning }, run, description }
 }

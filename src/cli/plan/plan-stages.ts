@@ -1,21 +1,19 @@
 import { sizeOf } from '../../compute/engine/graph.ts'
 import type { AdapterSettings } from '../../compute/models/adapter.ts'
 import { mayHaveGpu, probePytorch } from '../../compute/pytorch/choose-pytorch.ts'
-import { MurmurError } from '../../core/errors.ts'
 import { freeMemory } from '../../core/free-memory.ts'
 import { splitIndexOf, splitShardName } from '../../core/split-layout.ts'
-import { fitStages } from '../../experiment/plan/fit-stages.ts'
+import type { PipelineEvent } from '../../core/telemetry.ts'
+import { fitStages, type StageFit } from '../../experiment/plan/fit-stages.ts'
 import { gpuPipeline, linkLimit } from '../../experiment/plan/gpu-pipeline.ts'
+import type { PlanInit } from '../../experiment/plan/plan-forms.ts'
 import { simulatePipeline } from '../../experiment/plan/simulate-pipeline.ts'
 import { createDescribed } from '../../pretrained/load-model.ts'
 import { describeBase } from '../../run/model-files/cached-model-path.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { STAGED_BATCH, TUNING_BATCH } from '../../run/specification/stage-defaults.ts'
+import { TUNING_BATCH } from '../../run/specification/stage-defaults.ts'
 import { stageSettings } from '../../run/specification/stage-settings.ts'
-import type { CommandContext } from '../command.ts'
-import { formatBytes, formatCount, formatDuration } from '../format.ts'
-import { stalenessText } from '../staleness-text.ts'
-import { table } from '../table.ts'
+import type { TaskContext } from '../task-context.ts'
 import { type DescribedPeers, plannedLinks } from './described-peers.ts'
 import type { FoundSwarm } from './find-swarm.ts'
 
@@ -29,27 +27,31 @@ interface TrainingTimes {
   smallBatchSeconds: number | null
 }
 
-/** Compares batches by the time to a loss. A large batch has more tokens a second, but may learn less from them. */
-function timeLines({ steps = 0 }: RunSpecification, { seconds, smallBatchSeconds }: TrainingTimes): string[] {
-  if (seconds === null) return []
-  const own = `The run's ${steps} steps take about ${formatDuration(1000 * seconds)}.`
-  if (smallBatchSeconds === null) return [own]
-  const small = `Batches of ${TUNING_BATCH} take ${formatDuration(1000 * smallBatchSeconds)} for the same examples`
-  return steps >= STAGED_BATCH.leastSteps
-    ? [`${own} ${small}, and should learn about as much if the learning rate follows the batch.`]
-    : [`${own} ${small}, but so few steps are likely to end at a higher loss: leave out --batch.`]
+export interface StagesPlan {
+  kind: 'stages'
+  figures: TrainingTimes &
+    Record<'tokensPerSecond' | 'linkLimit', number> & {
+      stages: StageFit[]
+      links: PlanInit['links']
+      staleness: number | 'auto'
+    }
+  run: RunSpecification
+  /** The tokens of a usual example. */
+  tokens: number
+  choice: Omit<PipelineEvent, 'type'> | undefined
+  obstacle?: string | undefined
 }
 
 /**
- * Prints how the stages of a base fit their hosts' devices, and whether their links are the limit. It loads no weights.
- * @throws MurmurError `USAGE` if a stage does not fit; see `describeBase`
+ * Estimates how the stages of a base fit their hosts' devices, and whether their links are the limit. It loads no weights.
+ * @throws MurmurError see `describeBase`
  */
 export async function planStages(
-  { output, signal }: CommandContext,
+  { signal }: TaskContext,
   run: RunSpecification,
   described: DescribedPeers,
   { swarm, exampleTokens }: { swarm?: FoundSwarm | undefined; exampleTokens?: number | undefined },
-): Promise<void> {
+): Promise<StagesPlan> {
   const { model } = await createDescribed(await describeBase(run.base!))
   const given = [described.memory ?? []].flat()
   const known = Array.from({ length: run.stages! }, (_, i) => {
@@ -62,13 +64,6 @@ export async function planStages(
   const memory = known.map(bytes => bytes ?? own)
   const stages = fitStages(model, { memory, batch: run.batch, context, rank, blocks: run.stageBlocks })
   const lacking = stages.findIndex(({ weights }) => weights === null)
-  const rows = stages.map(({ blocks, memory, needs, weights }, i) => [
-    splitShardName('stage', i),
-    `${blocks}`,
-    ...[memory, needs.bfloat16, needs.nf4].map(formatBytes),
-    weights ?? 'does not fit',
-  ])
-  const advice = `Start with --set 'stageBlocks=[${stages.map(({ blocks }) => blocks)}]', and give each peer its --host.`
   const links = plannedLinks(described, swarm)
   const tokens = Math.round(exampleTokens ?? context)
   const size = {
@@ -87,17 +82,9 @@ export async function planStages(
     smallBatchSeconds: smallBatchRate ? runTokens / smallBatchRate : null,
   }
   const speed = { tokensPerSecond, linkLimit: linkLimit(pipeline), staleness: choice?.staleness ?? pipeline.staleness }
-  output.result({ stages, links, ...speed, ...times }, () =>
-    [
-      `On GPUs under PyTorch, with sequences of ${context} tokens:`,
-      ...table(['stage', 'blocks', 'memory', 'bfloat16 needs', 'nf4 needs', 'base in'], rows),
-      ...(lacking < 0 && !run.stageBlocks ? [advice] : []),
-      `With GPUs of 50 TFLOP/s, ${links.bandwidth} Mb/s and batches of ${run.batch} x ${tokens} tokens: about ${formatCount(tokensPerSecond)} tokens/s, of ${formatCount(speed.linkLimit)} that the links can carry.`,
-      ...timeLines(run, times),
-      `${stalenessText(run, choice)}.`,
-    ].join('\n'),
-  )
-  if (lacking < 0) return
-  const message = `${splitShardName('stage', lacking)} does not fit its device: raise \`stages\`, or lower adapter.context`
-  throw new MurmurError({ code: 'USAGE', message })
+  const obstacle =
+    lacking < 0
+      ? undefined
+      : `${splitShardName('stage', lacking)} does not fit its device: raise \`stages\`, or lower adapter.context`
+  return { kind: 'stages', figures: { stages, links, ...speed, ...times }, run, tokens, choice, obstacle }
 }

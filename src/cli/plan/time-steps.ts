@@ -4,7 +4,7 @@ import type { TensorSpec } from '../../core/layout.ts'
 import { processorTime } from '../../core/processor-time.ts'
 import type { TelemetryEvent } from '../../core/telemetry.ts'
 import { openTrainer } from '../../peer/starting/setup/open-trainer.ts'
-import type { CommandContext } from '../command.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /**
  * How many steps are timed. The first compile graphs, and are `untimed`. Batches differ in length, so as many are timed
@@ -29,7 +29,7 @@ export interface StepTimes {
 }
 
 /** Trains for a few steps to time them, and saves nothing. @throws MurmurError see `openTrainer` */
-export async function timeSteps({ output, signal, clock }: CommandContext, config: TrainerConfig): Promise<StepTimes> {
+export async function timeSteps({ output, signal, clock }: TaskContext, config: TrainerConfig): Promise<StepTimes> {
   await using resources = new AsyncDisposableStack()
   const view = resources.adopt(await output.taskProgress(), each => each.stop())
   view.show(() => ['Loading the model, to time a few steps'])

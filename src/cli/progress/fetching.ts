@@ -1,21 +1,13 @@
-import type { Clock } from '../../core/clock.ts'
 import type { FetchInit, ModelProgress } from '../../pretrained/model-progress.ts'
 import { formatBytes, formatDuration, formatPercent } from '../format.ts'
-import type { Output } from '../output.ts'
-import type { TaskView } from './task-view.ts'
-
-export interface FetchingContext {
-  output: Output
-  signal: AbortSignal
-  clock: Clock
-}
+import type { TaskContext, TaskView } from '../task-context.ts'
 
 /** The size below which no progress is shown. Smaller files arrive before a line about them could be read. */
 const SMALL_BYTES = 5_000_000
 
 /** Shows downloads and conversions during `task`, one line each, and nothing where there are none. */
 export async function showFetching<T>(
-  { output, signal, clock }: FetchingContext,
+  { output, signal, clock }: TaskContext,
   task: (init: FetchInit) => Promise<T>,
 ): Promise<T> {
   let view: Promise<TaskView> | undefined

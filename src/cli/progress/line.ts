@@ -1,4 +1,4 @@
-import { stripVTControlCharacters } from 'node:util'
+import { printable } from '../format.ts'
 import type { Paint, Style } from '../paint.ts'
 
 /** A piece of a terminal line in one style. */
@@ -9,13 +9,6 @@ export interface Span {
 
 export function span(text: string, style: Style = 'plain'): Span {
   return { text: printable(text), style }
-}
-
-/**
- * Removes escape sequences and replaces control characters, because other peers' text must not control the terminal.
- */
-export function printable(text: string): string {
-  return stripVTControlCharacters(text).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, ' ')
 }
 
 const WIDE =

@@ -5,9 +5,16 @@ import { shareText } from '../../run/records/delivery-text.ts'
 import { lengthFor, millisecondsLeft, type RunLength } from '../../run/records/run-length.ts'
 import { stalenessQuantiles } from '../../run/records/staleness-counts.ts'
 import { type PeerSummary, recentTokensPerSecond } from '../../run/records/summary.ts'
-import { formatBytes, formatCount, formatDuration, formatLoss, formatMetrics, formatPercent } from '../format.ts'
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatLoss,
+  formatMetrics,
+  formatPercent,
+  printable,
+} from '../format.ts'
 import { measuredStalenessText } from '../staleness-text.ts'
-import { printable } from './line.ts'
 import { callsText, copiesText, failures, privacyText, progressText } from './render-peer.ts'
 import { stateText, waitedTexts, waitingText } from './state-text.ts'
 

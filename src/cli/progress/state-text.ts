@@ -1,7 +1,5 @@
-import type { PeerSummary } from '../../run/records/summary.ts'
-import { waitingShares } from '../../run/records/summary.ts'
-import { formatPercent } from '../format.ts'
-import { printable } from './line.ts'
+import { type PeerSummary, waitingShares } from '../../run/records/summary.ts'
+import { formatPercent, printable } from '../format.ts'
 
 /**
  * Returns a peer's state as people read it. Records and JSON say `lingering` for a peer that has finished and waits for

@@ -1,12 +1,5 @@
+import type { TaskView } from '../task-context.ts'
 import type { Canvas } from './peer-view.ts'
-
-/** Shows the progress of a long task in a few lines. */
-export interface TaskView {
-  /** Sets the lines to show. @param lines returns them for the terminal's width, the most important one first */
-  show(lines: (columns: number) => readonly string[]): void
-  /** Stops the view, and leaves its last lines on the screen. */
-  stop(): void
-}
 
 const FRAME_MS = 100
 const PLAIN_EVERY_MS = 10_000

@@ -2,11 +2,11 @@ import type { Tokenising } from '../../compute/data/tokenise.ts'
 import { systemClock } from '../../core/clock.ts'
 import { tokenisingReport } from '../../peer/starting/setup/tokenising-report.ts'
 import { recorder } from '../../run/records/recorder.ts'
-import type { Output } from '../output.ts'
+import type { Reporter } from '../task-context.ts'
 
 /** Shows the progress of tokenising during `task`, for commands without a peer. */
 export async function showTokenising<T>(
-  output: Output,
+  output: Reporter,
   task: (onTokenising: (progress: Tokenising) => void) => Promise<T>,
 ): Promise<T> {
   const view = await output.peerProgress({ shape: 'peer' })

@@ -14,8 +14,8 @@ import { dataConfig } from '../../run/opening/settle-run.ts'
 import type { SiteData } from '../../run/own-data/site-data.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
 import { runId } from '../../run/specification/run-id.ts'
-import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
 import { type TrainInPlaceInit, trainInPlace } from '../retrain-model.ts'
+import { type RedactionOptions, redactionOf } from '../task-options.ts'
 import { planTraining, type TrainingPlanInit } from './plan-training.ts'
 
 /** Quantization-aware training of a model, ready to start or resume. */

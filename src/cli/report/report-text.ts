@@ -1,14 +1,11 @@
+import { commandName } from '../../core/command-name.ts'
 import type { RunReport } from '../../core/run-report.ts'
 import { areMany } from '../../core/spread.ts'
-import { allSitesText, reportOverview } from '../../run/records/report-overview.ts'
-import type { ReportTable } from '../../run/records/report-table.ts'
-import { NOT_COMPARED, reportTable } from '../../run/records/report-table.ts'
+import { NOT_COMPARED } from '../../run/records/report-table.ts'
 import { namesText } from '../../run/records/result-text.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { commandName } from '../command.ts'
-import { printable } from '../progress/line.ts'
-import { table } from '../table.ts'
+import { printable } from '../format.ts'
 import type { SiteProtection } from './site-protection.ts'
 
 export const SHARED_ROWS =
@@ -16,17 +13,6 @@ export const SHARED_ROWS =
 
 /** Returns the caveats of a report that no single site can check. */
 export const caveatsOf = ({ sites }: RunReport): string[] => (sites.length > 1 ? [SHARED_ROWS] : [])
-
-/** Formats a run's report for a terminal. @param self the id of the site that reads it */
-export function reportText(report: RunReport, self?: string | null): string {
-  const lines = ({ titles, rows, notes }: ReportTable): string[] => [...table(titles, rows), ...notes.map(printable)]
-  const heading = "Before -> after training, on each site's own validation data:"
-  const overview = reportOverview(report, self)
-  const body = overview
-    ? [...lines(overview.distribution), '', ...lines(overview.notable), allSitesText(report)]
-    : lines(reportTable(report))
-  return [heading, ...body, ...caveatsOf(report)].join('\n')
-}
 
 /** Says with whom a site has exchanged, according to its audit log. Only a report of many sites has this text. */
 export function partnersText({ sites }: RunReport, site: SiteProtection | undefined): string | undefined {
@@ -43,11 +29,6 @@ export interface AloneSection {
   advice: string
   tables: { heading: string; titles: string[]; rows: string[][] }[]
   notes: string[]
-}
-
-export function aloneText({ advice, tables, notes }: AloneSection): string {
-  const lines = tables.flatMap(({ heading, titles, rows }) => [heading, ...table(titles, rows)])
-  return ['', ...lines, ...[...notes, advice].map(printable)].join('\n')
 }
 
 /**

@@ -2,8 +2,7 @@ import { CATEGORIES, type CategoryName, maySend } from '../../core/disclosure-ca
 import { detailCountText, type PersonalDetails, placeholdersText } from '../../core/personal-details.ts'
 import type { PrivacyGuarantee } from '../../core/run-report.ts'
 import { ALL_PEERS } from '../../core/telemetry.ts'
-import { formatBytes, shortPeer } from '../format.ts'
-import { printable } from '../progress/line.ts'
+import { formatBytes, printable, shortPeer } from '../format.ts'
 import type { Recipient, SiteProtection } from './site-protection.ts'
 
 const MOST_SHOWN = 32

@@ -3,14 +3,14 @@ import { join } from 'node:path'
 import { isLocked } from '../../core/file-lock.ts'
 import type { Announcer } from '../../peer/rounds/announcer.ts'
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
-import type { CommandContext } from '../command.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /**
  * Asks the sites that are enrolled for rounds for their states, until `resources` are disposed of.
  * @returns undefined unless the directory is an organizer's, and no running process in it already hears the sites
  */
 export async function askSites(
-  { signal }: CommandContext,
+  { signal }: TaskContext,
   directory: string,
   hearMs: number,
   resources: AsyncDisposableStack,

@@ -1,13 +1,13 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { FinishedRound } from '../../run/checkpoint/stored-rounds.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
-import type { CommandContext } from '../command.ts'
 import { compareModels } from '../compare/compare-models.ts'
 import { COLUMNS, type Difference, LEAST_PAIRS, type Metric } from '../compare/comparison.ts'
 import { examplesToEvaluate, heldOutExamples } from '../data/evaluation-data.ts'
 import { textLoss } from '../evaluate-text.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /**
  * The rise in loss that counts as noise. A loss must rise by more than both the share and the nats, because a paired
@@ -39,7 +39,7 @@ export interface RoundCheck {
  * @throws MurmurError `CORPUS_TOO_SMALL`; see `compareModels`
  */
 export async function checkRound(
-  context: CommandContext,
+  context: TaskContext,
   [serving, candidate]: readonly [FinishedRound, FinishedRound],
   { validation, backend, threads, weights }: ScorerOptions & { validation: readonly string[] | undefined },
 ): Promise<RoundCheck | undefined> {

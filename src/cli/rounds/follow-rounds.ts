@@ -6,10 +6,10 @@ import { ancestorsOf, isPassedOver, readHistory } from '../../run/checkpoint/anc
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import { currentRound, type FinishedRound, hasFinished, storedRounds } from '../../run/checkpoint/stored-rounds.ts'
 import { readDataRecord } from '../../run/own-data/data-record.ts'
-import type { CommandContext } from '../command.ts'
 import { LEAST_PAIRS } from '../compare/comparison.ts'
 import { examplesToEvaluate } from '../data/evaluation-data.ts'
 import type { ScorerOptions } from '../open-scorer.ts'
+import type { TaskContext } from '../task-context.ts'
 import { checkRound } from './check-round.ts'
 
 /** The milliseconds to wait: between two polls, for a round's files to move, and after a failure. */
@@ -29,7 +29,7 @@ export const roundText = ({ round, model }: Pick<FinishedRound, 'round' | 'model
  * serving
  */
 export async function followRounds(
-  context: CommandContext,
+  context: TaskContext,
   root: string,
   options: FollowOptions,
   put: (round: FinishedRound) => Promise<void>,
@@ -53,7 +53,7 @@ export async function followRounds(
     if (round) {
       await put(round)
       serving = round.model
-      if (output.json) output.result({ type: 'round', round: round.round, model: round.model }, () => '')
+      output.event({ type: 'round', round: round.round, model: round.model })
       output.line(`In service: ${roundText(round)}`)
     }
     // After a restart, the model that has passed serves again before a new one is checked.
@@ -90,7 +90,7 @@ async function roundOf(root: string, model: string | undefined): Promise<Finishe
 }
 
 /** Checks the directory's current model if that is new, and records whether it is to be served. */
-async function decide(context: CommandContext, root: string, options: FollowOptions): Promise<void> {
+async function decide(context: TaskContext, root: string, options: FollowOptions): Promise<void> {
   const { output } = context
   const [found, current] = [await readService(root), await currentRound(root)]
   if (!current || found?.considered === current.model) return
@@ -121,7 +121,7 @@ async function decide(context: CommandContext, root: string, options: FollowOpti
   }
   const refusal = { model: current.model, reason: check.scores }
   await writeService(root, { ...stored, considered: current.model, failed: [...failed, refusal] })
-  if (output.json) output.result({ type: 'round-refused', round: current.round, ...refusal }, () => '')
+  output.event({ type: 'round-refused', round: current.round, ...refusal })
   output.warn(
     `Round ${current.round} is clearly worse on this site's validation data, so round ${serving!.round} stays in service: ${check.scores}`,
   )

@@ -14,21 +14,27 @@ import { parseCanonical } from '../../run/specification/canonical.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import { runId } from '../../run/specification/run-id.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import { storedYaml } from '../../run/specification/stored-yaml.ts'
-import type { CommandContext } from '../command.ts'
-import { withoutControls } from '../output.ts'
-import { pairs } from '../table.ts'
+
+export interface InvitationPreview {
+  run: string
+  /** Whether the invitation is for all rounds. */
+  standing: boolean
+  secure: boolean
+  travels: string[]
+  objections: string[]
+  specification: RunSpecification
+}
 
 /**
- * Shows what joining would mean, without joining or reading any data.
+ * Finds out what joining would mean, without joining or reading any data.
  * @param directory the site's run directory. The terms that it accepted are compared with the run's, and its identity
  * opens an invitation that is for this site alone.
  */
 export async function previewInvitation(
-  { output, signal }: CommandContext,
   invitation: Invitation,
   directory: string | undefined,
-): Promise<void> {
+  signal: AbortSignal,
+): Promise<InvitationPreview> {
   const isPersonal = invitation.ticket !== undefined && !invitation.ticket.secret
   const identity = isPersonal && directory !== undefined ? runPaths(directory).identity : undefined
   if (isPersonal && !(identity && existsSync(identity))) {
@@ -45,24 +51,7 @@ export async function previewInvitation(
   const objections = accepted ? objectionsTo(accepted, asked, standing).map(objectionText) : []
   const secure = Boolean(runFeatures(specification).secure)
   const travels = whatTravels(specification)
-  const run = runId(specification)
-  output.result({ run, standing, secure, travels, objections, specification }, () =>
-    [
-      ...pairs([
-        ['run', `${run} (${specification.name}), round ${specification.round ?? 1}`],
-        [
-          'invitation',
-          standing ? 'for all rounds; these are the latest settings' : invitation.ticket ? 'for this run' : 'public',
-        ],
-        ['secure aggregation', secure ? 'yes' : 'no'],
-        ...travels.map((text, i) => [i === 0 ? 'members receive' : '', text] as const),
-        ['stays at this site', 'its files, their names and its identity key'],
-        ...objections.map(text => ['not accepted', text] as const),
-      ]),
-      '',
-      withoutControls(storedYaml(specification)).trimEnd(),
-    ].join('\n'),
-  )
+  return { run: runId(specification), standing, secure, travels, objections, specification }
 }
 
 /** Lists what other members would receive from this site. docs/reference/security.md has every field. */

@@ -3,7 +3,7 @@ import { isEnrolled } from '../../peer/rounds/enrolment.ts'
 import { isSiteOption, readSiteOptions, type SiteOptions, siteOptionsPath } from '../../peer/rounds/site-options.ts'
 import type { RunPaths } from '../../run/checkpoint/run-directory.ts'
 import type { CommandContext } from '../command.ts'
-import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
+import { type RedactionOptions, redactionOf } from '../task-options.ts'
 
 /** Options that `join --stay` acts on itself, whatever trains its rounds. */
 const OF_STAY = ['stay', 'run', 'directory', 'health', 'failOnInterrupt', 'json', 'quiet', 'migrate']

@@ -1,8 +1,8 @@
 import { MurmurError, usage } from '../../core/errors.ts'
 import { readService, writeService } from '../../peer/rounds/in-service.ts'
 import { currentRound, type FinishedRound, finishedRound } from '../../run/checkpoint/stored-rounds.ts'
-import type { CommandContext } from '../command.ts'
-import { type FollowOptions, followRounds, roundText } from './follow-rounds.ts'
+import type { TaskContext } from '../task-context.ts'
+import { type FollowOptions, followRounds } from './follow-rounds.ts'
 import { startCommand } from './user-command.ts'
 
 /** The milliseconds that a hook may take, enough to export a large model and reload it. */
@@ -20,9 +20,10 @@ export interface UseOptions extends FollowOptions {
  * Runs `murmur use`: chooses the round that this site serves. With --follow, it then calls the hook for each new one.
  */
 export async function useRound(
-  context: CommandContext,
+  context: TaskContext,
   options: UseOptions,
   number: number | undefined,
+  onChosen: (round: FinishedRound) => void,
 ): Promise<void> {
   const { directory, follow, hook } = options
   if (number === undefined && !follow)
@@ -36,14 +37,13 @@ export async function useRound(
     const failure = failed.find(({ model }) => model === round.model)
     if (failure) context.output.warn(`Round ${number} failed this site's check: ${failure.reason}`)
     if (hook && !follow) await runHook(context, hook, round)
-    const text = `Servers with --follow now take ${roundText(round)}, until another round finishes`
-    context.output.result({ round: number, model: round.model }, () => text)
+    onChosen(round)
   }
   if (follow) await followRounds(context, directory, options, round => runHook(context, hook!, round))
 }
 
 async function runHook(
-  { signal }: CommandContext,
+  { signal }: TaskContext,
   hook: string,
   { delivered, round, model }: FinishedRound,
 ): Promise<void> {

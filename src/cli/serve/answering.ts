@@ -1,5 +1,6 @@
 import { tokenSet } from '../../compute/data/token-set.ts'
 import type { LargerModels } from '../../compute/generate/larger-models.ts'
+import { commandName } from '../../core/command-name.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import { isErrorCode, MurmurError } from '../../core/errors.ts'
 import type { Telemetry } from '../../core/telemetry.ts'
@@ -12,7 +13,7 @@ import { RemoteModels, type RemoteModelsInit } from '../../peer/answering/remote
 import { shareModel } from '../../peer/answering/share-model.ts'
 import type { AnsweringPeer } from '../../peer/answering-peer.ts'
 import type { ServedModel } from '../../serve/served-model.ts'
-import { type CommandContext, commandName } from '../command.ts'
+import type { CommandContext } from '../command.ts'
 import { formatCount, formatDuration, shortPeer } from '../format.ts'
 import { noteReach } from '../reach-note.ts'
 
@@ -75,7 +76,7 @@ export class Answering {
     for (const peer of this.#peers) {
       await shareModel({ ...peer, clock, places }, model)
       const { transport, name, directory, invitations } = peer
-      if (output.json) output.result({ type: 'sharing', peer: transport.id, name, directory, invitations }, () => '')
+      output.event({ type: 'sharing', peer: transport.id, name, directory, invitations })
     }
     const [invitation] = this.#peers.flatMap(({ invitations }) => invitations)
     if (invitation) {
@@ -94,7 +95,7 @@ export class Answering {
     this.#first.resolve(model)
     const { output } = this.#context
     const { peer, offer, roundTripMs } = model
-    if (output.json) output.result({ type: 'nearby', peer, ...offer, roundTripMs }, () => '')
+    output.event({ type: 'nearby', peer, ...offer, roundTripMs })
     const size = `${formatCount(offer.parameters)} parameters, context ${offer.context}`
     const where = `${shortPeer(peer)}, ${formatDuration(roundTripMs)} away`
     output.line(`Found ${offer.model} (${size}) at ${where}${this.#own ? whyNot(offer, this.#own) : ''}`)

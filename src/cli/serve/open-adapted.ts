@@ -4,11 +4,11 @@ import { generatorOf } from '../../pretrained/open-model.ts'
 import { openAdapters } from '../../run/adapters/open-adapters.ts'
 import { streamLanguageModel } from '../../run/model/open-language-model.ts'
 import { type ServedModel, servedModel } from '../../serve/served-model.ts'
-import type { CommandContext } from '../command.ts'
 import { modelPath } from '../fetch-models.ts'
 import { fetchShards } from '../fetch-shards.ts'
 import { showFetching } from '../progress/fetching.ts'
-import { audienceOf, type WriterOptions } from '../writer-options.ts'
+import type { TaskContext } from '../task-context.ts'
+import { audienceOf, type WriterOptions } from '../task-options.ts'
 
 /**
  * Opens a base model and the LoRA adapters that share its weights, until `resources` are disposed of.
@@ -17,7 +17,7 @@ import { audienceOf, type WriterOptions } from '../writer-options.ts'
  * @throws MurmurError see `streamLanguageModel`, `openAdapters` and `generatorOf`
  */
 export async function openAdapted(
-  { output, signal, clock }: CommandContext,
+  { output, signal, clock }: TaskContext,
   path: string,
   paths: readonly string[],
   options: WriterOptions & Pick<OpenGeneratorInit, 'context' | 'sequences'>,

@@ -7,7 +7,7 @@ import type { Escalation } from '../../serve/escalation/escalation.ts'
 import { Sureness } from '../../serve/escalation/sureness.ts'
 import type { CommandContext } from '../command.ts'
 import type { EscalationOptions } from '../escalation-options.ts'
-import { redactionOf } from '../redaction-options.ts'
+import { redactionOf } from '../task-options.ts'
 
 /**
  * Prepares the passing of hard requests to larger remote models, with the local model's confidence calibration and the

@@ -17,8 +17,7 @@ export function reportCost(
       meter.stop()
       const cost = costOf(meter.totals)
       if (!cost?.tokens) return
-      if (output.json) output.result({ type: 'summary', cost }, () => '')
-      else output.line(`Generated ${formatCount(cost.tokens)} tokens; ${costText(cost)}`)
+      output.event({ type: 'summary', cost }, `Generated ${formatCount(cost.tokens)} tokens; ${costText(cost)}`)
     },
   }
 }

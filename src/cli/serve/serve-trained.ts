@@ -52,7 +52,7 @@ export async function openTrained(
     const { transport, telemetry, specification } = trained
     await shareTrained({ transport, telemetry, clock: context.clock, places: guests }, served, runId(specification))
   }
-  if (output.json) output.result({ type: 'serving', ...service }, () => '')
+  output.event({ type: 'serving', ...service })
   const taken = port !== undefined && port !== 0 && service.port !== port ? ` (port ${port} is taken)` : ''
   output.line(`Serving at ${service.url}${taken}`)
   if (service.remoteUrl) output.line(`From other machines: ${service.remoteUrl}`)

@@ -9,8 +9,8 @@ import type { Variant } from '../../pretrained/variants/family-file.ts'
 import type { OpenedLanguageModel } from '../../run/model/open-language-model.ts'
 import { withReading, withRemembered } from '../../run/own-data/site-data.ts'
 import { checkpointData } from '../../run/own-data/stored-data.ts'
-import { type RedactionOptions, redactionOf } from '../redaction-options.ts'
 import { retrainModel } from '../retrain-model.ts'
+import { type RedactionOptions, redactionOf } from '../task-options.ts'
 
 export interface RetrainVariantInit extends RedactionOptions {
   name: string

@@ -10,8 +10,8 @@ import { isDirectory, openCheckpoint } from '../../run/checkpoint/open-checkpoin
 import { runPaths } from '../../run/checkpoint/run-directory.ts'
 import type { SwarmSnapshot } from '../../run/checkpoint/write-snapshot.ts'
 import { divisionOf } from '../../run/specification/division.ts'
-import type { CommandContext } from '../command.ts'
 import { fetchShards } from '../fetch-shards.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /**
  * Takes a snapshot from the newest checkpoints of peers on this machine, which may go on training. Whole models are
@@ -19,7 +19,7 @@ import { fetchShards } from '../fetch-shards.ts'
  * @param places run directories of one run, or folders with run directories
  */
 export async function snapshotOfDirectories(
-  { output, signal }: CommandContext,
+  { output, signal }: TaskContext,
   places: readonly string[],
 ): Promise<SwarmSnapshot> {
   const paths = (await Promise.all(places.map(async place => runsIn(await chosenRun(place))))).flat()

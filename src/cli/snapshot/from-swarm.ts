@@ -16,7 +16,7 @@ import { layoutOfRun } from '../../run/checkpoint/checkpoint-model.ts'
 import type { SwarmSnapshot } from '../../run/checkpoint/write-snapshot.ts'
 import { divisionOf } from '../../run/specification/division.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
-import type { CommandContext } from '../command.ts'
+import type { TaskContext } from '../task-context.ts'
 
 /** The most peers whose parameters are fetched. Near consensus, more of them change the mean little. */
 const MOST_PEERS = 16
@@ -28,7 +28,7 @@ const POLL_MS = 100
 
 /** Takes a snapshot of a running swarm, which trains on meanwhile: the mean of its peers' parameters. */
 export async function snapshotOfSwarm(
-  { clock, output, signal }: CommandContext,
+  { clock, output, signal }: TaskContext,
   text: string,
   places: { data?: readonly string[]; model?: string },
 ): Promise<SwarmSnapshot> {

@@ -60,7 +60,7 @@ export async function openPage(
       const query = token === undefined ? '' : `?token=${token}`
       const url = near && `http://${near}:${port}/${query}`
       const remoteUrls = far.map(each => `https://${each.includes(':') ? `[${each}]` : each}:${port}/${query}`)
-      if (output.json) output.result({ type: 'page', url, port, remoteUrls }, () => '')
+      output.event({ type: 'page', url, port, remoteUrls })
       const taken = asked !== 0 && port !== asked ? ` (port ${asked} is taken)` : ''
       if (url) output.line(`Join with a browser: ${url}${taken}`)
       showRemote(output, remoteUrls)

@@ -1,10 +1,8 @@
 import { z } from 'zod'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { GradientNorms } from '../../core/step-scaling.ts'
-import type { Clipping } from './clip.ts'
-import { clipping } from './clip.ts'
-import type { OptimizerConfig } from './registry.ts'
-import { createOptimizer } from './registry.ts'
+import { type Clipping, clipping } from './clip.ts'
+import { createOptimizer, type OptimizerConfig } from './registry.ts'
 
 /**
  * The settings that turn a gradient into an update. They travel as one object from run.yaml to every replica and

@@ -1,12 +1,12 @@
 import type { Arena } from '../../core/arena.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
 import { addScaled, allFinite, copyVector, dotProduct } from '../../core/vector.ts'
-import type { MeasureInit } from '../engine/engine.ts'
 import {
   type BackendName,
   type Batch,
   type GradientInit,
   gradientTensors,
+  type MeasureInit,
   type Precision,
   type TrainingGraph,
   type TrainingMemory,
@@ -16,8 +16,7 @@ import { microBatches, microBatchSeed } from '../engine/micro-batches.ts'
 import type { OptimizerFactory } from '../optim/optimizer.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { Statistics } from '../optim/statistics.ts'
-import type { UpdateSettings } from '../optim/update-settings.ts'
-import { prepareGradient, updateSettingsOf } from '../optim/update-settings.ts'
+import { prepareGradient, type UpdateSettings, updateSettingsOf } from '../optim/update-settings.ts'
 import { ExpertFeedback } from './expert-feedback.ts'
 import { LossScale } from './loss-scale.ts'
 import type { Replica, ReplicaVectors, StateRange, UpdateInit, UpdateReport } from './replica.ts'

@@ -19,8 +19,7 @@ import { countParameters } from './count-parameters.ts'
 import { identifyContents } from './identify-files.ts'
 import type { StartRequest } from './read-directory.ts'
 import { requestedRun } from './requested-run.ts'
-import type { OwnData } from './settle-run.ts'
-import { settleRun } from './settle-run.ts'
+import { type OwnData, settleRun } from './settle-run.ts'
 
 /** What a user's own training loop tells about its model. */
 export interface LoopModel {

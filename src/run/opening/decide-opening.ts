@@ -1,12 +1,10 @@
 import { MurmurError } from '../../core/errors.ts'
 import { ancestorsAfter, lineageAfter } from '../checkpoint/ancestors.ts'
 import type { StoredRound } from '../checkpoint/stored-rounds.ts'
-import type { PlacedRun, Successor } from '../checkpoint/successor.ts'
-import { changesOf, requireContinuable } from '../checkpoint/successor.ts'
+import { changesOf, type PlacedRun, requireContinuable, type Successor } from '../checkpoint/successor.ts'
 import type { RunSpecification } from '../specification/schema.ts'
 import { confirmStart, runAskedFor } from './confirm-start.ts'
-import type { NextRound } from './decide-round.ts'
-import { decideRound } from './decide-round.ts'
+import { decideRound, type NextRound } from './decide-round.ts'
 import type { DirectoryContents, StartRequest } from './read-directory.ts'
 
 // The second step of opening a run. It touches no file, so a question or refusal leaves the directory as it was.

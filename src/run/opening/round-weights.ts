@@ -5,8 +5,7 @@ import { ROUNDS, runPaths } from '../checkpoint/run-directory.ts'
 import { currentRound, storedRounds } from '../checkpoint/stored-rounds.ts'
 import { readEvents } from '../records/read-events.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import type { FirstWeights } from './first-weights.ts'
-import { beginsWithText, openFirstWeights } from './first-weights.ts'
+import { beginsWithText, type FirstWeights, openFirstWeights } from './first-weights.ts'
 
 // Finds out what `--weights` means for a directory that holds a model, which goes on from its own series of runs.
 

@@ -3,11 +3,9 @@ import type { RunPaths } from '../checkpoint/run-directory.ts'
 import { isFinished } from '../checkpoint/successor.ts'
 import { runId } from '../specification/run-id.ts'
 import type { RunSpecification } from '../specification/schema.ts'
-import type { TextStart } from './confirm-text.ts'
-import { confirmText } from './confirm-text.ts'
+import { confirmText, type TextStart } from './confirm-text.ts'
 import { dataChange } from './data-fingerprint.ts'
-import type { DataRecord } from './data-record.ts'
-import { readDataRecord, readRedaction, writeDataRecord } from './data-record.ts'
+import { type DataRecord, readDataRecord, readRedaction, writeDataRecord } from './data-record.ts'
 
 /**
  * Notes a site's files for the run in its directory.

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import test from 'ava'
-import { commandName } from '../../../src/cli/command.ts'
+import { commandName } from '../../../src/core/command-name.ts'
 
 test('suggested commands run this program, however it was started', t => {
   const folder = mkdtempSync(join(tmpdir(), 'murmur-path-'))

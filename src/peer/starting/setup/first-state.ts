@@ -10,8 +10,7 @@ import { latestCheckpoint, latestPaged, stateFolderOf } from '../../../run/check
 import type { CheckpointState } from '../../../run/checkpoint/checkpoint-file.ts'
 import { adoptModel, inMemory, type ModelState } from '../../../run/checkpoint/model-state.ts'
 import type { RunDirectory } from '../../../run/checkpoint/run-directory.ts'
-import type { FirstWeights } from '../../../run/opening/first-weights.ts'
-import { beginsWithText } from '../../../run/opening/first-weights.ts'
+import { beginsWithText, type FirstWeights } from '../../../run/opening/first-weights.ts'
 import type { SwarmMemberInit } from '../../member/swarm-member.ts'
 
 // Gives a peer's trainer its first state: the checkpoint of its last session, or given weights.

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { reportPage } from '../../../../src/cli/report/report-page.ts'
-import { reportText } from '../../../../src/cli/report/report-text.ts'
+import { reportText } from '../../../../src/cli/report/report-tables.ts'
 import { systemClock } from '../../../../src/core/clock.ts'
 import type { Delivery } from '../../../../src/core/delivery.ts'
 import type { TelemetryEvent } from '../../../../src/core/telemetry.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { reportPage } from '../../../../../src/cli/report/report-page.ts'
-import { reportText } from '../../../../../src/cli/report/report-text.ts'
+import { reportText } from '../../../../../src/cli/report/report-tables.ts'
 import type { ReportedSite, Score } from '../../../../../src/core/run-report.ts'
 import { decodeLayout } from '../../../../../src/peer/ending/keeping/kept-layout.ts'
 import { verdictOf } from '../../../../../src/peer/ending/verdict.ts'
