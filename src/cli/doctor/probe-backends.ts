@@ -64,7 +64,8 @@ async function choice(probes: readonly BackendProbe[]): Promise<Finding> {
   const found = new Map(probes.map(probe => [probe.name, probe]))
   try {
     const { backend, why } = await chooseBackend(async name => found.get(name)!)
-    return { name: 'auto', status: 'ok', found: `${backend}: ${why}`, essential: true }
+    const proviso = found.get(backend)!.accelerated ? "; cpu where that computes a job's step as fast" : ''
+    return { name: 'auto', status: 'ok', found: `${backend}: ${why}${proviso}`, essential: true }
   } catch (error) {
     if (!isErrorCode(error, 'BACKEND_UNAVAILABLE')) throw error
     return {
