@@ -117,6 +117,16 @@ export interface SharedModel {
    * @returns the sites whose model is faster to fetch; none if the updates sufficed
    */
   catchUp(step: number, signal: AbortSignal): Promise<PeerId[]>
+  /**
+   * Fetches the model of one of these sites rounded to 8 bits, if the exact one would take longer than `exactMs` on this
+   * site's link. Its version is marked as inexact. The averager must be stopped.
+   * @returns undefined if the exact model should be fetched instead
+   */
+  fetchRounded?(
+    into: LongVector,
+    init: { sites: readonly PeerId[]; exactMs: number },
+    signal: AbortSignal,
+  ): Promise<{ version: LogCounts; source: PeerId } | undefined>
   /** Returns a promise if publishing lags training by more than `steps`, which resolves when it has caught up. */
   overdue(steps: number, signal: AbortSignal): Promise<void> | undefined
   /**
