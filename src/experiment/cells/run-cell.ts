@@ -31,7 +31,7 @@ export async function runCell(settings: Settings, cell: CellInit, init: Simulate
  * @throws MurmurError `TOPOLOGY_IMPOSSIBLE`
  */
 export function requirePossible({ peers, run: { averaging } }: Pick<Settings, 'peers' | 'run'>): void {
-  if (!('topology' in averaging)) return
+  if (!('topology' in averaging) || !averaging.topology) return
   const { topology } = averaging
   const members = Array.from({ length: peers }, (_, i) => `${i}`)
   createTopology(topology).mixing(members, 0)
