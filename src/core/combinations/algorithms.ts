@@ -6,6 +6,8 @@ interface AlgorithmTraits {
   synchronous?: true
   /** The algorithm averages each shard among its own hosts, as split models need. */
   shardwise?: true
+  /** It does so for one set of hosts at a time: those of a stage, of a slice, or of the trunk beside routed experts. */
+  oneGroup?: true
   /** Sites may weigh differently. */
   weights?: true
   /** Sites share their optimizers' moments. */
@@ -37,14 +39,14 @@ const GOSSIP = {
 const ALGORITHMS = {
   pairwise: GOSSIP,
   sparta: { ending: 'mean', shardwise: true, weights: true, partialView: true },
-  sparse: { ending: 'shared', weights: true, moments: true },
+  sparse: { ending: 'shared', shardwise: true, oneGroup: true, weights: true, moments: true },
   'push-sum': { ending: 'mean', shardwise: true },
   fragments: GOSSIP,
   easgd: { ending: 'mean', shardwise: true },
   'parameter-server': { ending: 'mean' },
   none: { ending: 'alone', shardwise: true },
   'all-reduce': { ending: 'mean', synchronous: true, gradients: true, weights: true, secure: true },
-  'local-sgd': { ending: 'mean', synchronous: true, weights: true },
+  'local-sgd': { ending: 'mean', synchronous: true, shardwise: true, oneGroup: true, weights: true },
   diloco: { ending: 'mean', synchronous: true },
   noloco: { ending: 'mean', synchronous: true },
   moshpit: { ending: 'mean', synchronous: true },

@@ -24,7 +24,10 @@ export const FEATURES = {
   statistics: { name: 'Batch statistics', by: 'batch normalisation in a custom model' },
   images: { name: 'Images', by: '`data.kind: images`' },
   sgd: { name: 'SGD', by: '`optimizer.kind: sgd`' },
-  wholeAveraging: { name: 'Whole-model averaging', by: 'the synchronous algorithms, `sparse` and `parameter-server`' },
+  wholeAveraging: {
+    name: 'Whole-model averaging',
+    by: '`parameter-server`, and the synchronous algorithms but `local-sgd`',
+  },
   gradientAveraging: { name: 'Gradient averaging', by: '`all-reduce`' },
   powerSgd: { name: 'PowerSGD', by: '`averaging.compressor: powersgd`, a kind of gradient averaging' },
   secure: { name: 'Secure aggregation', by: '`--secure` or `averaging.secure`, a kind of whole-model averaging' },

@@ -87,8 +87,10 @@ export class AveragedModel implements FamilyModel {
   async onJoined(): Promise<void> {
     const { outer } = this.averager
     const { step } = this.c.member.progress
-    const saved = outer && step === this.init.resumed?.step && (await this.c.checkpoints.outer?.read())
-    if (saved) outer.resume(saved, saved.step === step)
+    const saved = outer && this.init.resumed && (await this.c.checkpoints.outer?.read())
+    if (!saved) return
+    if (step === this.init.resumed?.step) outer.resume(saved, saved.step === step)
+    else outer.resumeOwn?.(saved)
   }
 
   async lend(_: LongVector, copyShown: () => Promise<number>): ReturnType<FamilyModel['lend']> {
@@ -174,6 +176,8 @@ export class AveragedModel implements FamilyModel {
   }
 
   nextRound(step: number): number {
+    // The host of a later stage or slice follows the sites' steps instead: see `followRounds`.
+    if (!this.c.member.hasText) return Infinity
     return this.averager.barriers?.after(step) ?? Infinity
   }
 

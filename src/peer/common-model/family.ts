@@ -3,6 +3,7 @@ import { createAverager } from '../../exchange/averaging/registry.ts'
 import { SummingAverager } from '../../exchange/power-sgd/summing-averager.ts'
 import type { FamilyModel } from '../member/common-model.ts'
 import { rulesOf } from '../member/rules.ts'
+import { amongHosts } from '../shards/open-hosting.ts'
 import type { FamilyComponents, FamilyInit } from './averaged-model.ts'
 import { AveragedModel } from './averaged-model.ts'
 import { GradientModel } from './gradient-model.ts'
@@ -23,7 +24,7 @@ export function familyOf(init: FamilyInit): Family {
   const isIdle = init.alone && (isReplicated || isMasked)
   const { averager: factory = createAverager(isIdle ? { algorithm: 'none' } : init.specification.averaging) } = init
   return {
-    createAverager: factory,
+    createAverager: isIdle ? factory : amongHosts(factory, init.specification),
     openModel(components) {
       const { averager } = components.member.averaging
       if (averager.shared) return new ReplicatedModel(components, init)

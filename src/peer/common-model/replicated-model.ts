@@ -8,6 +8,7 @@ import type { SharedModel } from '../../exchange/averager.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { ModelState } from '../../run/checkpoint/model-state.ts'
 import { bareState, restoreModel } from '../../run/checkpoint/model-state.ts'
+import { finishTogether } from '../ending/finish.ts'
 import { linger } from '../ending/linger.ts'
 import { hasRunAhead } from '../member/claim.ts'
 import type { Adopted, CandidateSource, CommonModel, Fetched, FrozenModel, Origin } from '../member/common-model.ts'
@@ -33,6 +34,12 @@ export class ReplicatedModel extends AveragedModel {
     return this.averager.shared!
   }
 
+  /** Whether the replica is only the trunk. The experts after it are the trainer's, and end with a final mean. */
+  get #isTrunk(): boolean {
+    const { form } = this.c.member.hosting
+    return form === 'experts' || form === 'mixture'
+  }
+
   override get delivery(): Delivery | undefined {
     return this.#replica.delivery
   }
@@ -42,7 +49,8 @@ export class ReplicatedModel extends AveragedModel {
     if (logs) await this.#replica.reset(logs)
   }
 
-  override async lend(into: LongVector): ReturnType<CommonModel['lend']> {
+  override async lend(...[into, copyShown]: Parameters<CommonModel['lend']>): ReturnType<CommonModel['lend']> {
+    if (this.#isTrunk) await copyShown()
     const version = await this.#replica.lend(into)
     return { version, hashes: this.#replica.hashesAt?.(version), step: this.c.member.progress.step }
   }
@@ -53,7 +61,7 @@ export class ReplicatedModel extends AveragedModel {
     if (replica.isBehindTrainer) return await super.freeze(own)
     const { paged } = trainer
     const { final } = replica
-    if (final)
+    if (final && !this.#isTrunk)
       return {
         ...(paged ? bareState(paged.step) : (own ?? (await trainer.save()))),
         ...this.#named(final.parameters, final.version),
@@ -118,7 +126,7 @@ export class ReplicatedModel extends AveragedModel {
   }
 
   override async restore(): Promise<boolean> {
-    if (this.#replica.isBehindTrainer) return false
+    if (this.#replica.isBehindTrainer || this.#isTrunk) return false
     const parameters = scratchOf(this.c.trainer, this.c.trainer.layout.length)
     const logs = await this.#replica.copy(parameters)
     await this.adopt({ parameters, origin: { logs } }).finally(() => release(parameters))
@@ -164,12 +172,13 @@ export class ReplicatedModel extends AveragedModel {
     await replica.flush(signal, Math.max(ms, 1000 * this.init.specification.heartbeat.timeout) / 2)
     this.progress.deliveries.onFlushed()
     await this.#linger(actions, ms, signal)
-    const sites = (): PeerId[] => (expectsMean ? member.shardGroups[0]!.finished() : [])
+    const sites = (): PeerId[] => (expectsMean ? member.finishedHosts() : [])
     if (sites().length === 0 && replica.isBehindTrainer) return { ...ENDS_ALONE, expectsMean }
     const members = await replica.agree(sites, Math.max(LEAST_AGREEMENT_MS, ms), signal)
     await restoreModel(trainer, await this.freeze())
     const isMean = members.length > 1
-    if (isMean) await actions.evaluate()
+    // A model in stages or slices is measured when all of them are final.
+    if (isMean && member.hosting.form !== 'cut') await actions.evaluate()
     return { ...ENDS_ALONE, expectsMean, members, isMean, holders: replica.final?.holders }
   }
 
@@ -181,7 +190,8 @@ export class ReplicatedModel extends AveragedModel {
       () => {},
     )
     try {
-      await linger(this.c, this.c.member, { ...this.settings, ms, save: async () => {} }, signal)
+      const settings = { ...this.settings, ...actions, ms, save: async () => {} }
+      await (this.#isTrunk ? finishTogether : linger)(this.c, this.c.member, settings, signal)
     } finally {
       over.abort('the wait is over')
       await saving

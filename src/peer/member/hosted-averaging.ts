@@ -14,6 +14,7 @@ import { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import type { Averager, AveragerComponents, AveragerFactory } from '../../exchange/averager.ts'
 import { deriveTransport } from '../../network/derived-transport.ts'
 import type { Membership } from '../../network/membership/membership.ts'
+import { sameItems } from '../../network/membership/status.ts'
 import { withReplaceableHandlers } from '../../network/replaceable-handlers.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { withPaths } from './with-paths.ts'
@@ -96,7 +97,9 @@ export class HostedAveraging {
   async replace(shards: readonly Shard[]): Promise<void> {
     await this.stop()
     this.acceptance = 1
-    if (!this.averager.shared) this.averager = this.#create(shards)
+    const { shared, hosts } = this.averager
+    const names = shards.map(({ name }) => name)
+    if (!shared || !sameItems(hosts, names)) this.averager = this.#create(shards)
     await this.averager.start()
   }
 
@@ -162,7 +165,7 @@ export class HostedAveraging {
       parameters: this.#vectors.parameters,
       shards,
       tensors: this.#c.trainer.layout.tensors,
-      joining: () => membership.peers().some(({ state }) => state === 'joining'),
+      joining: () => membership.peers().some(peer => peer.state === 'joining' && peer.shards.includes(shards[0]!.name)),
       run,
       partners: shard => this.#level(membership.hosts(shard)),
       training: shard => this.#level(membership.training(shard)),

@@ -298,13 +298,23 @@ export class SwarmMember {
     return this.membership.peers().filter(isAwaited).length
   }
 
-  /** This peer's shards, grouped by the peers that host them too. */
+  /** The shards that end with a final mean, grouped by the peers that host them too. */
   get shardGroups(): readonly ShardGroup[] {
-    const groups = shardGroupsOf(this.shards, {
-      peers: () => this.membership.peers().filter(({ peer }) => !this.#c.site.isApart(peer)),
-    })
+    const groups = this.#groups()
+    if (this.averaging.averager.shared) return groups.slice(1)
     // A mixture's trunk and experts have different hosts, and each mean counts by itself.
     return groups.length === 1 ? inPieces(groups[0]!) : groups
+  }
+
+  /** Returns the other hosts of this peer's model, stage, slice or trunk that have finished the run. */
+  finishedHosts(): PeerId[] {
+    return this.#groups()[0]!.finished()
+  }
+
+  #groups(): ShardGroup[] {
+    return shardGroupsOf(this.shards, {
+      peers: () => this.membership.peers().filter(({ peer }) => !this.#c.site.isApart(peer)),
+    })
   }
 
   /** Returns the number of unfinished peers that have proven that they take part. Nobody else is waited for. */

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { withDeadline } from '../../core/deadline.ts'
 import type { ParameterLayout } from '../../core/layout.ts'
+import type { LogCounts } from '../../core/log-counts.ts'
 import { sharedFloats } from '../../core/parameters.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import { downloadProgress } from './download-progress.ts'
@@ -16,12 +17,12 @@ export async function fetchShardVector(
   layout: ParameterLayout,
   peers: readonly PeerId[],
   signal: AbortSignal,
-): Promise<{ parameters: Float32Array; steps: number }> {
+): Promise<{ parameters: Float32Array; steps: number; logs: LogCounts | undefined }> {
   const parameters = sharedFloats(layout.length)
   const what = `fetching ${layout.shards[0]!.name}`
   const { transport, progress } = downloadProgress(link)
-  const { step } = await withDeadline(progress, transferTimeout(layout.length), what, signal, inner =>
+  const { step, version } = await withDeadline(progress, transferTimeout(layout.length), what, signal, inner =>
     fetchState({ transport, clock: link.clock, run, layout, candidates: () => peers }, parameters, inner),
   )
-  return { parameters, steps: step }
+  return { parameters, steps: step, logs: version }
 }

@@ -123,6 +123,8 @@ class StateFetch implements Wanted {
     const { shards } = this.#components.layout
     const manifest = await this.#receiver.ask(channel, this.#isVersioned ? shards : this.#missing, signal)
     if (manifest === 'busy') return 'busy'
+    // A peer without the missing expert has only another version of the trunk to offer.
+    if (this.#isVersioned && !this.#missing.values().some(shard => offerOf(manifest, shard))) return 'taken'
     this.#offered = new Map(shards.map(shard => [shard, offerOf(manifest, shard)?.sha256]))
     this.#components.onOffer?.(this.#offered, channel.peer)
     this.#follow(manifest)
@@ -152,8 +154,12 @@ class StateFetch implements Wanted {
     if (version || this.#state.version) this.#state.version = version
     if (checksum !== this.#state.checksum) this.#state.checksum = checksum
     if (!wasVersioned && !this.#isVersioned) return
-    for (const shard of this.#components.layout.shards)
-      if (shards.find(({ name }) => name === shard.name)?.sha256 !== this.#hashes.get(shard)) this.#missing.add(shard)
+    for (const shard of this.#components.layout.shards) {
+      const offered = shards.find(({ name }) => name === shard.name)?.sha256
+      // An expert that this source does not host belongs to no version of the trunk.
+      if (offered ? offered !== this.#hashes.get(shard) : !this.#components.optional?.(shard.name))
+        this.#missing.add(shard)
+    }
   }
 
   #report(): void {

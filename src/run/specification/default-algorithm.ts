@@ -89,9 +89,8 @@ function sumsNoise(run: RunSpecification, { isPrivate }: AlgorithmFacts): boolea
   const { time, tokens, sites, model } = run
   // These settings are for sites of unequal speed or size, which `all-reduce` would force to make every step together.
   if ((time ?? tokens) !== undefined || sites?.pace === 'free' || sites?.weights === 'examples') return false
-  // What rules out one shared model, such as stages, was not measured with summed noise.
-  const shared = { ...run, averaging: createAverager.settings.parse({ algorithm: 'sparse' }) }
-  if (conflictsOf(runFeatures(shared)).length > 0 || expectedScope(shared)) return false
+  const summed = { ...run, averaging: createAverager.settings.parse({ algorithm: 'all-reduce' }) }
+  if (conflictsOf(runFeatures(summed)).length > 0 || expectedScope(summed)) return false
   // LoRA has all private defaults or none, also where its directory began without them.
   const isLora = model.kind === 'adapter' && !model.virtualTokens
   return Boolean(isLora ? hasFrozenA(model) : isPrivate)

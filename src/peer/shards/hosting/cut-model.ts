@@ -1,5 +1,8 @@
+import { trainsTogether } from '../../../run/specification/sites.ts'
 import { lingerMs } from '../../member/ending.ts'
 import type { Hosting } from '../../member/hosting.ts'
+import { finalWeight } from '../../sites/contribution.ts'
+import { followRounds } from './served-rounds.ts'
 import { ShardHosting, type ShardSite } from './shard-hosting.ts'
 import { type HostingComponents, type HostingInit, SplitModel } from './split-model.ts'
 
@@ -11,10 +14,11 @@ export class CutModel extends SplitModel {
 
   constructor(components: HostingComponents, init: HostingInit) {
     super('cut', components, init)
-    const { finalWeight, pacer } = components
+    const { plan, roster, pacer } = components
     const site: ShardSite = {
-      weight: () => finalWeight() ?? 1,
+      weight: () => (trainsTogether(init.specification) ? finalWeight(plan, roster) : 1),
       awaitsSite: () => pacer.expected().length > 0,
+      progressOf: peer => roster.get(peer)?.report?.progress,
     }
     this.#shard = ShardHosting.of({ ...this.c, site })!
     this.moving = this.#shard.moving
@@ -37,6 +41,7 @@ export class CutModel extends SplitModel {
       ...super.watch(signal),
       this.#shard.hearMembers(interval, signal).then(this.c.onHeardAll),
       this.#shard.watchText(timeout, signal),
+      ...(this.servedSites ? [followRounds(this.c, this.servedSites, signal)] : []),
       ...(moves ? [this.#shard.watchOthers(moves, this.c.random.fork('move'), interval, signal)] : []),
     ]
   }

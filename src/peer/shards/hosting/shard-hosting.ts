@@ -12,6 +12,7 @@ import type { Membership } from '../../../network/membership/membership.ts'
 import type { Member } from '../../../network/membership/membership-view.ts'
 import type { PeerId, Transport } from '../../../network/transport.ts'
 import { stageSettings } from '../../../run/specification/stage-settings.ts'
+import type { SiteReport } from '../../member/site-report.ts'
 import { connectShard, type ShardCalls } from './shard-calls.ts'
 import type { ShardVersions } from './shard-versions.ts'
 import { starvedShard } from './starved-shard.ts'
@@ -22,6 +23,8 @@ export interface ShardSite {
   weight(): number
   /** Whether a site is away that may still come back in time. */
   awaitsSite(): boolean
+  /** Returns a site's latest report of its progress, which is newer than its heartbeat. */
+  progressOf(peer: PeerId): SiteReport['progress']
 }
 
 interface ShardHostingComponents {
@@ -176,7 +179,7 @@ export class ShardHosting {
    */
   get step(): number {
     const trained = this.#textPeers().filter(({ state }) => state !== 'joining')
-    return median(trained.map(({ step }) => step))
+    return median(trained.map(({ peer, step }) => Math.max(step, this.#c.site?.progressOf(peer)?.step ?? 0)))
   }
 
   /**
@@ -192,13 +195,11 @@ export class ShardHosting {
   /** Whether all peers with text have finished the run, and none is expected back. */
   isOver(): boolean {
     const peers = this.#textPeers()
-    this.#sawEnd ||= peers.some(({ state }) => state === 'lingering')
-    return (
-      this.#hasHeardAll &&
-      this.#sawEnd &&
-      peers.every(({ state }) => state === 'lingering') &&
-      !this.#c.site?.awaitsSite()
-    )
+    // Under `sparse`, a site lingers only after its last updates have left. This peer sends its own meanwhile.
+    const isThrough = ({ peer, state }: Member): boolean =>
+      state === 'lingering' || (state === 'training' && this.#c.site?.progressOf(peer)?.done === 1)
+    this.#sawEnd ||= peers.some(isThrough)
+    return this.#hasHeardAll && this.#sawEnd && peers.every(isThrough) && !this.#c.site?.awaitsSite()
   }
 
   /**

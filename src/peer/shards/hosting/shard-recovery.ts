@@ -14,7 +14,7 @@ import type { SplitComponents } from './split-components.ts'
 export interface RecoveryComponents
   extends SplitComponents,
     Pick<EndingActions, 'setAside'>,
-    Pick<RunProgress, 'pace' | 'roster'> {}
+    Pick<RunProgress, 'pace' | 'roster' | 'common'> {}
 
 /** How a peer came to the run: see `PeerInit`. */
 export interface Arrival {
@@ -53,10 +53,13 @@ export class ShardRecovery {
     await this.#awaitSuccessors(names, signal)
     const before = new Map(names.map(name => [name, parts.own(name)]))
     await this.#setAside(names.filter(name => (before.get(name)?.version ?? Infinity) < parts.known(name).version))
-    const trunkSteps = member.progress.step + parts.trunkLead
+    const { step } = member.progress
+    const trunkSteps = step + parts.trunkLead
     const taken = member.hosting.experts || names.every(isShared) ? await follow() : []
     const newTrunkSteps = Math.max(trunkSteps, member.progress.step)
-    const states = new Map(names.map(name => [name, taken.includes(name) ? this.#ofHosts(name) : before.get(name)]))
+    const untaken = (name: string): ShardState | undefined =>
+      this.#isReplicated(name) && member.progress.step > step ? parts.own(name) : before.get(name)
+    const states = new Map(names.map(name => [name, taken.includes(name) ? this.#ofHosts(name) : untaken(name)]))
     try {
       for (const [name, state] of states) states.set(name, await this.#recover(name, state, signal))
     } finally {
@@ -77,10 +80,15 @@ export class ShardRecovery {
       member: { membership },
     } = this.#c
     const hosts = membership.hosts(name).filter(peer => (parts.heldBy(peer, name)?.version ?? 0) === own?.version)
-    if (!own || hosts.length === 0) return false
+    if (!own || hosts.length === 0 || this.#isReplicated(name)) return false
     const counts = hosts.map(peer => membership.get(peer)!.step)
     const steps = isArriving && !isExpert(name) ? median(counts) : lowerMedian(counts)
     return steps - own.steps > MISSED_STEPS || !standsIn(own, { ...own, steps })
+  }
+
+  /** Whether a shard's hosts share a replica of it, which holds the steps of all, however few one has made itself. */
+  #isReplicated(name: string): boolean {
+    return this.#c.common.isReplicated && !isExpert(name)
   }
 
   /** Waits briefly for the heartbeat of a host that, as members say, has trained on in this peer's absence. */
@@ -195,7 +203,7 @@ export class ShardRecovery {
 
   /** Puts a peer's values of a shard into the trainer. Returns their steps, or undefined if that failed. */
   async #take(name: string, peer: PeerId, signal: AbortSignal): Promise<number | undefined> {
-    const { parts, member, trainer, transport } = this.#c
+    const { parts, member, trainer, transport, common } = this.#c
     // If a fetch fails, the caller tries the next holder, and later asks again.
     const copy = await (peer === transport.id
       ? member.hosting.kept?.read(name)
@@ -205,6 +213,8 @@ export class ShardRecovery {
     parameters.set(copy.parameters, member.shards.find(shard => shard.name === name)!.offset)
     if (oversizedExperts(member.layout, parameters).length > 0) return undefined
     await trainer.adopt(parameters, step)
+    const logs = 'logs' in copy ? copy.logs : undefined
+    if (this.#isReplicated(name)) await common.onAdopted({ parameters, step, origin: { logs } })
     return copy.steps
   }
 

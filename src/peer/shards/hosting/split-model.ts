@@ -21,16 +21,7 @@ export interface HostingComponents
     Pick<RecoveryComponents, 'member' | 'setAside'>,
     Pick<
       RunProgress,
-      | 'plan'
-      | 'pace'
-      | 'roster'
-      | 'reports'
-      | 'pacer'
-      | 'waiting'
-      | 'ownReport'
-      | 'outcome'
-      | 'onLagging'
-      | 'finalWeight'
+      'plan' | 'pace' | 'roster' | 'reports' | 'pacer' | 'waiting' | 'ownReport' | 'outcome' | 'onLagging' | 'common'
     > {
   /** Called once every member has had time to be heard, so that the host of a later stage can tell whether the run is over. */
   onHeardAll(): void

@@ -17,7 +17,7 @@ const LEVEL = { share: 0.05, steps: 10 }
  */
 const RETRY = { ms: 60_000, factor: 20 }
 
-type TrunkComponents = SplitComponents & Pick<RunProgress, 'onLagging'>
+type TrunkComponents = SplitComponents & Pick<RunProgress, 'onLagging' | 'common'>
 
 /**
  * Schedules the trunk, the parameters that sequence-routed experts share, where peers train freely. The trunk has steps
@@ -107,7 +107,8 @@ export class Trunk {
     const gained = Math.min(lead - parts.trunkLead, steps - this.#taken)
     const isNewer =
       gained > Math.max(MISSED_STEPS, this.#tolerance) || (steps === this.#steps && lead > this.#tolerance)
-    if (isNewer && !this.#newer.has(expert)) this.#newer.set(expert, 0)
+    // Under `sparse`, the missed updates bring the newer trunk.
+    if (isNewer && !this.#c.common.isReplicated && !this.#newer.has(expert)) this.#newer.set(expert, 0)
     if (this.#newer.has(expert) || steps === 0) return
     this.#leads.set(expert, lead)
     for (const name of this.#leads.keys()) if (this.#stepsOf(name) === 0) this.#leads.delete(name)

@@ -29,11 +29,10 @@ test('a file from murmur init leaves the choice open, unless a flag has made it'
   t.is(await algorithmOf(enlarged(commentedSpecification(chosen))), 'pairwise')
 })
 
-test('other choices, split models and stored runs keep pairwise', async t => {
+test('other choices and stored runs keep pairwise', async t => {
   for (const more of [
     'averaging: {algorithm: pairwise}',
     'averaging: {codec: int8}',
-    'stages: 2',
     'heartbeat: {scope: neighbours}',
   ])
     t.is(await algorithmOf(LARGE + more), 'pairwise', more)
@@ -43,8 +42,8 @@ test('other choices, split models and stored runs keep pairwise', async t => {
   t.is(await algorithmOf(LARGE, LARGE, true), 'sparse', 'who removes the name wants the default')
 })
 
-test('split models are refused', t => {
-  t.throws(() => parseSpecification(`${SPARSE}stages: 2`), { message: /stages.*"sparse"/ })
+test('a large model averages sparsely also in stages', async t => {
+  t.is(await algorithmOf(`${LARGE}stages: 2`), 'sparse')
 })
 
 test('the default is the best algorithm that accepts the written keys, and has them', t => {
@@ -95,7 +94,8 @@ test('LoRA on a GPU averages sparsely at any size, where it can and privacy does
   t.is(await onDevice(LORA, true), 'sparse')
   t.is(await onDevice(LORA, false), 'pairwise')
   t.is(await onDevice('', true), 'pairwise')
-  t.is(await onDevice(`${LORA}stages: 2`, true), 'pairwise')
+  t.is(await onDevice(`${LORA}stages: 2`, true), 'sparse')
+  t.is(await onDevice(`${LORA}stages: 2`, false), 'pairwise')
   t.is(await onDevice(LORA, true, { isPrivate: true }), 'all-reduce')
 })
 
