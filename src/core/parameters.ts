@@ -31,8 +31,15 @@ export interface ParameterHost {
    * Adds `scale * delta` to the parameters from `offset` at the next step boundary. Never both cancelled and applied:
    * once accepted, it is applied, and the promise resolves then. `delta` may be reused as soon as the promise resolves.
    * @param withSlope whether to compute the result's `slope` too. @default false
+   * @param latest if more steps than this are finished by then, nothing changes and the result `isLate`. @default no limit
    */
-  apply(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope?: boolean): Promise<Applied>
+  apply(
+    offset: number,
+    delta: Float32Array<SharedArrayBuffer>,
+    scale: number,
+    withSlope?: boolean,
+    latest?: number,
+  ): Promise<Applied>
   /**
    * Measures what applying a delta would do to the loss of the last step's batch. Changes nothing; costs two forward
    * passes. Resolves with undefined where there is no such batch. Absent where nothing can be computed.
@@ -117,6 +124,8 @@ export interface Stamp {
 }
 
 export interface Applied extends Stamp {
+  /** Whether the delta was dropped, because its `latest` step had passed. @default false */
+  isLate?: boolean
   /**
    * The amount by which the delta changes the loss of the last step's batch, to first order: its product with that
    * step's gradient. Undefined unless asked for, and where the writer cannot say.

@@ -196,6 +196,13 @@ export function trainerSuite(test: TestFn, name: string, make: MakeTrainer): voi
     t.deepEqual(parameters.slice(), expected)
   })
 
+  serial('a delta whose latest step has passed is dropped', async (t, trainer) => {
+    const delta = sharedFloats(trainer.layout.length).fill(0.25)
+    t.like(await trainer.apply(0, delta, 1, false, -1), { step: 0, isLate: true })
+    t.deepEqual((await trainer.save()).parameters.slice(), initial.parameters)
+    t.falsy((await trainer.apply(0, delta, 1, false, 0)).isLate)
+  })
+
   serial('tries a delta out without a trace, and says which way it points', async (t, trainer, twin) => {
     const delta = trainer.allocate(trainer.layout.length)
     for (const each of [trainer, twin]) {

@@ -46,6 +46,8 @@ test.serial("a slow site's shards are fresh, although its step counter falls beh
   t.true(all('a', 'step').at(-1)!.step > 4 * all('c', 'step').at(-1)!.step)
   t.true(ofSlow.length > 8)
   t.deepEqual(new Set(ofSlow.map(({ outcome }) => outcome)), new Set(['ok']))
+  const ofFast = all('c', 'exchange').filter(({ role, partner }) => role === 'initiator' && partner === 'a')
+  t.deepEqual(new Set(ofFast.map(({ outcome }) => outcome)), new Set(['ok']))
 })
 
 for (const algorithm of ['pairwise', 'fragments'])
@@ -61,3 +63,28 @@ for (const algorithm of ['pairwise', 'fragments'])
     t.true(result('a').missing.some(({ peer, reason }) => peer === 'b' && reason === 'not-averaged'))
     t.true(result('a').remedy!.includes(setting))
   })
+
+test.serial('random neighbours are drawn anew, cost as much as a ring, and mix both ways', async t => {
+  const ids = [...'abcdefgh']
+  const train = async (topology: unknown) => {
+    const settings = { steps: 40, batch: 4, evaluation: { batches: 1 }, averaging: fragments({ every: 2, topology }) }
+    const { all, traffic, result } = await trainSites(Object.fromEntries(ids.map(id => [id, {}])), settings)
+    const mixed = (id: string) => all(id, 'exchange').filter(({ weight, shard }) => weight > 0 && shard !== '*')
+    const count = (id: string, other: string) => mixed(id).filter(({ partner }) => partner === other).length
+    const sum = (of: (id: string) => number) => ids.reduce((total, id) => total + of(id), 0)
+    return {
+      models: new Set(ids.map(id => result(id).model)).size,
+      partners: Math.min(...ids.map(id => new Set(mixed(id).map(({ partner }) => partner)).size)),
+      mixed: sum(id => mixed(id).length),
+      oneSided: sum(id => sum(other => Math.max(0, count(id, other) - count(other, id)))),
+      bytes: sum(id => traffic(id).published.received),
+    }
+  }
+  const [ring, drawn] = [await train('ring'), await train({ kind: 'random-neighbours', degree: 2 })]
+  t.log({ ring, drawn })
+  t.like(ring, { models: 1, partners: 2 })
+  t.is(drawn.models, 1)
+  t.true(drawn.partners >= 5)
+  t.true(drawn.mixed > 0.8 * ring.mixed && drawn.bytes < 1.2 * ring.bytes)
+  t.true(drawn.oneSided < 0.05 * drawn.mixed)
+})

@@ -262,12 +262,19 @@ export class LocalTrainer implements Trainer {
     })
   }
 
-  apply(offset: number, delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope = false): Promise<Applied> {
+  apply(
+    offset: number,
+    delta: Float32Array<SharedArrayBuffer>,
+    scale: number,
+    withSlope = false,
+    latest = Infinity,
+  ): Promise<Applied> {
     return this.#atBoundary(async () => {
       this.#requireRange(offset, delta.length)
       if (!allFinite(delta) || !Number.isFinite(scale)) {
         throw new MurmurError({ code: 'VALUES_INVALID', message: 'Expected a delta of finite values' })
       }
+      if (this.#step > latest) return { step: this.#step, isLate: true }
       const slope = withSlope ? this.#c.replica.slope?.(offset, delta) : undefined
       await this.#c.replica.add(offset, delta, scale)
       return { step: this.#step, slope: slope && scale * slope, ...this.#tolerance(scale) }

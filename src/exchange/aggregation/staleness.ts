@@ -6,7 +6,21 @@ import { count, keyDocumentation, settings } from '../../core/settings/setting.t
  * Weighs a delta that was computed `staleness` local steps ago. It returns a weight in (0, 1], or undefined to refuse
  * it. Both sides of a pair use one weight, else the sum over the swarm would not be preserved.
  */
-export type StalenessPolicy = (staleness: number) => number | undefined
+export interface StalenessPolicy {
+  (staleness: number): number | undefined
+  /**
+   * The highest staleness at which a delta may be applied. Steps go on after it was weighed, so peers refuse what they
+   * expect to pass the bound, and the trainer drops what passes it all the same. @default none
+   */
+  readonly bound?: number
+}
+
+export const isWithinBound = (policy: StalenessPolicy | undefined, staleness: number): boolean =>
+  staleness <= (policy?.bound ?? Infinity)
+
+/** The last step after which a delta may be applied whose values were read after `step`; undefined without a bound. */
+export const latestStep = (policy: StalenessPolicy | undefined, step: number): number | undefined =>
+  policy?.bound === undefined ? undefined : step + policy.bound
 
 const FED_ASYNC = 'Xie et al. 2019, arXiv:1903.03934'
 
@@ -15,21 +29,21 @@ const none = configurable(
     { description: 'Every delta counts in full, however late.', source: 'Lian et al. 2018, arXiv:1710.06952' },
     {},
   ),
-  () => upTo(Infinity),
+  (): StalenessPolicy => () => 1,
 )
 
 /** The bound of stale synchronous parallel training (Ho et al. 2013, NeurIPS), but no peer waits for it to hold. */
 const bounded = configurable(
   settings(
-    { description: 'Refuses an exchange that took too many steps.' },
+    { description: 'Applies no update that is staler than `bound`.' },
     {
       bound: count(1_000_000_000).default(100).register(keyDocumentation, {
-        description: 'Maximum staleness to accept.',
+        description: 'Maximum staleness of an update when it is applied, as reports show it.',
         unit: 'local steps',
       }),
     },
   ),
-  ({ bound }) => upTo(bound),
+  ({ bound }) => upTo(bound, bound),
 )
 
 const polynomial = configurable(
@@ -84,11 +98,13 @@ const drop = configurable(
     },
     {},
   ),
-  () => upTo(0),
+  // A delta is applied when the step under way ends.
+  () => upTo(0, 1),
 )
 
-function upTo(bound: number): StalenessPolicy {
-  return staleness => (staleness <= bound ? 1 : undefined)
+/** Counts a delta in full up to one staleness at which it is weighed, and another at which it is applied. */
+function upTo(weighed: number, bound: number): StalenessPolicy {
+  return Object.assign((staleness: number) => (staleness <= weighed ? 1 : undefined), { bound })
 }
 
 export const stalenessPolicy = oneOf('policy', { none, bounded, polynomial, hinge, drop }, 'none')

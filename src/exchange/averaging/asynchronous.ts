@@ -85,6 +85,8 @@ export interface ExchangeContext {
   step(): number
   /** Local steps finished after a time on this peer's clock. */
   stepsSince(time: number): number
+  /** Local steps that will probably finish before a change is applied that is submitted in so many milliseconds. */
+  stepsAhead(ms: number): number
   /** Milliseconds that this peer's steps take. */
   stepMs(): number
   /** Whether exchanges follow each other as often as the peer can afford. */
@@ -154,6 +156,7 @@ class AsynchronousAverager implements Averager {
       longest,
       step: () => this.#step ?? 0,
       stepsSince: time => this.#stepTime.since(time),
+      stepsAhead: ms => this.#stepTime.ahead(ms),
       stepMs: () => this.#stepTime.slowest,
       isPaced: every === 'auto',
       isOverdrawn: () => every === 'auto' && this.#pace.isOverdrawn,

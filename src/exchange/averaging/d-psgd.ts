@@ -3,7 +3,7 @@ import { groupAggregation, groupRule } from '../aggregation/group-aggregation.ts
 import { codec } from '../compression/codecs.ts'
 import { wireFormat } from '../compression/wire-format.ts'
 import { combineNeighbours, mixWithNeighbours } from '../rounds/neighbour-mixing.ts'
-import { createTopology, fixedGraphOr } from '../topology/topologies.ts'
+import { createTopology, graphOr } from '../topology/topologies.ts'
 import { algorithm } from './algorithm.ts'
 import { every } from './due-shards.ts'
 import { barrierTimeout, synchronousAverager } from './synchronous.ts'
@@ -17,7 +17,7 @@ const options = settings(
     every: every(1, 'Interval between two averaging rounds.'),
     codec: codec('float32'),
     // Only graphs whose weights are doubly stochastic in every averaging round are offered.
-    topology: fixedGraphOr([
+    topology: graphOr([
       'ring',
       'star',
       'complete',
@@ -27,10 +27,11 @@ const options = settings(
       'matching',
       'torus',
       'random-regular',
+      'random-neighbours',
     ])
       .default('ring')
       .register(keyDocumentation, {
-        description: 'Graph. A `random-regular` graph or an `edges` list takes a mapping, as under `pairwise`.',
+        description: 'Graph. A mapping, as under `pairwise`, sets up `random-regular`, `random-neighbours` or `edges`.',
         source: 'Ying et al. 2021, arXiv:2110.13363',
       }),
     aggregation: groupAggregation(),

@@ -1,8 +1,11 @@
 import * as z from 'zod'
+import { oneOf } from '../../core/settings/configurable.ts'
 import { count, keyDocumentation, settings } from '../../core/settings/setting.ts'
 import { PartnerTrust, pairAggregation } from '../aggregation/partner-trust.ts'
 import { staleness, stalenessPolicy } from '../aggregation/staleness.ts'
 import { FragmentExchanges } from '../fragments/fragment-exchanges.ts'
+import { liveNeighbours } from '../topology/partner-choice.ts'
+import { linkedTopologies, orPlainName } from '../topology/topologies.ts'
 import { algorithm } from './algorithm.ts'
 import { asynchronousAverager } from './asynchronous.ts'
 import { secondMoment } from './second-moment.ts'
@@ -37,6 +40,12 @@ const options = settings(
         'The most that one neighbour moves a peer. With d neighbours it is at most 1/(d + 1). A new run gets 0.5.',
       unit: 'share of the distance',
     }),
+    topology: orPlainName(linkedTopologies, oneOf('kind', linkedTopologies, 'complete').settings)
+      .optional()
+      .register(keyDocumentation, {
+        description:
+          'The neighbours. A plain name, such as `ring`, stands for its `kind`. If left out: all others up to eight peers, and about log2(n) + 2 beyond.',
+      }),
     aggregation: pairAggregation(),
     staleness: staleness(),
     secondMoment: secondMoment(),
@@ -51,12 +60,13 @@ const ANSWER_SECONDS = 15
  * w (theirs - own) for each neighbour, with both values as they were published. Nobody commits, so the sum over the swarm is preserved
  * only as far as two neighbours take the same pair of publications.
  */
-export const fragments = algorithm(options, ({ every, length, sliced, weight, aggregation, staleness }) => {
+export const fragments = algorithm(options, ({ every, length, sliced, weight, topology, aggregation, staleness }) => {
   const policy = staleness.policy === 'none' ? undefined : stalenessPolicy(staleness)
   const isSliced = sliced ?? false
   return components =>
     asynchronousAverager(components, { every, timeout: ANSWER_SECONDS }, context => {
       const trust = aggregation === 'clipping' ? new PartnerTrust(components.contribution) : undefined
-      return new FragmentExchanges(components, context, { length, isSliced, weight, policy, trust })
+      const graph = topology && liveNeighbours(topology, components)
+      return new FragmentExchanges(components, context, { length, isSliced, weight, policy, trust, graph })
     })
 })

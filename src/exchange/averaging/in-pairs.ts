@@ -40,9 +40,9 @@ export interface PairsInit extends PartnerChoice {
  * initiated or answered.
  */
 export function inPairs(components: AveragerComponents, context: ExchangeContext, init: PairsInit): ExchangeProtocol {
-  const { timeout, longest, step, stepMs, isOverdrawn, rest, onBytes, counters } = context
+  const { timeout, longest, step, stepsAhead, stepMs, isOverdrawn, rest, onBytes, counters } = context
   const { reputation } = components
-  const shared = { codec: wireFormat(init.codec), timeout, policy: init.policy, step, onBytes }
+  const shared = { codec: wireFormat(init.codec), timeout, policy: init.policy, step, stepsAhead, onBytes }
   const longestView = init.longest ?? longest
   const aggregated = aggregatedViews(components, longestView)
   const trust = components.aggregate ? undefined : init.trust

@@ -1,4 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
+import { median } from '../../core/median.ts'
 
 const REMEMBERED = 16
 
@@ -36,6 +37,17 @@ export class StepTime {
     if (known < MOST_ENDS) return known
     const [first, last] = [this.#ends[0]!, this.#ends.at(-1)!]
     return Math.round((known * (last - time)) / Math.max(1, last - first))
+  }
+
+  /**
+   * Estimates how many more steps will have ended when a change is applied that is submitted in so many milliseconds. It
+   * is applied at the end of the step that is then under way, or at once by a peer that has paused its steps.
+   */
+  ahead(ms: number): number {
+    if (this.#begun === undefined || this.#latest.length === 0) return 0
+    const [usual, elapsed] = [median(this.#latest), this.#clock.now() - this.#begun]
+    if (elapsed > 2 * usual || usual === 0) return 0
+    return 1 + Math.floor((elapsed < usual ? elapsed + ms : ms) / usual)
   }
 
   /** Milliseconds of the slowest of the latest steps, the one under way among them; 0 before the first one ended. */

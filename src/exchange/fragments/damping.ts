@@ -1,6 +1,6 @@
 import { remember } from '../../core/remember.ts'
 import type { PeerId } from '../../network/transport.ts'
-import type { StalenessPolicy } from '../aggregation/staleness.ts'
+import { isWithinBound, type StalenessPolicy } from '../aggregation/staleness.ts'
 import type { ExchangeContext } from '../averaging/asynchronous.ts'
 import type { DampingMessage, Link } from './link.ts'
 import type { Publication } from './message.ts'
@@ -20,23 +20,41 @@ export type NeighbourDamping = Map<PeerId, Pick<DampingMessage, 'sequence' | 'we
  */
 export class Damping {
   readonly #policy: StalenessPolicy
-  readonly #context: Pick<ExchangeContext, 'stepsSince'>
+  readonly #context: Pick<ExchangeContext, 'stepsSince' | 'stepsAhead' | 'stepMs'>
   readonly #weights = new WeakMap<Received, number>()
   readonly #held = new WeakMap<Link, Map<object, Received>>()
 
-  constructor(policy: StalenessPolicy, context: Pick<ExchangeContext, 'stepsSince'>) {
+  constructor(policy: StalenessPolicy, context: Pick<ExchangeContext, 'stepsSince' | 'stepsAhead' | 'stepMs'>) {
     this.#policy = policy
     this.#context = context
   }
 
-  /** Weighs a publication by its age, unless that has been done, and tells its publisher. */
-  weigh(received: Received): void {
+  /**
+   * Weighs a publication by its age, unless that has been done, and tells its publisher. One that would pass the bound
+   * before it is applied is refused now, while the neighbour can still do the same.
+   * @param ownAgeMs the time since this peer read the values with which it is to be mixed
+   */
+  weigh(received: Received, ownAgeMs: number): void {
     if (this.#weights.has(received)) return
     const { link, header } = received
     const { shard, start, sequence } = header
-    const weight = this.#policy(this.#context.stepsSince(link.localTime(header.readAt))) ?? 0
+    const age = this.#context.stepsSince(link.localTime(header.readAt))
+    // Nothing is mixed until this peer's publication has reached the neighbour, and its weight has come back.
+    const ahead = this.#context.stepsAhead(Math.max(0, link.travelMs + link.oneWayMs - ownAgeMs))
+    const weight = isWithinBound(this.#policy, age + ahead) ? (this.#policy(age) ?? 0) : 0
     this.#weights.set(received, weight)
     link.send({ type: 'damping', shard, start, sequence, weight })
+  }
+
+  /**
+   * The milliseconds for which a publication may wait for other neighbours', without passing the bound. A short wait is
+   * better than none, because a second batch is applied a step later.
+   */
+  patience({ link, header }: Received): number {
+    const { stepsSince, stepsAhead, stepMs } = this.#context
+    const [age, short] = [stepsSince(link.localTime(header.readAt)), stepMs() / 4]
+    if (isWithinBound(this.#policy, age + stepsAhead(0) + 1)) return Infinity
+    return isWithinBound(this.#policy, age + stepsAhead(2 * short)) ? short : 0
   }
 
   /**

@@ -1,7 +1,7 @@
 import { Condition } from '../../core/condition.ts'
 import { MurmurError } from '../../core/errors.ts'
 import type { Shard } from '../../core/layout.ts'
-import type { StalenessPolicy } from '../aggregation/staleness.ts'
+import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext, ExchangeProtocol, ExchangeResult, OpenExchange } from '../averaging/asynchronous.ts'
 import { int8 } from '../compression/int8.ts'
@@ -18,7 +18,7 @@ import {
 } from './link.ts'
 import { MAX_FRAGMENT_BYTES, type PublicationHeader } from './message.ts'
 import { type Agreed, type Mixed, Mixer, type MixingSettings } from './mixer.ts'
-import { Neighbourhood } from './neighbourhood.ts'
+import { Neighbourhood, type NeighbourListener } from './neighbourhood.ts'
 import { type OwnPublication, Publisher } from './publisher.ts'
 import { type Range, rangeLength, rangesOf } from './range.ts'
 import { RangeExchange } from './range-exchange.ts'
@@ -29,8 +29,8 @@ interface Settings extends MixingSettings {
   length: number
   /** Whether a publication holds only `length` values of its shard. */
   isSliced: boolean
-  /** Absent if every publication counts in full, however late. */
-  policy: StalenessPolicy | undefined
+  /** Lists the neighbours in the run's topology, after so many exchanges of the whole model. Absent without a topology. */
+  graph: ((hosts: readonly PeerId[], round: number) => readonly PeerId[]) | undefined
 }
 
 /** An exchange waits so many milliseconds for links that are being opened, so that it does not leave out their neighbours. */
@@ -66,6 +66,10 @@ export class FragmentExchanges implements ExchangeProtocol {
   /** The time that the latest publication took. */
   #travelMs = 0
   #hasExchanged = false
+  /** The round whose neighbours this peer has. */
+  #round = 0
+  /** The exchanges that still wait for neighbours' publications. */
+  readonly #collecting = new Set<Promise<unknown>>()
 
   constructor(components: AveragerComponents, context: ExchangeContext, settings: Settings) {
     const longest = { shard: context.longest, range: rangeLength(context.longest, mostValues(settings)) }
@@ -85,6 +89,7 @@ export class FragmentExchanges implements ExchangeProtocol {
       onNews: range => this.#onNews(range),
       onComplete: ({ link, header, content }) => {
         const ms = components.clock.now() - link.localTime(header.readAt)
+        link.travelMs = ms
         components.onTransfer?.({ partner: link.peer, isInbound: true, bytes: content.length, ms })
       },
       onOverflow: dropped => this.#recorder.overflowed(dropped, this.#publisher.count),
@@ -93,14 +98,16 @@ export class FragmentExchanges implements ExchangeProtocol {
         if (outcome === 'invalid') link.close(new MurmurError({ code: 'MESSAGE_INVALID', message: 'Not a fragment' }))
       },
     })
-    this.#neighbours = new Neighbourhood(components, {
+    const listener: NeighbourListener = {
       onFragment: (link, data) => this.#inbox.receive(link, data),
       onMessage: (link, message) => this.#onMessage(link, message),
       onChange: () => this.#onLinksChanged(),
       onUnreachable: (peer, outcome, ms) =>
         this.#recorder.unreachable(peer, { id: 0, shard: components.shards[0]!.name, ms }, outcome),
       onClosed: link => this.#onClosed(link),
-    })
+    }
+    const { graph } = settings
+    this.#neighbours = new Neighbourhood(components, listener, graph && (hosts => graph(hosts, this.#round)))
     this.answers = { [LINK_PROTOCOL.id]: channel => this.#neighbours.answer(channel) }
   }
 
@@ -157,7 +164,10 @@ export class FragmentExchanges implements ExchangeProtocol {
     // Neighbours with faster links may ask for more than this peer can afford. Its link then rests for half of the time.
     if (this.#requested.has(range) && this.#context.isOverdrawn()) await clock.sleep(this.#travelMs, signal)
     const links = await this.#linksFor(range.shard)
-    if (links.length === 0) return { outcome: partners(range.shard).length > 0 ? 'unreachable' : 'no-partner' }
+    if (links.length === 0) {
+      const { chosen } = this.#neighbours
+      return { outcome: partners(range.shard).some(peer => chosen.has(peer)) ? 'unreachable' : 'no-partner' }
+    }
     const before = { threadMs: this.#threadMs(), bytes: this.#publisher.bytesSent }
     const own = await this.#publisher.read(
       range,
@@ -175,6 +185,8 @@ export class FragmentExchanges implements ExchangeProtocol {
     )
     this.#exchanges.set(range, exchange)
     const collecting = exchange.collect(signal)
+    this.#collecting.add(collecting)
+    void collecting.then(() => this.#collecting.delete(collecting))
     const outcome = await this.#publisher.publish(own, links, signal).then((): ExchangeOutcome => 'ok', failureOf)
     exchange.onSent(outcome)
     const [bytesSent, ms] = [this.#publisher.bytesSent - before.bytes, clock.now() - own.header.readAt]
@@ -219,15 +231,35 @@ export class FragmentExchanges implements ExchangeProtocol {
 
   async #linksFor(shard: string): Promise<Link[]> {
     const [{ clock }, neighbours, { signal }] = [this.#c, this.#neighbours, this.#refused]
-    neighbours.refresh()
+    const former = await this.#redraw()
+    neighbours.refresh(former)
     const isWorthWaiting = (): boolean =>
-      neighbours.isConnecting && (!this.#hasExchanged || neighbours.linksFor(shard).length === 0)
+      neighbours.isConnecting &&
+      (!this.#hasExchanged || former !== undefined || neighbours.linksFor(shard).length === 0)
     for (const end = clock.now() + CONNECTING_MS; isWorthWaiting() && clock.now() < end && !signal.aborted; )
       await this.#linksChanged.wait(end - clock.now(), signal)
     signal.throwIfAborted()
     const links = neighbours.linksFor(shard)
     this.#hasExchanged ||= links.length > 0
     return links
+  }
+
+  /**
+   * Goes on to the topology's round that the publications have reached. Neighbours' sequence numbers follow each other, so
+   * they agree on it without a message.
+   * @returns the former neighbours, if this peer now has others
+   */
+  async #redraw(): Promise<ReadonlySet<PeerId> | undefined> {
+    if (!this.#settings.graph) return undefined
+    const sequences = [...this.#ranges.values()].flat().map(({ sequence }) => sequence)
+    const round = sequences.reduce((least, sequence) => Math.min(least, sequence))
+    if (round === this.#round) return undefined
+    const before = this.#neighbours.chosen
+    this.#round = round
+    if (this.#neighbours.chosen.symmetricDifference(before).size === 0) return undefined
+    // A former neighbour has mixed this peer's publication, so its own must be mixed before the link ends.
+    await Promise.all(this.#collecting)
+    return before
   }
 
   /** The range that neighbours wait for, or else the one that was published longest ago. */
@@ -289,6 +321,8 @@ export class FragmentExchanges implements ExchangeProtocol {
   }
 
   #onClosed(link: Link): void {
+    // A neighbour that has drawn others has mixed this peer's publication, and expects the same.
+    if (this.#settings.graph) for (const exchange of this.#exchanges.values()) exchange.mixArrived(link)
     this.#inbox.forget(link)
     for (const { granted, damping } of [...this.#ranges.values()].flat()) {
       granted.delete(link.peer)

@@ -79,6 +79,8 @@ export class Link {
   isReady = false
   /** The time of the neighbour's first ping, on its clock. What it read before may be of a model that it has since replaced. */
   since = Infinity
+  /** The time from the reading of the neighbour's latest publication to its arrival. */
+  travelMs = 0
   readonly #channel: Channel
   readonly #clock: Clock
   readonly #run: string
@@ -131,6 +133,11 @@ export class Link {
   /** Translates a past time on the neighbour's clock to this peer's. The error is at most half of a round trip. */
   localTime(time: number): number {
     return Math.min(this.#clock.now(), time + (this.#offset.least + this.#offset.most) / 2)
+  }
+
+  /** Half of the shortest round trip to the neighbour. */
+  get oneWayMs(): number {
+    return (this.#offset.most - this.#offset.least) / 2
   }
 
   /**

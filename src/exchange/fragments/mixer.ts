@@ -1,6 +1,7 @@
 import { Semaphore } from '../../core/semaphore.ts'
 import { addScaled } from '../../core/vector.ts'
 import type { PartnerTrust } from '../aggregation/partner-trust.ts'
+import { isWithinBound, latestStep, type StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { ExchangeContext } from '../averaging/asynchronous.ts'
 import { boundsLength } from '../compression/codec.ts'
@@ -20,6 +21,8 @@ export interface MixingSettings {
   weight: number
   /** Bounds what a neighbour can do. @default each counts in full */
   trust: PartnerTrust | undefined
+  /** Absent if every publication counts in full, however late. */
+  policy: StalenessPolicy | undefined
 }
 
 /** A neighbour's publication. */
@@ -41,7 +44,16 @@ export interface Mixed extends ExchangeReport {
 }
 
 type Vector = Float32Array<SharedArrayBuffer>
-type Buffers = Record<'own' | 'half' | 'sum' | 'ownBounds' | 'bounds', Vector>
+type Buffers = Record<'own' | 'half' | 'ownBounds' | 'bounds', Vector>
+
+/** The room for a change, which is taken until the trainer has applied it. */
+interface Change {
+  sum: Vector
+  moments: SiteMoments
+}
+
+/** Under a bound on staleness, so many changes may wait for the same step's end. Otherwise each waits for the one before. */
+const MOST_CHANGES = 4
 
 /**
  * Moves this peer by the differences between its neighbours' publications and its own. Each neighbour adds the same difference with
@@ -49,16 +61,18 @@ type Buffers = Record<'own' | 'half' | 'sum' | 'ownBounds' | 'bounds', Vector>
  */
 export class Mixer {
   readonly #c: AveragerComponents
-  readonly #context: Pick<ExchangeContext, 'stepsSince'>
+  readonly #context: Pick<ExchangeContext, 'stepsSince' | 'stepsAhead'>
   readonly #settings: MixingSettings
   readonly #buffers: Buffers
-  readonly #moments: SiteMoments
+  readonly #longest: number
+  readonly #unused: Change[] = []
+  readonly #changes: Semaphore
   readonly #turns = new Semaphore(1)
 
   /** @param longest the number of values in the longest range */
   constructor(
     components: AveragerComponents,
-    context: Pick<ExchangeContext, 'stepsSince'>,
+    context: Pick<ExchangeContext, 'stepsSince' | 'stepsAhead'>,
     settings: MixingSettings,
     longest: number,
   ) {
@@ -67,10 +81,12 @@ export class Mixer {
     this.#context = context
     this.#settings = settings
     this.#buffers = {
-      ...{ own: floats(longest), half: floats(longest), sum: floats(longest) },
+      ...{ own: floats(longest), half: floats(longest) },
       ...{ ownBounds: floats(boundsLength(longest)), bounds: floats(boundsLength(longest)) },
     }
-    this.#moments = new SiteMoments(components.parameters, longest)
+    this.#longest = longest
+    this.#changes = new Semaphore(settings.policy?.bound === undefined ? 1 : MOST_CHANGES)
+    this.#unused.push(this.#newChange())
   }
 
   /**
@@ -83,39 +99,69 @@ export class Mixer {
     batch: readonly Agreed[],
     onSubmitted: (mixed: readonly Mixed[]) => void,
   ): Promise<readonly Mixed[]> {
-    return this.#turns.run(async () => {
-      const buffers = this.#room(range.view.length)
-      decode(own, buffers.own, buffers.ownBounds)
-      buffers.sum.fill(0)
+    return this.#changes.run(async () => {
+      const room = this.#unused.pop() ?? this.#newChange()
+      const change = { ...room, sum: room.sum.subarray(0, range.view.length) }
       const mixed = batch.map((received): Mixed => ({ received, ...UNMIXED }))
-      let size = 0
-      for (const each of mixed)
-        try {
-          size = await this.#add(range, own, each, buffers)
-        } catch (error) {
-          each.outcome = failureOf(error)
-        }
-      const taken = mixed.filter(({ outcome }) => outcome === 'ok')
-      const applying = taken.length > 0 ? this.#apply(range, taken, buffers.sum) : undefined
-      const followed = { half: buffers.sum, own: { values: buffers.own, size }, step: own.step }
-      const peers = taken.map(({ received }) => received.link.peer)
-      if (applying) this.#settings.trust?.followedAll(peers, range.view, followed)
+      const { applying } = await this.#turns.run(() => this.#submit(range, own, mixed, change))
       onSubmitted(mixed)
       await applying
+      this.#unused.push(room)
       return mixed
     })
   }
 
+  #newChange(): Change {
+    const { parameters } = this.#c
+    return { sum: parameters.allocate(this.#longest), moments: new SiteMoments(parameters, this.#longest) }
+  }
+
+  /** Adds up the publications that are not refused, and hands the change to the trainer. */
+  async #submit(
+    range: Range,
+    own: OwnPublication,
+    mixed: readonly Mixed[],
+    change: Change,
+  ): Promise<{ applying?: Promise<void> }> {
+    const buffers = this.#room(range.view.length)
+    decode(own, buffers.own, buffers.ownBounds)
+    change.sum.fill(0)
+    // The trainer drops a late change as a whole, so a publication that may be late must not take others with it.
+    const ahead = mixed.length > 1 ? this.#context.stepsAhead(0) : 0
+    let size = 0
+    for (const each of mixed)
+      try {
+        size = await this.#add(range, own, each, { ...buffers, ...change }, ahead)
+      } catch (error) {
+        each.outcome = failureOf(error)
+      }
+    const taken = mixed.filter(({ outcome }) => outcome === 'ok')
+    if (taken.length === 0) return {}
+    const applying = this.#apply(range, own, taken, change)
+    const followed = { half: change.sum, own: { values: buffers.own, size }, step: own.step }
+    const peers = taken.map(({ received }) => received.link.peer)
+    this.#settings.trust?.followedAll(peers, range.view, followed)
+    return { applying }
+  }
+
   /**
    * Adds one neighbour's share to the change.
+   * @param ahead the steps that are expected to end before the change is applied
    * @returns the root mean square of this peer's values
    * @throws the reason for which the publication is refused
    */
-  async #add(range: Range, own: OwnPublication, mixed: Mixed, buffers: Buffers): Promise<number> {
-    const [{ trust }, { received }] = [this.#settings, mixed]
+  async #add(
+    range: Range,
+    own: OwnPublication,
+    mixed: Mixed,
+    buffers: Buffers & Change,
+    ahead: number,
+  ): Promise<number> {
+    const [{ trust, policy }, { received }] = [this.#settings, mixed]
     const [{ link, header }, { half, bounds }] = [received, buffers]
     mixed.staleness = this.#context.stepsSince(link.localTime(header.readAt))
-    if (received.damping === 0) throw new ExchangeRefused('too-stale')
+    if (received.damping === 0 || !isWithinBound(policy, mixed.staleness + ahead))
+      throw new ExchangeRefused('too-stale')
     decode(received, half, bounds)
     addScaled(bounds, buffers.ownBounds, 1)
     const { distance, size } = await correctReceived(link.peer, half, buffers.own, bounds, this.#c.clock)
@@ -130,7 +176,7 @@ export class Mixer {
     mixed.weight = Math.min(received.damping, clipped)
     const share = this.#shareOf(own, received, mixed.weight, clipped)
     addScaled(buffers.sum, half, 2 * share)
-    this.#addMoments(range, own, received, share)
+    this.#addMoments(range, own, received, share, buffers.moments)
     return size
   }
 
@@ -147,11 +193,11 @@ export class Mixer {
     return base * (clipped < 1 ? Math.min(weighted, clipped) : weighted)
   }
 
-  #addMoments(range: Range, own: OwnPublication, received: Received, share: number): void {
+  #addMoments(range: Range, own: OwnPublication, received: Received, share: number, moments: SiteMoments): void {
     const [{ momentSize: size, header }, { peer }] = [own, received.link]
     const bounds = header.bounds?.[boundsKey(peer)]
     if (!size || !bounds || received.header.moments === 'none') return
-    const codes = this.#moments.codes(header.length)
+    const codes = moments.codes(header.length)
     codes.sent.set(own.content.subarray(valueBytes(header)))
     codes.received.set(received.content.subarray(valueBytes(received.header)))
     const theirs = {
@@ -159,22 +205,29 @@ export class Mixer {
       moments: received.header.moments,
       bounds: received.header.bounds?.[boundsKey(this.#c.transport.id)],
     }
-    this.#moments.add(range.moments, { moments: header.moments, size, bounds }, theirs, share)
+    moments.add(range.moments, { moments: header.moments, size, bounds }, theirs, share)
   }
 
-  async #apply(range: Range, taken: readonly Mixed[], sum: Vector): Promise<void> {
-    const [applied] = await Promise.allSettled([range.view.apply(sum, -1), this.#moments.apply(range.moments)])
-    for (const mixed of taken) {
-      const { link, header } = mixed.received
+  async #apply(range: Range, own: OwnPublication, taken: readonly Mixed[], { sum, moments }: Change): Promise<void> {
+    const { stepsSince } = this.#context
+    // The steps that this peer had finished when each neighbour read its values, as its trainer counts them.
+    const readSteps = taken.map(
+      ({ received: { link, header } }) =>
+        own.step + stepsSince(own.header.readAt) - stepsSince(link.localTime(header.readAt)),
+    )
+    const latest = latestStep(this.#settings.policy, Math.min(...readSteps))
+    const [applied] = await Promise.allSettled([range.view.apply(sum, -1, false, latest), moments.apply(range.moments)])
+    for (const [i, mixed] of taken.entries()) {
       if (applied.status === 'rejected') mixed.outcome = failureOf(applied.reason)
-      else mixed.staleness = this.#context.stepsSince(link.localTime(header.readAt))
+      else mixed.staleness = Math.max(0, applied.value.step - readSteps[i]!)
+      if (applied.status === 'fulfilled' && applied.value.isLate) mixed.outcome = 'too-stale'
     }
   }
 
   #room(length: number): Buffers {
-    const { own, half, sum, ownBounds, bounds } = this.#buffers
+    const { own, half, ownBounds, bounds } = this.#buffers
     return {
-      ...{ own: own.subarray(0, length), half: half.subarray(0, length), sum: sum.subarray(0, length) },
+      ...{ own: own.subarray(0, length), half: half.subarray(0, length) },
       ...{ ownBounds: ownBounds.subarray(0, boundsLength(length)), bounds: bounds.subarray(0, boundsLength(length)) },
     }
   }

@@ -22,6 +22,9 @@ const OPEN_MS = 15_000
 
 const MOST_REMEMBERED = 4096
 
+/** Lists this peer's neighbours among a shard's other hosts. */
+export type Graph = (hosts: readonly PeerId[]) => readonly PeerId[]
+
 export interface NeighbourListener {
   /** Gets what a neighbour has published. */
   onFragment(link: Link, data: Uint8Array): ReturnType<TopicValidator>
@@ -33,19 +36,21 @@ export interface NeighbourListener {
 }
 
 /**
- * The peers whose topics this one subscribes to, and that subscribe to its own. In a large swarm it chooses about log2(n) of them, and
- * takes as many more that have chosen it, so that shards always travel both ways.
+ * The peers whose topics this one subscribes to, and that subscribe to its own. It chooses them by the run's topology, or else about
+ * log2(n) in a large swarm, and takes as many more that have chosen it, so that shards always travel both ways.
  */
 export class Neighbourhood {
   readonly #c: AveragerComponents
   readonly #listener: NeighbourListener
+  readonly #graph: Graph
   readonly #links = new Map<PeerId, { link: Link; isOwn: boolean }>()
   readonly #opening = new Set<PeerId>()
   readonly #retryAt = new Map<PeerId, number>()
   readonly #tasks = new Set<Promise<void>>()
   readonly #stopped = new AbortController()
 
-  constructor(components: AveragerComponents, listener: NeighbourListener) {
+  constructor(components: AveragerComponents, listener: NeighbourListener, graph?: Graph) {
+    this.#graph = graph ?? (hosts => this.#nearest(hosts))
     this.#c = components
     this.#listener = listener
   }
@@ -61,12 +66,22 @@ export class Neighbourhood {
     return this.#opening.size > 0 || this.#links.values().some(({ link }) => !link.isReady)
   }
 
-  /** Opens and ends links as peers come and go. Call it before each exchange. */
-  refresh(): void {
+  /** The neighbours that this peer would choose now. */
+  get chosen(): ReadonlySet<PeerId> {
+    return this.#choose().chosen
+  }
+
+  /**
+   * Opens and ends links as peers come and go. Call it before each exchange.
+   * @param former the neighbours before the topology's latest draw, if that was just made
+   */
+  refresh(former?: ReadonlySet<PeerId>): void {
     if (this.#stopped.signal.aborted) return
     const { partners, chosen } = this.#choose()
+    // A link that an earlier draw has ended has not failed, and needs no rest.
+    for (const peer of former ? chosen : []) if (this.#c.reputation.isProven(peer)) this.#retryAt.delete(peer)
     for (const [peer, { link, isOwn }] of this.#links) {
-      if (partners.has(peer) && (chosen.has(peer) || !isOwn)) link.renew()
+      if (partners.has(peer) && (chosen.has(peer) || !(isOwn || former?.has(peer)))) link.renew()
       else link.close(ended('is no longer a neighbour'))
     }
     for (const peer of chosen) {
@@ -99,18 +114,20 @@ export class Neighbourhood {
   }
 
   #choose(): { partners: Set<PeerId>; chosen: Set<PeerId> } {
-    const { shards, partners, reputation, transport } = this.#c
     const [all, chosen] = [new Set<PeerId>(), new Set<PeerId>()]
-    // Peers that announce themselves and do nothing would else take the places of neighbours.
-    const isPresent = (peer: PeerId): boolean => reputation.isProven(peer) || !reputation.isResting(peer)
-    for (const { name } of shards) {
-      const hosts = partners(name)
+    for (const { name } of this.#c.shards) {
+      const hosts = this.#c.partners(name)
       for (const peer of hosts) all.add(peer)
-      const candidates = hosts.length > ALL_HEARD ? hosts.filter(isPresent) : hosts
-      for (const peer of neighboursOf(transport.id, candidates, ALL_HEARD))
-        if (chosen.size < MOST_NEIGHBOURS) chosen.add(peer)
+      for (const peer of this.#graph(hosts)) if (chosen.size < MOST_NEIGHBOURS) chosen.add(peer)
     }
     return { partners: all, chosen }
+  }
+
+  #nearest(hosts: readonly PeerId[]): readonly PeerId[] {
+    const { reputation, transport } = this.#c
+    // Peers that announce themselves and do nothing would else take the places of neighbours.
+    const isPresent = (peer: PeerId): boolean => reputation.isProven(peer) || !reputation.isResting(peer)
+    return neighboursOf(transport.id, hosts.length > ALL_HEARD ? hosts.filter(isPresent) : hosts, ALL_HEARD)
   }
 
   async #open(peer: PeerId): Promise<void> {

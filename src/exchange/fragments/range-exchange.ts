@@ -38,6 +38,8 @@ export class RangeExchange {
   /** When the neighbours had this peer's publication, and when the first of theirs was here. */
   #sentAt: number | undefined
   #firstAt: number | undefined
+  /** When the publications that are here must be mixed, to stay within the bound on staleness. */
+  #dueAt = Infinity
   #failure: ExchangeOutcome | undefined
 
   constructor(components: RangeExchangeComponents, range: Range, own: OwnPublication, links: readonly Link[]) {
@@ -83,14 +85,20 @@ export class RangeExchange {
    */
   onNews(): void {
     if (this.#c.damping) this.#weigh(this.#c.damping)
-    if (this.#arrived().length > 0) this.#firstAt ??= this.#c.clock.now()
+    const arrived = this.#arrived()
+    if (arrived.length > 0) this.#firstAt ??= this.#c.clock.now()
+    for (const received of arrived)
+      this.#dueAt = Math.min(this.#dueAt, this.#c.clock.now() + (this.#c.damping?.patience(received) ?? Infinity))
     if (!this.#isCollecting || this.#c.isOvertaken()) this.mixArrived()
     this.#changed.notifyAll()
   }
 
-  /** Mixes what is here without waiting for the other neighbours. */
-  mixArrived(): void {
-    const batch = this.#arrived()
+  /**
+   * Mixes what is here without waiting for the other neighbours.
+   * @param ended a link that has just ended, and whose publication still counts
+   */
+  mixArrived(ended?: Link): void {
+    const batch = this.#arrived(ended)
     if (batch.length === 0) return
     for (const { link } of batch) {
       this.#taken.add(link)
@@ -117,10 +125,10 @@ export class RangeExchange {
   /** The time at which the wait for neighbours ends. Once one has answered, the others get as long again, or a step. */
   get #end(): number {
     const { timeout, stepMs } = this.#c.context
-    if (this.#sentAt === undefined) return Infinity
+    if (this.#sentAt === undefined) return this.#dueAt
     if (this.#firstAt === undefined) return this.#sentAt + timeout
     const from = Math.max(this.#sentAt, this.#firstAt)
-    return from + Math.min(timeout, Math.max(from - this.#own.header.readAt, stepMs()))
+    return Math.min(this.#dueAt, from + Math.min(timeout, Math.max(from - this.#own.header.readAt, stepMs())))
   }
 
   #isOver(): boolean {
@@ -129,14 +137,14 @@ export class RangeExchange {
     return this.#failure !== undefined || this.#c.isOvertaken() || this.unheard.every(hasAnswered)
   }
 
-  #arrived(): Agreed[] {
-    return this.unheard.flatMap(link => (link.isReady && this.#agreed(link)) || [])
+  #arrived(ended?: Link): Agreed[] {
+    return this.unheard.flatMap(link => ((link.isReady || link === ended) && this.#agreed(link)) || [])
   }
 
   /** Weighs the publications that are here, also a neighbour's second one, since that neighbour waits to hear its weight. */
   #weigh(damping: Damping): void {
     for (const received of this.#links.flatMap(link => this.#fits(link) ?? [])) {
-      damping.weigh(received)
+      damping.weigh(received, this.#c.clock.now() - this.#own.header.readAt)
       if (this.#taken.has(received.link)) continue
       damping.hold(this, received)
       this.#c.inbox.remove(received.link, this.#range)

@@ -52,10 +52,10 @@ export function coordinateViews(
           for (const [i, at] of coordinates.entries()) into[i] = whole[at]!
           return stamp
         },
-        async apply(delta, scale, withSlope) {
+        async apply(delta, ...rest) {
           whole.fill(0)
           for (const [i, at] of coordinates.entries()) whole[at] = delta[i]!
-          return await parameters.apply(offset, whole, scale, withSlope)
+          return await parameters.apply(offset, whole, ...rest)
         },
       }
     },

@@ -1,6 +1,6 @@
 import { MurmurError } from '../../core/errors.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
-import type { StalenessPolicy } from '../aggregation/staleness.ts'
+import { isWithinBound, latestStep, type StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents, ExchangeOutcome } from '../averager.ts'
 import type { NamedCodec } from '../compression/codecs.ts'
 import { exchangeIds, OutgoingExchange, type OutgoingExchangeInit } from '../exactly-once/outgoing-exchange.ts'
@@ -16,6 +16,8 @@ export interface InitiatorInit extends Omit<OutgoingExchangeInit, 'protocol'> {
   policy: StalenessPolicy
   /** The number of local steps finished. */
   step(): number
+  /** See `ExchangeContext.stepsAhead`. */
+  stepsAhead(ms: number): number
 }
 
 interface InitiatorComponents extends AveragerComponents {
@@ -99,23 +101,31 @@ export class Initiator {
         return await exchange.ask(error, signal, (channel, inner) => this.#commit(channel, attempt, asked, inner))
       })
     const correction = attempt.correction!
-    const applied = await this.#components.swap.apply(attempt.partner, view, correction, weight)
+    const latest = latestStep(this.#init.policy, correction.step)
+    const applied = await this.#components.swap.apply(attempt.partner, view, correction, weight, latest)
+    exchange.report.staleness = applied.step - correction.step
+    if (applied.isLate) throw new ExchangeRefused('too-stale')
     exchange.report.weight = weight
     exchange.report.covered = view.covered
-    exchange.report.staleness = applied.step - correction.step
     return 'ok'
   }
 
   /** Runs the conversation up to the answer to the commit. Returns the weight that the responder applied. */
   async #converse(channel: MeteredChannel, attempt: Attempt, signal: AbortSignal): Promise<number> {
-    const { swap, turns } = this.#components
+    const { swap, turns, clock } = this.#components
     const { exchange, view } = attempt
     const { report } = exchange
     const offer = exchange.offer({ length: view.length, codec: this.#init.codec.name })
     const precision = swap.wanted(view)
     await sendMessage(channel, { ...offer, draw: view.draw, precision }, signal)
+    const offeredAt = clock.now()
+    let roundTripMs: number | undefined
     await exchange.untilReady(
-      inner => receiveMessage(channel, ['waiting', 'ready', 'refused'], inner),
+      async inner => {
+        const answer = await receiveMessage(channel, ['waiting', 'ready', 'refused'], inner)
+        roundTripMs ??= clock.now() - offeredAt
+        return answer
+      },
       AbortSignal.any([signal, attempt.overtaken]),
     )
     attempt.overtaken.throwIfAborted()
@@ -123,7 +133,10 @@ export class Initiator {
     attempt.correction = await swap.run(channel, { ...view, precision }, signal)
     report.distance = attempt.correction.distance
     report.staleness = Math.max(0, this.#init.step() - attempt.correction.step)
-    const allowed = this.#init.policy(report.staleness)
+    // This side applies its half a round trip after the commit. If that is too late, both must refuse now.
+    const { policy, stepsAhead } = this.#init
+    const isInTime = isWithinBound(policy, report.staleness + stepsAhead(roundTripMs ?? 0))
+    const allowed = isInTime ? policy(report.staleness) : undefined
     if (allowed === undefined || attempt.correction.weight === 0) {
       const reason = allowed === undefined ? undefined : 'too-far'
       await sendMessage(channel, { type: 'abort', reason }, signal)

@@ -1,7 +1,7 @@
 import { debug } from '../../core/debug-log.ts'
 import { remember } from '../../core/remember.ts'
 import type { Channel, PeerId } from '../../network/transport.ts'
-import type { StalenessPolicy } from '../aggregation/staleness.ts'
+import { isWithinBound, latestStep, type StalenessPolicy } from '../aggregation/staleness.ts'
 import type { AveragerComponents } from '../averager.ts'
 import type { NamedCodec } from '../compression/codecs.ts'
 import {
@@ -29,6 +29,8 @@ export interface ResponderInit extends IncomingExchangesInit {
   policy: StalenessPolicy
   /** The number of local steps finished. */
   step(): number
+  /** See `ExchangeContext.stepsAhead`. */
+  stepsAhead(ms: number): number
   /** Milliseconds after which this side can afford another exchange with the same partner. */
   rest(): number
   onServed(): void
@@ -127,7 +129,7 @@ export class Responder {
     // A failure to send is ignored, because a lost answer is asked for again on a new stream.
     await sendMessage(channel, answer, signal).catch(() => {})
     if (answer.type !== 'committed') throw new ExchangeRefused('too-stale')
-    await applied
+    if (!(await applied)) throw new ExchangeRefused('too-stale')
     report.weight = answer.weight
     report.covered = view.covered
   }
@@ -166,12 +168,13 @@ export class Responder {
    * Decides that the prepared correction is applied, once. The answer need not wait for the step at whose end that happens.
    * No other exchange is under way.
    */
-  #commit(peer: PeerId, { id, weight }: Commit): { answer: CommitAnswer; applied?: Promise<void> } {
+  #commit(peer: PeerId, { id, weight }: Commit): { answer: CommitAnswer; applied?: Promise<boolean> } {
     const prepared = this.#prepared
     const isKnown = prepared?.peer === peer && prepared.id === id && this.#components.swap.holds(prepared.correction)
     if (!isKnown) return { answer: this.#unknown(peer, id) }
     this.clear()
-    const allowed = this.#init.policy(this.#staleness(prepared.correction))
+    const [{ policy, stepsAhead }, staleness] = [this.#init, this.#staleness(prepared.correction)]
+    const allowed = isWithinBound(policy, staleness + stepsAhead(0)) ? policy(staleness) : undefined
     if (allowed === undefined) return { answer: { type: 'refused', reason: 'too-stale' } }
     const rest = Math.min(MOST_REST_MS, this.#init.rest())
     const granted = Math.min(weight, allowed, prepared.correction.weight)
@@ -188,9 +191,12 @@ export class Responder {
     return Math.max(0, this.#init.step() - step)
   }
 
-  async #apply({ peer, view, correction }: Prepared, weight: number): Promise<void> {
-    await this.#components.swap.apply(peer, view, correction, weight)
-    this.#init.onServed()
+  /** Resolves with whether the correction was applied in time. */
+  async #apply({ peer, view, correction }: Prepared, weight: number): Promise<boolean> {
+    const latest = latestStep(this.#init.policy, correction.step)
+    const { isLate } = await this.#components.swap.apply(peer, view, correction, weight, latest)
+    if (!isLate) this.#init.onServed()
+    return !isLate
   }
 
   #unknown(peer: PeerId, id: string): CommitAnswer {

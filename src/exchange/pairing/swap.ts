@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import { asError } from '../../core/errors.ts'
-import type { Stamp } from '../../core/parameters.ts'
+import type { Applied } from '../../core/parameters.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { PartnerTrust } from '../aggregation/partner-trust.ts'
 import type { AveragerComponents } from '../averager.ts'
@@ -92,15 +92,17 @@ export class Swap {
    * Moves this peer by its half of a correction, and tells the trust policy how much that harmed its loss.
    * @param agreed the share of the correction on which both sides have settled: the initiator asks for one, and the
    * responder may grant less
+   * @param latest see `ParameterHost.apply`
    */
-  async apply(partner: PeerId, view: View, correction: Correction, agreed: number): Promise<Stamp> {
+  async apply(partner: PeerId, view: View, correction: Correction, agreed: number, latest?: number): Promise<Applied> {
     const weighted = 2 * agreed * (this.#site?.share ?? 1 / 2)
     // A claimed weight does not lift the bound of the defence.
     const weight = correction.weight < 1 ? Math.min(weighted, correction.weight) : weighted
     const [applied] = await Promise.all([
-      view.apply(correction.half, -weight, this.#trust !== undefined),
+      view.apply(correction.half, -weight, this.#trust !== undefined, latest),
       this.#site?.mixMoments(partner, view, weight / 2),
     ])
+    if (applied.isLate) return applied
     // `slope` is the move's product with the latest gradient, so `harm` estimates what the whole correction would add
     // to the loss; `tolerance` is what an honest partner with other data may add. A gradient from before the snapshot
     // cannot judge the move, because this peer has followed it already.

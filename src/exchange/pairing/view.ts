@@ -21,7 +21,7 @@ export interface View {
   /** Shows the values to `read` without a copy, as `ParameterHost.peek` does. */
   peek?(read: (values: Float32Array) => void): Stamp | undefined
   /** Adds `scale * delta`, as `ParameterHost.apply` does. */
-  apply(delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope?: boolean): Promise<Applied>
+  apply(delta: Float32Array<SharedArrayBuffer>, scale: number, withSlope?: boolean, latest?: number): Promise<Applied>
   /**
    * Measures what applying a delta would do to the loss on this peer's own data. Absent where it cannot be computed.
    */
@@ -36,7 +36,7 @@ export function shardView(parameters: ParameterHost, { name, offset, length }: S
     covered: 1,
     snapshot: into => parameters.snapshot(offset, into),
     peek: read => parameters.peek?.(offset, length, read),
-    apply: (delta, scale, withSlope) => parameters.apply(offset, delta, scale, withSlope),
+    apply: (...change) => parameters.apply(offset, ...change),
     ...(parameters.tryOut && { tryOut: (delta, scale) => parameters.tryOut!(offset, delta, scale) }),
   }
 }

@@ -6,14 +6,16 @@ import { keyDocumentation } from '../../core/settings/setting.ts'
 import { warn } from '../../core/telemetry.ts'
 import type { PeerId } from '../../network/transport.ts'
 import type { AveragerComponents } from '../averager.ts'
-import { createTopology, partnerTopologies } from './topologies.ts'
+import { createTopology, orPlainName, partnerTopologies, type TopologyInit } from './topologies.ts'
 import { Topology } from './topology.ts'
 
-const settings = oneOf('kind', partnerTopologies, 'random-pairs').settings
+const settings = orPlainName(partnerTopologies, oneOf('kind', partnerTopologies, 'random-pairs').settings)
 
 /** The setting `topology` of the algorithms whose peers each pick a partner. */
 export const topology = () =>
-  settings.prefault({}).register(keyDocumentation, { description: 'The partners that a peer may pick.' })
+  settings.prefault({}).register(keyDocumentation, {
+    description: 'The partners that a peer may pick. A plain name, such as `ring`, stands for its `kind`.',
+  })
 
 /** The partners of a peer's own exchanges. */
 export interface PartnerChoice {
@@ -24,36 +26,46 @@ export interface PartnerChoice {
 type Components = Pick<
   AveragerComponents,
   'transport' | 'partners' | 'regionOf' | 'reputation' | 'random' | 'telemetry'
->
+> &
+  Partial<Pick<AveragerComponents, 'run'>>
 
 /**
- * Picks partners at random among the neighbours in a topology over the live members, sorted by their ids. Where
- * neighbours change from round to round, a peer's rounds are its own exchanges of the shard: peers need not agree on
- * them.
+ * Returns a function that lists a peer's neighbours among these others, in a topology over the members, sorted by their
+ * ids. Where the topology is impossible for their number, it warns and lists none.
  */
-export function partnerChoice(init: z.output<typeof settings> | Topology, components: Components): PartnerChoice {
-  const topology = createTopology(init, components)
-  const { reputation, random } = components
-  const anyPeer = !(init instanceof Topology) && init.kind === 'random-pairs'
-  const rounds = new Map<string, number>()
+export function liveNeighbours(
+  init: TopologyInit | Topology,
+  { transport, reputation, telemetry, regionOf, run }: Components,
+): (others: readonly PeerId[], round: number) => PeerId[] {
+  const topology = createTopology(init, { seed: run, regionOf })
   let impossible = ''
   /**
    * Whether a peer counts as a node of the graph. Those that announce themselves and do nothing could otherwise be all
    * the neighbours that a ring has.
    */
   const isPresent = (peer: PeerId) => reputation.isProven(peer) || !reputation.isResting(peer)
-  const candidates = (others: readonly PeerId[], round: number) => {
-    const self = components.transport.id
+  return (others, round) => {
     try {
-      return topology.candidates([...others, self], self, round)
+      return topology.candidates([...others.filter(isPresent), transport.id], transport.id, round)
     } catch (error) {
       if (!isErrorCode(error, 'TOPOLOGY_IMPOSSIBLE')) throw error
       const { message } = error
-      if (message !== impossible) warn(components.telemetry, 'no-topology', message)
+      if (message !== impossible) warn(telemetry, 'no-topology', message)
       impossible = message // reported once, until it changes
       return []
     }
   }
+}
+
+/**
+ * Picks partners at random among the neighbours in a topology. Where neighbours change from round to round, a peer's
+ * rounds are its own exchanges of the shard: peers need not agree on them.
+ */
+export function partnerChoice(init: z.output<typeof settings> | Topology, components: Components): PartnerChoice {
+  const candidates = liveNeighbours(init, components)
+  const { reputation, random } = components
+  const anyPeer = !(init instanceof Topology) && init.kind === 'random-pairs'
+  const rounds = new Map<string, number>()
   return {
     pick(shard) {
       const round = rounds.get(shard) ?? 0
@@ -61,7 +73,7 @@ export function partnerChoice(init: z.output<typeof settings> | Topology, compon
       const others = components.partners(shard)
       const best = anyPeer
         ? neighboursOf(components.transport.id, reputation.best(others))
-        : reputation.best(candidates(others.filter(isPresent), round))
+        : reputation.best(candidates(others, round))
       return best.length > 0 ? best[random.integer(best.length)] : undefined
     },
   }

@@ -23,7 +23,7 @@ export const randomRegular = configurable(
 )
 
 /** Joins each node with the nearest ones around a ring, and for an odd degree with the opposite one. */
-function regularEdges(nodes: number, degree: number): Edge[] {
+export function regularEdges(nodes: number, degree: number): Edge[] {
   const edges: Edge[] = []
   const half = Math.floor(nodes / 2)
   for (let node = 0; node < nodes; node++) {

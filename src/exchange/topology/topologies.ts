@@ -6,6 +6,7 @@ import { onePeerExponential, staticExponential } from './exponential.ts'
 import { grid } from './grid.ts'
 import { groups } from './groups.ts'
 import { hypercube } from './hypercube.ts'
+import { randomNeighbours } from './random-neighbours.ts'
 import { matching, randomPairs } from './random-pairs.ts'
 import { randomRegular } from './random-regular.ts'
 import { regions } from './regions.ts'
@@ -15,6 +16,7 @@ import { Topology, type TopologyContext } from './topology.ts'
 import { torus } from './torus.ts'
 
 const fixedGraphs = { edges: edgeList, torus, 'random-regular': randomRegular }
+const undirectedGraphs = { ...fixedGraphs, 'random-neighbours': randomNeighbours }
 
 /**
  * The topologies in which a peer finds its neighbours without agreeing on an averaging round. A new topology is its
@@ -28,8 +30,11 @@ export const partnerTopologies = {
   hypercube,
   'one-peer-exponential': onePeerExponential,
   'static-exponential': staticExponential,
-  ...fixedGraphs,
+  ...undirectedGraphs,
 }
+
+/** The topologies for peers that hold a link to each neighbour, and average with all of them at once. */
+export const linkedTopologies = { complete, ring, star, ...undirectedGraphs }
 
 const topologies = { ...partnerTopologies, matching, complete, groups, grid }
 
@@ -41,6 +46,26 @@ export const topologyKinds = Object.keys(topologies).filter(kind => kind !== 'ed
 /** The setting of a topology: one of these names, or a fixed graph with its settings. */
 export const fixedGraphOr = <const Names extends readonly TopologyName[]>(names: Names) =>
   z.union([z.enum(names), oneOf('kind', fixedGraphs, 'edges').settings])
+
+/** The setting of a topology that may change from round to round: one of these names, or a graph with its settings. */
+export const graphOr = <const Names extends readonly TopologyName[]>(names: Names) =>
+  z.union([z.enum(names), oneOf('kind', undirectedGraphs, 'edges').settings])
+
+/** Lets the setting of a topology also take a plain name, which stands for `{kind: name}`. */
+export function orPlainName<Output extends { kind: string }, Input>(
+  kinds: Readonly<Record<Output['kind'], unknown>>,
+  mapping: z.ZodType<Output, Input>,
+): z.ZodType<Output, Input | Exclude<Output['kind'], 'edges'>> {
+  const names = Object.keys(kinds).filter(kind => kind !== 'edges')
+  const expanded = (value: unknown, context: z.RefinementCtx): unknown => {
+    if (typeof value !== 'string') return value
+    if (!names.includes(value))
+      context.addIssue({ code: 'custom', message: `one of ${names.join(', ')}, or a mapping with the key \`kind\`` })
+    return { kind: value }
+  }
+  // Zod types the input of every preprocessing as unknown.
+  return z.preprocess(expanded, mapping) as never
+}
 
 const definitionOf = oneOf('kind', topologies, 'random-pairs')
 

@@ -122,6 +122,27 @@ for (const [settings, moved] of [
     await swarm.stop()
   })
 
+test('on a ring, a peer mixes with its two neighbours alone', async t => {
+  const swarm = await swarmOf({ peers: 6, initial, factory: whole({ topology: 'ring' }) })
+  for (let turn = 0; turn < 6; turn++) await swarm.exchange(turn)
+  for (let peer = 0; peer < 6; peer++)
+    t.deepEqual(
+      [...new Set(swarm.events(peer).flatMap(({ weight, partner }) => (weight ? partner : [])))].sort(),
+      [1, 5].map(shift => `peer-00${(peer + shift) % 6}`).sort(),
+    )
+  await swarm.stop()
+})
+
+test('a graph for another number of peers is named once, and nothing is mixed', async t => {
+  const swarm = await swarmOf({ peers: 3, initial, factory: whole({ topology: { kind: 'edges', edges: [[0, 1]] } }) })
+  for (let turn = 0; turn < 2; turn++) t.is(await swarm.exchange(), 'no-partner')
+  t.like(
+    swarm.peers[0]!.events.map(event => event.type === 'warning' && event.reason),
+    { 0: 'no-topology', length: 1 },
+  )
+  await swarm.stop()
+})
+
 test('changes that int8 would round away are averaged', async t => {
   const swarm = await swarmOf({ peers: 2, initial: (_, length) => initial(0, length), factory: whole() })
   for (const [i, { values }] of swarm.hosts.entries()) values.fill(1 + 1e-4 * (1 + 2 * i), 1)

@@ -72,7 +72,7 @@ test('a wrong graph is refused with its cause', t => {
     [{ edges: [[0, 1, 0.5]] }, /topology.edges.*a list of 2/],
     [{ kind: 'edges' }, /`topology.edges` to be a list/],
     [{ kind: 'random-regular', degre: 3 }, /did you mean `topology.degree`/],
-    ['tours', /one of ring, .*torus, random-regular, or a mapping/],
+    ['tours', /one of ring, .*torus, random-regular, random-neighbours, or a mapping/],
   ] as const)
     t.throws(() => createAverager({ algorithm: 'd-psgd', topology } as never), { message })
 })
