@@ -14,7 +14,9 @@ import type { DemoOutcome } from '../../src/cli/demo/outcome.ts'
 
 const MURMUR = fileURLToPath(new URL('../../bin/murmur.js', import.meta.url))
 const [steps = '800', peers = '4'] = process.argv.slice(2)
-const settings = ['data.tokenizer=bytes', 'optimizer.learningRate=0.001'].flatMap(text => ['--set', text])
+const settings = ['data.tokenizer=bytes', 'optimizer.learningRate=0.001', 'averaging.algorithm=pairwise'].flatMap(
+  text => ['--set', text],
+)
 const directory = await mkdtemp(join(tmpdir(), 'gossip-vs-alone-'))
 
 async function arm(name: string, ...options: string[]): Promise<DemoOutcome> {

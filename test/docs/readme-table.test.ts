@@ -18,7 +18,7 @@ const SUBJECTS: Readonly<Record<string, RegExp>> = {
   dashboard: /^Dashboard at http.*^All 4 peers have joined through the bootstrap node$/ms,
   stages: /^peer-1 +stage-0 .*\npeer-2 +stage-1 .*\npeer-3 +stage-2 /m,
   staleness: /^staleness bound +1 step, which refused [1-9]\d* of \d+ exchanges$/m,
-  fragments: /^averaging +fragments: .* through gossipsub$/m,
+  fragments: /^averaging +through gossipsub: /m,
   experts: /^peer-1 +expert-0 .*\npeer-2 +expert-1 .*\npeer-3 +expert-2 /m,
   experiment: /all-reduce .*\n.*pairwise gossip /,
 }

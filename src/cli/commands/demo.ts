@@ -36,7 +36,7 @@ export function addDemo(program: Command, run: Runner): void {
     name: 'demo',
     summary: 'Run a swarm on this machine',
     description:
-      'Starts a bootstrap node and four peers, each in its own process on 127.0.0.1. The peers find each other through the bootstrap node, train a small GPT on Moby-Dick, and average their parameters with random peers. One more peer trains alone, for comparison; at the end both continue a sentence. Takes about two minutes on two cores.',
+      'Starts a bootstrap node and four peers, each in its own process on 127.0.0.1. The peers find each other through the bootstrap node, train a small GPT on Moby-Dick, and average their parameters through gossipsub. One more peer trains alone, for comparison; at the end both continue a sentence. Takes about two minutes on two cores.',
     examples: [
       ['murmur demo --dashboard', 'Run the swarm and show it in the browser, as `npm start` does'],
       ['murmur demo --fine-tune', 'Fine-tune a pretrained model with LoRA, and compare the swarm with a lone peer'],
@@ -87,6 +87,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const { splitShardsOf, runSplitDemo } = await import('../demo/split-model.ts')
   const { identifyFiles } = await import('../../run/opening/identify-files.ts')
   const { fineTuningSettings, runFineTuningDemo, SITES } = await import('../demo/fine-tuning.ts')
+  const { gossipsubSettings } = await import('../demo/gossipsub.ts')
   const { fineTune, data, stages, experts } = options
   const asked = overridesOf(options)
   const isImages =
@@ -94,6 +95,7 @@ async function demo(context: CommandContext, options: DemoOptions, path: string 
   const isStandard = path === undefined && !isImages && !asked.some(({ key }) => key === 'base')
   const settings = [
     ...(fineTune ? fineTuningSettings() : isStandard ? standardSettings(asked, stages) : []),
+    ...(isStandard && !(fineTune || stages || experts) && options.web === undefined ? gossipsubSettings(asked) : []),
     ...(stages ? [{ key: 'stages', value: `${stages}`, from: '--stages' }] : []),
     ...(experts ? [{ key: 'model.experts', value: `${experts}`, from: '--experts' }] : []),
     ...asked,

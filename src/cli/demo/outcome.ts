@@ -88,10 +88,10 @@ function beforeMean(end: SwarmMeasurement, summaries: readonly PeerSummary[]): S
   }
 }
 
-/** How parameters travel, for the two algorithms that the README contrasts. */
+/** How parameters travel, for the two kinds of gossip. */
 const ROUTES: Partial<Record<RunSpecification['averaging']['algorithm'], string>> = {
-  pairwise: 'asynchronously with one partner at a time, over direct streams',
-  fragments: 'each peer publishes its parameters to its neighbours through gossipsub',
+  pairwise: 'with one random partner at a time, over direct streams (pairwise)',
+  fragments: 'through gossipsub: each peer publishes its parameters to its neighbours (fragments)',
 }
 
 /** Renders the demo's results for people. @param columns the width of the terminal, if the output is one */
@@ -110,7 +110,7 @@ export function outcomeText(
     `${outcome.peers} ${outcome.peers === 1 ? 'peer' : 'peers'}, ${formatCount(outcome.parameters)} parameters, ${formatCount(outcome.tokens)} ${unit}s in ${formatDuration(outcome.wallSeconds * 1000)}`,
     `validation loss     averaged model ${formatLoss(averaged.start)} -> ${formatLoss(averaged.end)}; peers ${perPeer.map(peer => formatLoss(peer.end)).join(', ')}`,
     ...(alone ? [`                    a peer that trained alone, for as many steps: ${formatLoss(alone.end)}`] : []),
-    `averaging           ${[averaging.algorithm, ROUTES[averaging.algorithm]].filter(Boolean).join(': ')}`,
+    `averaging           ${ROUTES[averaging.algorithm] ?? averaging.algorithm}`,
     ...publicationsText(outcome, specification),
     `exchanges           ${exchanges.ok} of ${exchanges.tried} succeeded${failed.join('')}`,
     `staleness           p50 ${staleness.p50}, p95 ${staleness.p95}, max ${staleness.max} steps`,
@@ -136,14 +136,11 @@ function publicationsText({ publications }: DemoOutcome, { steps, averaging }: R
   ]
 }
 
-function boundText({ exchanges, staleness }: DemoOutcome, averaging: RunSpecification['averaging']): string[] {
+function boundText({ exchanges }: DemoOutcome, averaging: RunSpecification['averaging']): string[] {
   if (!('staleness' in averaging) || averaging.staleness.policy !== 'bounded') return []
   const { bound } = averaging.staleness
   return [
     `staleness bound     ${bound} ${bound === 1 ? 'step' : 'steps'}, which refused ${exchanges.failed['too-stale'] ?? 0} of ${exchanges.tried} exchanges`,
-    ...(staleness.max > bound
-      ? ['                    training goes on after the check, so an accepted update can be older when applied']
-      : []),
   ]
 }
 

@@ -79,6 +79,7 @@ export async function trainDemo(
   output.line(
     `Starting a bootstrap node and ${init.peers} peers on 127.0.0.1${lone}: run ${run}, directory ${directory}`,
   )
+  if (specification.averaging.algorithm === 'fragments') output.line('The peers average through gossipsub')
 
   const shown = { name: directory, directory, run, specification }
   const dashboard = await openDashboard(context, init.dashboard, shown, resources)

@@ -26,7 +26,6 @@ test('a bound on staleness is named with the exchanges that it refused', t => {
   const refused = { ...outcome, exchanges: { tried: 9, ok: 4, failed: { busy: 2, 'too-stale': 3 } } }
   const bounded = runOf('averaging: {algorithm: pairwise, staleness: {policy: bounded, bound: 2}}')
   t.regex(outcomeText(refused, bounded), /^staleness bound +2 steps, which refused 3 of 9 exchanges\nconsensus/m)
-  t.regex(outcomeText({ ...refused, staleness: { p50: 1, p95: 2, max: 3 } }, bounded), /can be older when applied/)
   t.notRegex(outcomeText(refused, runOf('steps: 1')), /bound/)
 })
 
@@ -35,5 +34,6 @@ test('under gossipsub the result says how often each peer published', t => {
     { ...outcome, publications: [5, 31] },
     runOf('{steps: 400, averaging: {algorithm: fragments}}'),
   )
+  t.regex(text, /^averaging +through gossipsub/m)
   t.regex(text, /^publications +the peers published 5, 31 times in 400 steps$/m)
 })
