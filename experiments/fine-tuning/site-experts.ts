@@ -2,7 +2,8 @@
 //   node experiments/fine-tuning/site-experts.ts labels <folder with Banking77's train.csv and test.csv> <output folder> [arm ...] [-- <flags of the runs>]
 //   node experiments/fine-tuning/site-experts.ts rnnlg <folder of RNNLG, as for rnnlg.ts> <output folder> [arm ...] [-- <flags of the runs>]
 // In `labels`, the sites have other labels for the same eight intents. In `rnnlg`, each has a domain of its own.
-// Arms: expert, averaged, alone, rank-16, named, and expert-<rate> for another `adapter.expertRate`. Each prints its validation scores.
+// `rotated`, with the folder of `labels`, has two sites that use the same three labels, and mean other classes by them.
+// Arms: expert, never-left-out, every-third, averaged, alone, rank-16, named, and expert-<rate> for another `adapter.expertRate`. Each prints its validation scores.
 // `test` scores the arms before it on the test data, against the first of them, and an expert arm's shared adapter alone.
 // An arm that has finished is not trained again.
 // Banking77 was collected and labelled by PolyAI (Casanueva et al. 2020, arXiv:2003.04807), and RNNLG by the Cambridge Dialogue Systems Group.
@@ -15,26 +16,27 @@ import { readReport } from '../../src/run/records/report-files.ts'
 import { murmur, trainTogether } from './local-sites.ts'
 
 type Example = { prompt: string; completion: string }
+type Row = { text: string; category: string }
 type Site = { name: string } & Record<'train' | 'validation' | 'test', Example[]>
 
-const EXAMPLES = { labels: [80, 80, 40, 80], rnnlg: [40, 40, 20, 40] }
+const EXAMPLES = { labels: [80, 80, 40, 80], rnnlg: [40, 40, 20, 40], rotated: 48 }
 const VALIDATION = 24
 const SLOW = { site: 3, flags: ['--cpu-share', '10%'] }
-const STEPS = { labels: 60, rnnlg: 24 }
+const STEPS = { labels: 60, rnnlg: 24, rotated: 72 }
 
 const end = process.argv.includes('--') ? process.argv.indexOf('--') : Infinity
 const [task, source = '', out = '', ...asked] = process.argv.slice(2, end)
-if ((task !== 'labels' && task !== 'rnnlg') || !out)
-  throw new Error('Expected `labels` or `rnnlg`, the folder of the data, and an output folder')
+if ((task !== 'labels' && task !== 'rnnlg' && task !== 'rotated') || !out)
+  throw new Error('Expected `labels`, `rotated` or `rnnlg`, the folder of the data, and an output folder')
 const run = ['--base', 'distilbert/distilgpt2', '--steps', `${STEPS[task]}`, ...process.argv.slice(end + 1)]
 
+const shortQuestions = (name: string): Row[] =>
+  random(0)
+    .shuffle(parse<Row>(readFileSync(join(source, name)), { columns: true }))
+    .filter(({ text }) => text.length < 70)
+
 function labels(): Site[] {
-  type Row = { text: string; category: string }
-  const read = (name: string): Row[] =>
-    random(0).shuffle(parse<Row>(readFileSync(join(source, name)), { columns: true }))
-  const [train, test] = [read('train.csv'), read('test.csv')].map(rows =>
-    rows.filter(({ text }) => text.length < 70),
-  ) as [Row[], Row[]]
+  const [train, test] = [shortQuestions('train.csv'), shortQuestions('test.csv')]
   const queues = {
     activate_my_card: ['activate', 'start', 'A', 'F'],
     age_limit: ['age', 'young', 'B', 'D'],
@@ -59,6 +61,23 @@ function labels(): Site[] {
   })
 }
 
+/** The classes cut across Banking77's topics, so a question's nouns do not give its class away. */
+function rotated(): Site[] {
+  const [train, test] = [shortQuestions('train.csv'), shortQuestions('test.csv')]
+  const names = [' red', ' green', ' blue']
+  return ['North', 'South'].map((name, site) => {
+    const take = (rows: Row[], first: number, count: number): Example[] =>
+      [/pending/, /fee|charge/, /declined|failed/].flatMap((kind, i) =>
+        rows
+          .filter(({ category }) => kind.test(category))
+          .slice(first / 3, (first + count) / 3)
+          .map(({ text }) => ({ prompt: `${text.trim()}\nAnswer:`, completion: names[(i + site) % 3]! })),
+      )
+    const own = take(train, VALIDATION + site * EXAMPLES.rotated, EXAMPLES.rotated)
+    return { name, train: own, validation: take(train, 0, VALIDATION), test: take(test, 90 * site, 90) }
+  })
+}
+
 function rnnlg(): Site[] {
   return ['hotel', 'laptop', 'tv', 'restaurant'].map((name, site) => {
     const [train, test] = ['train', 'test'].map(split =>
@@ -71,7 +90,7 @@ function rnnlg(): Site[] {
   })
 }
 
-const sites = { labels, rnnlg }[task]()
+const sites = { labels, rotated, rnnlg }[task]()
 const directory = (arm: string, { name }: Site): string => resolve(out, arm, name)
 
 function written(arm: string, site: Site, split: 'train' | 'validation' | 'test'): string {
@@ -85,6 +104,8 @@ function written(arm: string, site: Site, split: 'train' | 'validation' | 'test'
 function settingsOf(arm: string): string[] {
   if (arm === 'rank-16') return ['adapter.rank=16', 'adapter.alpha=32']
   if (arm.startsWith('expert-')) return ['adapter.expert=true', `adapter.expertRate=${arm.slice('expert-'.length)}`]
+  if (arm === 'never-left-out') return ['adapter.expert=true', 'adapter.skipExpertEvery=0', 'adapter.expertRate=1']
+  if (arm === 'every-third') return ['adapter.expert=true', 'adapter.skipExpertEvery=3']
   if (arm === 'expert') return ['adapter.expert=true']
   if (['averaged', 'alone', 'named'].includes(arm)) return []
   throw new Error(`Expected an arm, got ${arm}`)
@@ -97,7 +118,11 @@ async function train(arm: string): Promise<void> {
     ...['-d', directory(arm, site), ...(arm === 'alone' ? [] : ['--name', site.name])],
   ])
   if (arm === 'alone') for (const site of own) await murmur(['train', ...flags, ...site, '--threads', '1'])
-  else await trainTogether(flags, own.with(SLOW.site, [...own[SLOW.site]!, ...SLOW.flags]))
+  else
+    await trainTogether(
+      flags,
+      own.map((site, i) => (i === SLOW.site ? [...site, ...SLOW.flags] : site)),
+    )
 }
 
 async function printValidation(arm: string): Promise<void> {
@@ -120,7 +145,8 @@ async function printTest(arms: readonly string[], site: Site): Promise<void> {
     const lead = differences.filter(each => each.model === model).map(({ model: _, ...difference }) => difference)
     console.log(JSON.stringify({ arm: arms[i], site: site.name, loss, exactMatch: metrics.exactMatch, lead }))
   }
-  for (const arm of arms.filter(each => each.startsWith('expert'))) {
+  // Under rotated labels, no shared adapter can be right for both sites.
+  for (const arm of arms.filter(each => each.startsWith('expert') && task !== 'rotated')) {
     const shared = await murmur(['evaluate', directory(arm, site), '--no-expert', ...data])
     const { validationLoss: loss, metrics } = shared as Comparison['models'][number]
     console.log(JSON.stringify({ arm: `${arm}, shared alone`, site: site.name, loss, exactMatch: metrics.exactMatch }))

@@ -57,6 +57,11 @@ const options = settings(
         "The expert's learning rate, as a multiple of the shared adapter's. New runs get 2, or 1 with `frozenA`.",
       source: 'docs/internals/decisions/measured-defaults.md',
     }),
+    expertDelay: z.number().min(0).max(0.5).optional().register(keyDocumentation, {
+      description:
+        'The share of the run at whose start the expert is left out, up to one epoch or 200 steps. New runs get 0.4, unless they set `skipExpertEvery`.',
+      source: 'docs/internals/decisions/measured-defaults.md',
+    }),
     skipExpertEvery: z
       .int()
       .min(0)
@@ -64,7 +69,7 @@ const options = settings(
       .refine(every => every !== 1, '0, or at least 2')
       .optional()
       .register(keyDocumentation, {
-        description: 'One step in this many leaves the expert out; 0: none. New runs get 3.',
+        description: 'One step in this many leaves the expert out; 0: none.',
         unit: 'steps',
         source: 'docs/internals/decisions/measured-defaults.md',
       }),
@@ -82,7 +87,7 @@ const options = settings(
   const refuse = (key: keyof typeof given, message: string): void =>
     context.addIssue({ code: 'custom', path: [key], message, params: { value: given[key] } })
   // These may stand beside `expert: false`, because a round that turns experts off inherits them from the one before.
-  for (const key of ['expertRate', 'skipExpertEvery'] as const) {
+  for (const key of ['expertRate', 'expertDelay', 'skipExpertEvery'] as const) {
     if (given[key] !== undefined && given.expert === undefined) refuse(key, 'left out without `expert`')
   }
   if (given.virtualTokens === undefined) {

@@ -140,11 +140,11 @@ export class HostReplica implements Replica {
 
   async #attempt(
     batch: Batch,
-    { learningRate, age, seed, reduce, beforeChange, signal, norms, pooling, isLast }: UpdateInit,
+    { learningRate, age, seed, reduce, beforeChange, signal, norms, pooling, isLast, position }: UpdateInit,
     lossScale?: number,
   ): Promise<UpdateReport> {
     const memory = this.#memory
-    this.#c.expert?.beginStep(age)
+    this.#c.expert?.beginStep(age, position)
     const loss = await this.#lossAndGradients(batch, { lossScale, seed, signal, isLast })
     const gradients = this.#sum ?? memory.gradients
     if (reduce && Number.isFinite(loss) && allFinite(gradients)) await reduce(gradients)

@@ -7,11 +7,14 @@ import { joinAdapters, scaleRanks, splitGradient } from '../models/joined-adapte
 import type { Model } from '../models/model.ts'
 import { createOptimizer } from '../optim/registry.ts'
 import { prepareGradient, type UpdateSettings } from '../optim/update-settings.ts'
-import type { ReplicaVectors } from './replica.ts'
+import type { ReplicaVectors, UpdateInit } from './replica.ts'
 import { TrainedRanges } from './trained-ranges.ts'
 
 /** An expert's share of the run's learning rate, where the run names none, as under privacy. */
 const EXPERT_RATE = 1
+
+/** The most steps of `expertDelay`. A long plan may be stopped early, and its sites must have experts by then. */
+const LONGEST_DELAY = 200
 
 /**
  * The state of a pinned expert, which has the same tensors as the shared adapter. An optimizer of age 0 needs no state.
@@ -33,7 +36,11 @@ interface SiteExpertComponents {
   arena: Arena
 }
 
-interface SiteExpertInit extends UpdateSettings, Pick<AdapterSettings, 'expertRate' | 'skipExpertEvery'> {
+interface SiteExpertInit
+  extends UpdateSettings,
+    Pick<AdapterSettings, 'expertRate' | 'expertDelay' | 'skipExpertEvery'> {
+  /** The steps in which the site sees its examples once; 0 for plain text. */
+  epochSteps: number
   seed: number
   shards: number | 'auto'
 }
@@ -107,13 +114,15 @@ export class SiteExpert {
   }
 
   /**
-   * Prepares a step. Some steps leave the expert out, because a shared adapter that only ever trains beside an expert is
-   * poor without one. The choice does not depend on the data, so it costs no privacy.
+   * Prepares a step. The first ones leave the expert out, so that the shared adapter learns what all sites have in
+   * common, and is good alone. They end with the first epoch: a shared adapter that has memorized the examples leaves
+   * the expert nothing to learn. The choice does not depend on what the examples say, so it costs no privacy.
    * @param age the number of updates that the shared adapter's optimizer has made
    */
-  beginStep(age: number): void {
-    const { skipExpertEvery: every = 0 } = this.#init
-    this.#isSkipped = every > 0 && (age + 1) % every === 0
+  beginStep(age: number, { step, share }: UpdateInit['position'] = { step: Infinity, share: 1 }): void {
+    const { skipExpertEvery: every = 0, expertDelay = 0, epochSteps } = this.#init
+    const isEarly = share <= expertDelay && step <= Math.min(epochSteps || Infinity, LONGEST_DELAY)
+    this.#isSkipped = (expertDelay > 0 && isEarly) || (every > 0 && (age + 1) % every === 0)
     this.#gradients.fill(0)
   }
 

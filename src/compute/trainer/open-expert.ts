@@ -1,4 +1,5 @@
 import type { Arena } from '../../core/arena.ts'
+import { epochSteps } from '../data/open-data.ts'
 import { joinedSettings } from '../models/joined-adapter.ts'
 import { hasSiteExperts } from '../models/registry.ts'
 import { SiteExpert } from '../replica/site-expert.ts'
@@ -16,8 +17,13 @@ export const withExpertRank = (config: TrainerConfig): TrainerConfig =>
  * Returns a new pinned expert, if the run gives each site one.
  * @param run a run that was opened with the configuration from `withExpertRank`
  */
-export function openExpert({ model, layout }: OpenRun, config: TrainerConfig, arena: Arena): SiteExpert | undefined {
+export function openExpert(
+  { model, layout, data }: OpenRun,
+  config: TrainerConfig,
+  arena: Arena,
+): SiteExpert | undefined {
   if (!hasSiteExperts(config.model)) return undefined
-  const { expertRate, skipExpertEvery } = config.model
-  return new SiteExpert({ model, layout, arena }, { ...config, expertRate, skipExpertEvery })
+  const { expertRate, expertDelay, skipExpertEvery } = config.model
+  const own = { expertRate, expertDelay, skipExpertEvery, epochSteps: epochSteps(data, config.batch) }
+  return new SiteExpert({ model, layout, arena }, { ...config, ...own })
 }

@@ -29,10 +29,10 @@ const INNER_BY_WIDTH = 3
 /** The warm-up of a run with `time`, in steps. A slow site may make only a few dozen before the deadline. */
 const TIMED_WARMUP = 4
 /**
- * One step in `skipEvery` leaves a site's expert out, and its higher `rate` makes up for those steps:
+ * A site's expert is left out for this first share of the run, and its higher `rate` makes up for that:
  * docs/internals/decisions/measured-defaults.md#experts.
  */
-const EXPERT = { skipEvery: 3, rate: 2 }
+const EXPERT = { delay: 0.4, rate: 2 }
 
 const always = (): boolean => true
 
@@ -239,8 +239,8 @@ export const DEFAULTS: readonly DefaultRule[] = [
   ...STAGE_DEFAULTS,
   {
     stage: 'start',
-    key: 'model.skipExpertEvery',
-    value: run => when(hasSiteExperts(run.model), EXPERT.skipEvery),
+    key: 'model.expertDelay',
+    value: ({ model }) => when(hasSiteExperts(model) && model.skipExpertEvery === undefined, EXPERT.delay),
   },
   // Under privacy a higher rate would also multiply the expert's noise, which no other site averages out.
   {

@@ -45,6 +45,7 @@ export const pinsSameFiles = (a: RunSpecification, b: RunSpecification): boolean
 export const OF_EXPERTS = [
   'model.expert',
   'model.expertRate',
+  'model.expertDelay',
   'model.skipExpertEvery',
   'model.feedback',
   'model.copyShare',

@@ -165,16 +165,32 @@ test.serial('under differential privacy, a step that skips the expert has all of
   t.deepEqual(await expertOf(trainer), expert)
 })
 
-test('new runs skip the expert in every third step and double its rate', t => {
+for (const [end, settings, expertDelay, steps] of [
+  ['its share of the run', { steps: 8 }, 0.25, 2],
+  ['the first epoch', { steps: 1000, batch: 4 }, 0.25, 3],
+  ['no step, without a delay', { steps: 8 }, undefined, 0],
+] as const)
+  test.serial(`the shared adapter trains alone for ${end}`, async t => {
+    const trainer = await open(t, { ...settings, adapter: { rank: 2, expert: true, expertDelay } })
+    const first = await expertOf(trainer)
+    await train(trainer, steps)
+    t.deepEqual(await expertOf(trainer), first)
+    // A site that takes the others' model begins with a fresh optimizer, but not with another delay.
+    await trainer.adopt((await trainer.save()).parameters.slice(), steps)
+    await train(trainer, steps + 1)
+    t.notDeepEqual(await expertOf(trainer), first)
+  })
+
+test('new runs begin without the expert, and double its rate', t => {
   const defaults = (adapter: object): unknown[] => {
     const given = parseSpecification(JSON.stringify({ base: 'a.gguf', adapter }))
     const run = resolveDefaults(given, { start: {} })
-    return ['model.skipExpertEvery', 'model.expertRate'].map(key => settingAt(run, key))
+    return ['model.expertDelay', 'model.expertRate', 'model.skipExpertEvery'].map(key => settingAt(run, key))
   }
-  t.deepEqual(defaults({ expert: true }), [3, 2])
-  t.deepEqual(defaults({ expert: true, frozenA: true }), [3, undefined])
-  t.deepEqual(defaults({ expert: true, skipExpertEvery: 0, expertRate: 1 }), [0, 1])
-  t.deepEqual(defaults({}), [undefined, undefined])
+  t.deepEqual(defaults({ expert: true }), [0.4, 2, undefined])
+  t.deepEqual(defaults({ expert: true, frozenA: true }), [0.4, undefined, undefined])
+  t.deepEqual(defaults({ expert: true, skipExpertEvery: 0, expertRate: 1 }), [undefined, 1, 0])
+  t.deepEqual(defaults({}), [undefined, undefined, undefined])
   t.notThrows(() => defaults({ expert: false, skipExpertEvery: 3, expertRate: 2 }))
   t.throws(() => defaults({ expert: true, skipExpertEvery: 1 }), { message: /0, or at least 2/ })
 })
