@@ -82,7 +82,9 @@ async function takeMeans(
 ): Promise<Partial<Ending>> {
   const { means, evaluate } = init
   await member.averaging.stop()
-  await Promise.all(means.map(mean => mean.exclude(member.averaging.refused, signal)))
+  const finished = member.membership.peers().flatMap(({ peer, state }) => (state === 'lingering' ? peer : []))
+  const apart = finished.filter(peer => init.models.isApart(peer))
+  await Promise.all(means.map(mean => mean.exclude(member.averaging.refused, apart, signal)))
   const before = await evaluate()
   const state = await saveModel(trainer)
   const own = before === null ? undefined : await copyOf(trainer, state.parameters)

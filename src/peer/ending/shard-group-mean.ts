@@ -1,8 +1,8 @@
 import { collectGarbage } from '../../core/collect-garbage.ts'
 import { type LongVector, MOST_IN_MEMORY, readRange, writeRange } from '../../core/long-vector.ts'
 import { rootMeanSquare } from '../../core/vector.ts'
-import type { RefusedPartners } from '../../exchange/aggregation/refused-partners.ts'
 import { FinalMean, type FinalMeanOutcome } from '../../exchange/rounds/final-mean.ts'
+import type { PeerId } from '../../network/transport.ts'
 import type { ShardGroup } from '../member/shard-groups.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../member/swarm-member.ts'
 
@@ -44,9 +44,17 @@ export class ShardGroupMean {
     this.#mean.stop()
   }
 
-  exclude(refused: RefusedPartners, signal: AbortSignal): Promise<void> {
-    const peers = this.#group.finished().filter(peer => refused.has(peer))
-    return this.#mean.exclude(peers, signal)
+  /**
+   * Tells the members with whom this peer takes no mean. A third site may be level with two that are apart, and the
+   * three would otherwise wait for three different groups.
+   * @param apart the finished peers that hold another version of the model
+   */
+  exclude(refused: { has(peer: PeerId): boolean }, apart: readonly PeerId[], signal: AbortSignal): Promise<void> {
+    const members = this.#group.finished()
+    return this.#mean.exclude(
+      [...members.filter(peer => refused.has(peer)), ...(members.length > 0 ? apart : [])],
+      signal,
+    )
   }
 
   /**

@@ -75,6 +75,9 @@ export class OthersProgress {
     // A site that has yet to follow a rollback is not ahead: this one would repeat all those steps on its own data alone.
     if (known?.done && (models.get(peer)?.version.rollbacks ?? Infinity) < history.rollbacks)
       known.done = Math.min(known.done, history.rolledBackTo)
+    // A finished site makes no steps, but its model follows the level sites that average with it. A large swarm's sites
+    // meet one by one, and each later one would find it left behind.
+    if (roster.isLarge && member.life.hasFinished) history.done = Math.max(history.done, roster.front())
     comparison.onReport(peer)
     weights.checkPlans()
     deliveries.onReport(peer)
