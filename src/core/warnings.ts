@@ -3,6 +3,7 @@ export type WarningReason =
   | 'loss-spike'
   | 'model-worse'
   | 'overfitting'
+  | 'data-not-learned'
   | 'served-badly'
   | 'foreign-labels'
   | 'site-differs'

@@ -14,6 +14,7 @@ const READINGS: Record<Reading['measure'], CategoryName> = {
 const CONCERNS: Record<Concern, CategoryName> = {
   skips: 'training',
   spike: 'training',
+  data: 'training',
   answers: 'validation',
   overfitting: 'training',
   reload: 'decisions',

@@ -7,10 +7,13 @@ import type { PeerId } from '../../../network/transport.ts'
 import { MOST_SITES } from '../../../run/records/report-schema.ts'
 import type { FinishedStep, ServiceStart, SiteService } from '../../member/services.ts'
 import type { SwarmMember, SwarmMemberComponents } from '../../member/swarm-member.ts'
+import { isLeftOut } from '../../member/vitals.ts'
+import type { RunProgress } from '../../progress/run-progress.ts'
 import type { Concerns } from '../../sites/comparison/concerns.ts'
 import { jointLoss, type SiteScore } from './best-model.ts'
 import { confirmsSpike, LossSpike } from './loss-spike.ts'
 import { Overfitting } from './overfitting.ts'
+import { StalledLoss } from './stalled-loss.ts'
 
 /** The largest number of incidents of one kind, and of peers, that are remembered. */
 const MOST = { ofKind: 12, peers: MOST_SITES }
@@ -32,7 +35,9 @@ const withAdvice = ({ reason, message }: Standing): Standing => ({
   message: reason === 'loss-spike' ? `${message}. Then \`murmur rollback\` returns all sites to a kept model` : message,
 })
 
-interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer' | 'transport'> {
+interface IncidentsComponents
+  extends Pick<SwarmMemberComponents, 'clock' | 'telemetry' | 'trainer' | 'transport'>,
+    Pick<RunProgress, 'plan' | 'roster'> {
   member: Pick<SwarmMember, 'hasText' | 'isLeftOut' | 'membership' | 'progress'>
   concerns: Concerns
   scores: SiteScores
@@ -41,8 +46,8 @@ interface IncidentsComponents extends Pick<SwarmMemberComponents, 'clock' | 'tel
 }
 
 /**
- * Notices what disturbs a run (restarts, partitions, loss spikes, overfitting and rollbacks), and records it for the
- * alerts, the charts and the report.
+ * Notices what disturbs a run (restarts, partitions, loss spikes, overfitting, data that is not learned, and
+ * rollbacks), and records it for the alerts, the charts and the report.
  */
 export class Incidents implements SiteService {
   readonly #c: IncidentsComponents
@@ -54,6 +59,7 @@ export class Incidents implements SiteService {
   #own = new Overfitting()
   /** Watches the joint loss of the candidates for the best model, for as long as the same sites score them. */
   #joint: { peers: string; overfitting: Overfitting } | undefined
+  #stalled = new StalledLoss()
   #hasWarnedOfOverfitting = false
   #hasStepped = false
   /** When each peer was last heard, and this site's step then. */
@@ -127,7 +133,20 @@ export class Incidents implements SiteService {
     this.#isSpikeTold = holds
     if (holds && !held) this.note('spike', this.#calmAt + 1)
     concerns.set('spike', holds)
+    this.#judgeData(loss)
     if (holds !== held || clock.now() - this.#lookedAt >= MS.look) this.#look()
+  }
+
+  /** Updates the finding that the model does not learn this site's data. Only sites that share its model compare. */
+  #judgeData(loss: number): void {
+    const { concerns, member, plan, roster } = this.#c
+    if (plan.pace.sites === 'replaceable' || member.isLeftOut) return
+    this.#stalled.add(loss, plan.done, () =>
+      roster.withData.flatMap(site =>
+        roster.isPresent(site) && !roster.isApart(site) && !isLeftOut(site) ? (site.status?.loss ?? []) : [],
+      ),
+    )
+    concerns.set('data', this.#stalled.holds)
   }
 
   onValidation(evaluation: Evaluation | undefined): void {
@@ -174,6 +193,7 @@ export class Incidents implements SiteService {
   onRollback(): void {
     this.#spike = new LossSpike()
     this.#own = new Overfitting()
+    this.#stalled = new StalledLoss()
     this.#joint = undefined
     this.#judgeOverfitting()
     this.note('rollback')
