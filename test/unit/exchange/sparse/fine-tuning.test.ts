@@ -2,6 +2,7 @@
 import test from 'ava'
 import { layoutParameters } from '../../../../src/core/layout.ts'
 import { random } from '../../../../src/core/random.ts'
+import { sumOfSquares } from '../../../../src/core/vector.ts'
 import { VirtualTime } from '../../../../src/core/virtual-time.ts'
 import { sparse } from '../../../../src/exchange/averaging/sparse.ts'
 import { createLinks } from '../../../../src/network/simulation/links.ts'
@@ -140,6 +141,22 @@ test('the only site that has much to learn is not clipped', async t => {
   t.log(errorOn(OWN[3]!, model))
   t.true(errorOn(OWN[3]!, model) < 0.1 * errorOn(OWN[3]!, START))
   t.deepEqual(warnings.flat(), [])
+})
+
+test('what the bound cuts off the change of a site that is alike arrives later', async t => {
+  const leap = noise(2 * HALF, 'leap', 0.02)
+  // One site makes a step twenty times as long as any other, and never repeats it.
+  const sites = IDS.map(
+    (id): Step =>
+      (values, step) => {
+        const change = id === IDS[3] && step === 10 ? leap : noise(2 * HALF, `${id} ${step}`, 0.001)
+        for (const [i, each] of change.entries()) values[i]! += each
+      },
+  )
+  const { model } = await together(sites, 0.05)
+  const along = leap.reduce((sum, each, i) => sum + each * (model[i]! - START[i]!), 0) / sumOfSquares(leap)
+  t.log(along)
+  t.true(along > 0.7)
 })
 
 test('a loop with a wrong learning rate, which was not found alike, hardly counts and is told', async t => {

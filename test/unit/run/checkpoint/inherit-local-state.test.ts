@@ -15,8 +15,14 @@ import { followRun } from '../../../../src/peer/rounds/follow-run.ts'
 import { restoreExpert } from '../../../../src/peer/starting/setup/first-expert.ts'
 import { stateFolderOf, writeCheckpoint } from '../../../../src/run/checkpoint/checkpoint.ts'
 import { readExpert, writeExpert } from '../../../../src/run/checkpoint/expert-file.ts'
+import { inheritLocalState } from '../../../../src/run/checkpoint/inherit-local-state.ts'
 import { type RunPaths, runPaths } from '../../../../src/run/checkpoint/run-directory.ts'
-import { currentRound, readRound, writeAdopted } from '../../../../src/run/checkpoint/stored-rounds.ts'
+import {
+  currentRound,
+  readRound,
+  type StoredRound,
+  writeAdopted,
+} from '../../../../src/run/checkpoint/stored-rounds.ts'
 import { canonicalSpecification, runId } from '../../../../src/run/specification/run-id.ts'
 import type { RunSpecification } from '../../../../src/run/specification/schema.ts'
 import { storedYaml } from '../../../../src/run/specification/stored-yaml.ts'
@@ -145,6 +151,27 @@ test('a site that misses an undoing and the two rounds after it does not go on f
   await train({ attends: false })
   await catchUp()
   await train()
+})
+
+test('local state is not taken from a round on another base, nor from any before that', async t => {
+  /** Returns the round whose state the last of these rounds begins with. Only the first round has stored any. */
+  const inherited = async (...bases: string[]): Promise<number | undefined> => {
+    const rounds: StoredRound[] = []
+    for (const [i, name] of bases.entries()) {
+      const base = { file: 'base', sha256: sha256Of(name), bytes: 1 }
+      const specification = { ...specificationOfRound(i + 1), base, ...(i > 0 && { parent: rounds[i - 1]!.run }) }
+      const directory = folderWith(i === 0 ? { 'local.pt': '1' } : {})
+      const checkpoint = join(directory, 'checkpoint-0000000009.safetensors')
+      const stored = { round: i + 1, run: runId(specification), directory, checkpoint, delivered: checkpoint }
+      rounds.push({ ...stored, specification } as StoredRound)
+    }
+    const { specification, directory: folder } = rounds.pop()!
+    await inheritLocalState(specification, { rounds, current: rounds.at(-1) }, { folder })
+    return loopStateIn(folder)
+  }
+  t.is(await inherited('small', 'small', 'small'), 1)
+  t.is(await inherited('small', 'large'), undefined)
+  t.is(await inherited('small', 'large', 'small'), undefined)
 })
 
 for (let seed = 0; seed < 12; seed++)
