@@ -1,5 +1,6 @@
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
+import type { WarningReason } from '../../src/core/warnings.ts'
 import { savedProgress } from '../../src/run/checkpoint/saved-progress.ts'
 import { absences, endsBy, has, isCalm, secondsAway, steadyMajority } from './faults.ts'
 import { calmAt, type Fault, HEARTBEAT, LINGER, transferSeconds } from './life.ts'
@@ -22,6 +23,9 @@ const SHARE_ERROR = 0.15
 
 /** Seconds in which most sites notice that one is away. */
 const NOTICED = 20
+
+/** The warnings that a full link justifies. */
+const OF_LINKS: string[] = ['link-limited', 'change-undelivered'] satisfies WarningReason[]
 
 const stepsOf = (marks: readonly Mark[]): number => marks.reduce((sum, { steps }) => sum + steps, 0)
 const holds = (model: Float32Array, mark: Mark): boolean => weightIn(model, mark) > 0.002
@@ -249,8 +253,9 @@ const CHECKS: Record<string, Check> = {
 
   *'true report'(play) {
     if (isCalm(play.life))
-      for (const { by, message } of play.all('warning').filter(({ message }) => !/disk is full|no space/.test(message)))
-        yield `${by} warns without a fault: ${message}`
+      for (const { by, reason, message } of play.all('warning'))
+        if (!/disk is full|no space/.test(message) && !(play.life.isBusy && OF_LINKS.includes(reason)))
+          yield `${by} warns without a fault: ${message}`
     if (!endsTogether(play)) return
     const held = heldBy(play, play.models.a!)
     const steps = (id: string): number => stepsOf(held.filter(({ site }) => site === id))

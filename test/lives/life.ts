@@ -17,6 +17,8 @@ interface Site {
   makes?: number
   /** Makes the run weigh sites by their examples. Never drawn. */
   examples?: number
+  /** The factor by which its training loss falls in a step. Never drawn. @default 1 */
+  learns?: number
   /** Whether it has validation data. */
   validates?: boolean
   /** Its stage or expert, and whether it may leave that stage for one without a host. */
@@ -61,7 +63,7 @@ export interface Fault {
 
 export interface Life {
   seed: number
-  algorithm: (typeof ALGORITHMS)[number] | 'fragments'
+  algorithm: (typeof ALGORITHMS)[number] | 'fragments' | 'local-sgd'
   /** Under gossip: `averaging.every`. @default 4 */
   every?: number | 'auto'
   /** Under gossip: `averaging.staleness`. */
@@ -78,6 +80,8 @@ export interface Life {
   hasSmallStore: boolean
   /** See `tensorsOf` and `lossOf`. */
   ballast?: number
+  /** Whether every step moves the ballast too, so that `sparse` has more to send than a slow link carries. */
+  isBusy?: boolean
   overfitsAt?: number
   /** Whether the run has the default heartbeats, whose interval grows with the swarm. */
   heartbeatGrows?: boolean
@@ -119,6 +123,8 @@ const FAMILIES = [
   [2, drawFastMinority],
   [1, drawLoneRuin],
   [1, drawSlowDownload],
+  [2, drawBusyOutage],
+  [2, drawUnequalLinks],
   [3, drawSplit],
   [1, drawSlowStages],
   [5, drawLarge],
@@ -192,6 +198,49 @@ function drawSlowDownload(stream: Random, seed: number): Life {
       down: link,
     })),
     faults: [{ kind, sites: pick(stream, ['b', 'c']), at, to: kind === 'late' ? at : at + pick(stream, [20, 130]) }],
+  }
+}
+
+const BUSY = { ...PLAIN, ballast: 2 ** 16, isBusy: true, length: 150 }
+
+/** A site whose link needs `ratio` steps to carry a byte a parameter. */
+function busySite(ratio: number): Site {
+  const [step, rate] = [2, Number(((8e-6 * BUSY.ballast) / (2 * ratio)).toPrecision(2))]
+  return { step, up: rate, down: rate }
+}
+
+/** One site or half of them are cut off while the links are full, and return with a backlog. */
+function drawBusyOutage(stream: Random, seed: number): Life {
+  const [ids, ratio, at] = [pick(stream, ['abc', 'abcd', 'abcd']), pick(stream, [2, 5]), 40 + stream.integer(40)]
+  const cut = ids.slice(-pick(stream, [1, Math.floor(ids.length / 2)]))
+  return {
+    ...BUSY,
+    seed,
+    algorithm: pick(stream, ['sparse', 'sparse', 'sparse', 'pairwise']),
+    hasDeadline: stream.integer(2) === 0,
+    length: 300,
+    sites: sitesOf(ids, () => busySite(ratio)),
+    faults: [{ kind: 'partition', sites: cut, at, to: at + pick(stream, [35, 100]) }],
+  }
+}
+
+/** One site's uplink, or its link both ways, is many times slower than the others'. */
+function drawUnequalLinks(stream: Random, seed: number): Life {
+  const ids = pick(stream, ['abc', 'abcd', 'abcde'])
+  const [weak, usual, slow] = [pick(stream, [...ids]), busySite(0.5), busySite(pick(stream, [4, 10]))]
+  const [down, at] = [pick(stream, [slow, usual]).down, 40 + stream.integer(40)]
+  const fault: Fault = {
+    kind: pick(stream, ['kill', 'partition']),
+    sites: pick(stream, [...ids.slice(1)]),
+    at,
+    to: at + 35,
+  }
+  return {
+    ...BUSY,
+    seed,
+    algorithm: pick(stream, ['sparse', 'sparse', 'sparse', 'pairwise']),
+    sites: sitesOf(ids, id => (id === weak ? { ...slow, down } : usual)),
+    faults: pick(stream, [[], [fault]]),
   }
 }
 

@@ -80,21 +80,22 @@ export class Machine {
   openTrainer(clock: Clock, isOver: () => boolean): PeerTrainer {
     const [play, site] = [this.#play, this.#site]
     const { life, specification } = play
-    const { split, ballast, hasDeadline } = life
-    const { step: seconds, plans = life.length, validates, examples } = life.sites[site]!
+    const { split, ballast, isBusy, hasDeadline } = life
+    const { step: seconds, plans = life.length, validates, examples, learns } = life.sites[site]!
     const onTrained = (shard: string, age: number): void => void this.trained.push({ at: play.now, shard, age })
     if (split) return shardTrainer({ clock, split, part: this.part, seconds, onTrained })
     const [values, optimizer] = [startingModel(ballast), structuredClone(this.#savedOptimizer)]
     play.models[site] = values
     this.#optimizer = optimizer
     const loop = markingLoop({
-      ...{ site, clock, values, optimizer, ballast, seconds, marks: play.marks, isOver },
+      ...{ site, clock, values, optimizer, ballast, isBusy, seconds, marks: play.marks, isOver },
       evaluate: validates ? () => this.#score(values) : undefined,
       onGradient: () => play.secrecy.onGradient(site),
       onAveraged: gradient => this.#onAveraged(gradient, values),
       meetsNaN: () => this.due.delete('nan'),
       isEmpty: () => this.due.delete('empty'),
       examples,
+      learns,
       reloads: () => this.due.delete('reload'),
       stepsPerMark: Math.ceil(hasDeadline ? (4 * play.slowestStep) / seconds : 4),
       steps: hasDeadline ? undefined : plans || undefined,

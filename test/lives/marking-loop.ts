@@ -9,6 +9,9 @@ import { MARKS, MATRIX, RATE, SLOPE, startingModel, TARGET, tensorsOf } from './
 /** Common values that all sites pull to one target. */
 const PULLED = 16
 
+/** The draws that move a busy run's ballast. A step begins anywhere among them, which costs less than new ones. */
+const JITTER = 4099
+
 /** Some steps of one site in a row. */
 export interface Mark {
   index: number
@@ -36,6 +39,8 @@ interface LoopInit {
   values: Float32Array
   optimizer: Optimizer
   ballast: number | undefined
+  /** See `Life.isBusy`. */
+  isBusy: boolean | undefined
   /** Of all sites. */
   marks: Mark[]
   /** Of a step. */
@@ -50,6 +55,8 @@ interface LoopInit {
   meetsNaN(): boolean
   isEmpty(): boolean
   examples: number | undefined
+  /** See `Site.learns`. */
+  learns: number | undefined
   /** Whether it loads the starting model now. */
   reloads(): boolean
 }
@@ -58,6 +65,7 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
   const { site, clock, values, optimizer, marks, steps } = init
   const gradient = new Float32Array(values.length)
   const noise = random(`${site} ${clock.now()}`)
+  const jitter = Float32Array.from({ length: init.isBusy ? JITTER : 0 }, () => RATE.matrix * (noise.next() - 0.5))
   let mark: Mark | undefined
   let peer: LoopListener
   const differentiate = (): void => {
@@ -82,6 +90,9 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
       second[i]! += 0.05 * (slope ** 2 - second[i]!)
       values[MATRIX.offset + i]! -= (RATE.matrix * first[i]!) / Math.sqrt(second[i]! / 2)
     }
+    if (!init.isBusy) return
+    const shift = noise.integer(JITTER)
+    for (let i = MARKS.offset + MARKS.length; i < values.length; i++) values[i]! += jitter[(i + shift) % JITTER]!
   }
   return {
     tensors: tensorsOf(init.ballast),
@@ -127,7 +138,7 @@ export function markingLoop(init: LoopInit): ExternalTrainer {
         await averageGradient?.(gradient)
         if (averageGradient) init.onAveraged(gradient)
         update()
-        onStep({ step, loss: 1, tokens: 1, stepMs: 1000 * init.seconds })
+        onStep({ step, loss: (init.learns ?? 1) ** step, tokens: 1, stepMs: 1000 * init.seconds })
       }
     },
   }

@@ -22,6 +22,8 @@ export function withSettings(life: Life): Life {
   const clockJump = { site, at, to: pick([at + 30, 1e6, 1e6]), by: pick([-1, -24, 24]) * HOUR }
   const drawn = stream.integer(3) === 0 ? { ...life, clockJump } : life
   if (life.algorithm !== 'pairwise') return drawn
+  const amongHosts = life.split && pick([undefined, 'sparse', 'sparse', 'local-sgd'] as const)
+  if (amongHosts) return { ...drawn, algorithm: amongHosts, every: amongHosts === 'sparse' ? pick(['auto', 4]) : 4 }
   // A life costs by its exchanges, of which `auto` makes one in almost every step.
   const isCheap = Object.keys(life.sites).length <= 6 && !life.split
   return {

@@ -1,6 +1,7 @@
 import test from 'ava'
 import { LOGS } from '../../src/core/log-counts.ts'
 import { median } from '../../src/core/median.ts'
+import { Roster } from '../../src/peer/sites/roster.ts'
 import { PeerModelTracker } from '../../src/peer/sites/versions/peer-model-tracker.ts'
 import { findingsOf } from '../lives/checks.ts'
 import type { Fault, Life } from '../lives/life.ts'
@@ -92,6 +93,30 @@ test.serial(
     t.regex(failed.remedy!, /^This site finished alone, although it waited for 2 sites\. b joined, but stopped/)
     t.true(absent.beganAt > 2000)
     t.deepEqual(absent.missing, [])
+  },
+)
+
+test.serial('all name a site whose data is not learned in time to remove it, and in the result', async t => {
+  const sites = Object.fromEntries([...'abcd'].map(id => [id, { step: 1, learns: id === 'c' ? 1 : 0.97 }]))
+  const kept = await play('sparse', [], { sites, length: 80 })
+  t.is(warned(kept, 'data-not-learned'), 'abcd')
+  t.true(kept.all('warning').every(({ at, message }) => at < 50 && message.startsWith('At c, ')))
+  for (const { remedy } of kept.all('result')) t.regex(remedy ?? '', /^At c, the training loss stays high/)
+  const removed = await play('sparse', [{ kind: 'remove', sites: 'c', at: 50, to: 50 }], { sites, length: 80 })
+  t.like(removed.all('result', 'a'), [{ remedy: null }])
+})
+
+test.serial(
+  'a partition leaves one model among the level sites, though a finished one stays apart from a few',
+  async t => {
+    const life = pastLives['fast sites finish apart, and take a model that trains on'] as Life
+    // Without this, a finished site's version follows the others', and no site stays apart.
+    const { front } = Roster.prototype
+    t.teardown(() => void Object.assign(Roster.prototype, { front }))
+    Roster.prototype.front = () => 0
+    const played = await new Play(life).run()
+    const steady = played.all('result').filter(({ by }) => !life.faults[0]!.sites.includes(by))
+    t.deepEqual([steady.length, new Set(steady.map(({ model }) => model)).size], [34, 1])
   },
 )
 
