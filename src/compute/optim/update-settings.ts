@@ -1,4 +1,4 @@
-import { z } from 'zod'
+import * as z from 'zod'
 import { keyDocumentation } from '../../core/settings/setting.ts'
 import type { GradientNorms } from '../../core/step-scaling.ts'
 import { type Clipping, clipping } from './clip.ts'
