@@ -55,4 +55,5 @@ export type StandIns = [
   >,
   StandIn<typeof import('../../peer/training/report/judge-answers.ts'), typeof import('./judge-answers.ts')>,
   StandIn<typeof import('../../run/model/trainer-folders.ts'), typeof import('./trainer-folders.ts')>,
+  StandIn<typeof import('../../compute/trainer/time-backends.ts'), typeof import('./time-backends.ts')>,
 ]
