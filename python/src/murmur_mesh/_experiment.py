@@ -5,9 +5,9 @@ import itertools
 import json
 import os
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -46,9 +46,11 @@ class SlowSteps:
 
     def __init__(self) -> None:
         path = os.environ.get("MURMUR_STEP_TIMES") if is_in_experiment() else None
-        times = json.loads(Path(path).read_text(encoding="utf-8")) if path else {"base": 0, "factors": [1]}
+        times: dict[str, Any] = (
+            json.loads(Path(path).read_text(encoding="utf-8")) if path else {"base": 0, "factors": [1]}
+        )
         self._base_seconds: float = times["base"] / 1000
-        self._factors = itertools.cycle(times["factors"])
+        self._factors: Iterator[float] = itertools.cycle(times["factors"])
 
     def stretch(self, seconds: float) -> float:
         """Sleeps after a step that computed for so long, and returns how long it has taken then."""
