@@ -17,6 +17,7 @@ from typing_extensions import Unpack
 
 from ._declared import Schedule, advance
 from ._errors import MurmurError, SiteMissing, warn
+from ._hook import Hook
 from ._joining import FinalWeights, Joining, close_for_now, examples_of, other_batches, saved_in, vote_to_stop
 from ._sharding import unsupported
 from ._swarm import Options, Swarm
@@ -73,7 +74,7 @@ class MurmurCallback(TrainerCallback):
             self._shift_batches(self.swarm, trainer, kwargs["train_dataloader"])
         # Only the model sees the tokens that a trainer has generated. The hook is weak, as the swarm holds the model.
         on_forward = weakref.WeakMethod(self._on_forward)
-        hook = torch.compiler.disable(lambda *passed: (method := on_forward()) and method(*passed))
+        hook = Hook(torch.compiler.disable(lambda *passed: (method := on_forward()) and method(*passed)))
         self._resources.enter_context(model.register_forward_hook(hook, with_kwargs=True))
 
     def on_step_end(self, args: TrainingArguments, state: TrainerState, control: TrainerControl, **kwargs: Any) -> None:

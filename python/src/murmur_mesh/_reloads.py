@@ -2,12 +2,13 @@
 
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
-from typing import Any, Literal, TypeVar
+from contextlib import contextmanager
+from typing import Literal, TypeVar
 
 import torch
 from torch import Tensor, nn
 
+from ._hook import Hook
 from ._sharding import local
 from ._transfer import strided
 
@@ -30,8 +31,8 @@ class Reloads:
         self._changed = threading.Condition()
         # Through the class, since a scripted module hides these methods. The first is public only from torch 2.5.
         self._hooks = [
-            nn.Module._register_load_state_dict_pre_hook(model, _Hook(self._before_load)),
-            nn.Module.register_load_state_dict_post_hook(model, _Hook(self.is_found)),
+            nn.Module._register_load_state_dict_pre_hook(model, Hook(lambda *_: self._before_load())),
+            nn.Module.register_load_state_dict_post_hook(model, Hook(lambda *_: self.is_found())),
         ]
 
     @property
@@ -99,16 +100,3 @@ class Reloads:
     def _sample(self) -> Tensor:
         parts = [strided(local(value), VALUES) for value in self._tensors]
         return torch.cat([part.to(parts[0].device) for part in parts])
-
-
-class _Hook:
-    """In a copy or a pickle of the model, it becomes a function of the standard library that does nothing."""
-
-    def __init__(self, call: Callable[[], object]) -> None:
-        self._call = call
-
-    def __call__(self, *_: object) -> None:
-        self._call()
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return getattr, (nullcontext(), "__exit__")
