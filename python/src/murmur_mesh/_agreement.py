@@ -52,6 +52,10 @@ class Agreement:
     def _news(self) -> dict[str, Any]:
         return self._turns.known.get("news", {})
 
+    def renew(self, steps: int) -> None:
+        """For a loop whose steps were an estimate, and that now expects more. The next step tells the peer."""
+        self._own = self._own and max(self._own, steps)
+
     def offer_more_steps(self, *, can_repeat: bool, has_schedule: bool = False) -> None:
         """Tells the peer whether the loop can go on to the largest site's last step.
 

@@ -44,7 +44,7 @@ class MurmurCallback(pl.Callback):
         self._restored = 0
         self._own_steps: int | None = None  # of a restored run that was lengthened
         self._limits: tuple[int | None, int] | None = None  # the trainer's own, while they are lifted
-        self._total = math.inf
+        self._total = self._first_estimate = self._estimate = self._epoch_steps = math.inf
         self._schedules: list[Schedule] = []
         self._missing: SiteMissing | None = None
 
@@ -64,9 +64,9 @@ class MurmurCallback(pl.Callback):
     def on_train_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         done = self._restored or trainer.global_step
         planned = self._own_steps or trainer.estimated_stepping_batches
-        self._total = planned if planned > 0 else math.inf
-        if trainer.max_steps > 0:
-            self._total = min(self._total, math.ceil(trainer.max_steps / len(trainer.optimizers)))
+        self._estimate, self._epoch_steps = planned if planned > 0 else math.inf, _epoch_steps(trainer)
+        self._total = min(self._estimate, self._most_steps(trainer))
+        self._first_estimate = math.inf if self._joining.options.get("total_steps") else self._total
         defaults: Options = {"step": done or None, "examples": examples_of(trainer.train_dataloader)}
         collate = getattr(trainer.train_dataloader, "collate_fn", None)
         defaults["tokenizer"] = find_tokenizer(module, getattr(trainer, "datamodule", None), collate)
@@ -83,7 +83,7 @@ class MurmurCallback(pl.Callback):
         self._shift_batches(trainer)
         total, speed = self.swarm._agreement.total, self.swarm._agreement.schedule_speed
         skipped = (min(self.swarm.steps, total) - done) * speed
-        epoch = -(-min(trainer.num_training_batches, sys.maxsize) // trainer.accumulate_grad_batches)
+        epoch = self._epoch_steps
         for config in trainer.lr_scheduler_configs:
             advance(config.scheduler, int(skipped // (config.frequency * (1 if config.interval == "step" else epoch))))
         self._stops_early = skipped > 0 or self._limits is not None
@@ -101,6 +101,7 @@ class MurmurCallback(pl.Callback):
 
     def on_train_batch_start(self, trainer: pl.Trainer, module: pl.LightningModule, batch: Any, batch_idx: int) -> None:
         if self.swarm and self._is_open:
+            self._renew_estimate(self.swarm, trainer)
             for schedule in self._schedules:
                 schedule.step = self.swarm.steps
                 schedule.slow_down(self.swarm._agreement.schedule_speed)
@@ -114,7 +115,8 @@ class MurmurCallback(pl.Callback):
         self.swarm.step(math.nan if loss is None else float(loss) * trainer.accumulate_grad_batches)
         self._follow_plan(self.swarm, trainer)
         # Lightning does not know of the steps that a resumed or late site has skipped.
-        is_due = (self._stops_early and self.swarm.steps >= self.swarm._agreement.total) or self.swarm.progress >= 1
+        is_moved = self._stops_early or self.swarm._turns.moves > 0
+        is_due = (is_moved and self.swarm.steps >= self.swarm._agreement.total) or self._is_called_off(self.swarm)
         is_last_batch = (
             batch_idx + 1 == trainer.num_training_batches and trainer.current_epoch + 1 == trainer.max_epochs
         )
@@ -149,6 +151,25 @@ class MurmurCallback(pl.Callback):
         self._is_open = False
         self._restore_limits(trainer)
         self._resources.__exit__(type(exception), exception, None)
+
+    def _most_steps(self, trainer: pl.Trainer) -> float:
+        limit = self._limits[1] if self._limits else trainer.max_steps
+        return math.ceil(limit / len(trainer.optimizers)) if limit > 0 else math.inf
+
+    def _renew_estimate(self, swarm: Swarm, trainer: pl.Trainer) -> None:
+        """Lightning expects every epoch to be like the first, but new loaders or less accumulation may add steps."""
+        before, self._epoch_steps = self._epoch_steps, _epoch_steps(trainer)
+        epochs_left = ((self._limits[0] if self._limits else trainer.max_epochs) or 0) - trainer.current_epoch
+        is_known = self._first_estimate < math.inf and math.inf not in (before, self._epoch_steps)
+        if self._epoch_steps != before and epochs_left > 0 and is_known:
+            self._estimate += epochs_left * (self._epoch_steps - before)
+            self._total = max(self._total, min(self._estimate, self._most_steps(trainer)))
+            swarm._agreement.renew(int(self._total))
+
+    def _is_called_off(self, swarm: Swarm) -> bool:
+        """Whether the run is over for another reason than that the steps which Lightning expected have been made."""
+        is_decided = swarm._turns.order or swarm._has_proposed or "deadline" in swarm._turns.known["listening"]
+        return swarm.progress >= 1 and bool(is_decided or swarm.steps < self._first_estimate)
 
     def _follow_plan(self, swarm: Swarm, trainer: pl.Trainer) -> None:
         """Lifts the trainer's limits when the largest site makes more steps. This callback then ends the training."""
@@ -207,6 +228,12 @@ class _Shifted:
             return islice(self._stream, len(self))
         except TypeError:  # a stream
             return self._batches.read(repeats=False)
+
+
+def _epoch_steps(trainer: pl.Trainer) -> float:
+    """Infinite for a stream."""
+    batches = trainer.num_training_batches
+    return batches if batches == math.inf else max(1, math.ceil(batches / trainer.accumulate_grad_batches))
 
 
 def _exit_on_sigterm(trainer: pl.Trainer) -> None:
