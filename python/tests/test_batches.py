@@ -49,6 +49,7 @@ def test_a_resumed_epoch_has_each_row_once_and_loads_none_again(kind, tmp_path):
         batches.resume(path)
         batches.seek(start)
         seen += torch.cat(list(islice(batches.read(repeats=True), stop - start))).tolist()
+        batches.mark(stop)
         batches.save(path)
         assert kind in ("tqdm", "generator") or rows.loads <= 2 * (stop - start + 1)
     epochs = {tuple(seen[start : start + 20]) for start in (0, 20, 40)}

@@ -5,12 +5,13 @@ import secrets
 from collections.abc import Callable, Generator, Iterable, Iterator, Sized
 from contextlib import suppress
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 import torch
 
 from ._errors import MurmurError, warn
 from ._files import save_file
+from ._generators import forked, generators_of, set_states, states_of, storable
 from ._loaders import can_skip, open_epoch, parts_of
 from ._migrations import migrate_batches
 
@@ -33,19 +34,20 @@ class Batches(Generic[T]):
         self._is_spent_once = isinstance(loader, Iterator)
         self._seeks = not (keeps_position or self._is_spent_once)
         self._length = 0  # unknown
-        with torch.random.fork_rng(devices=[]):
+        with forked():
             self.first = first = self._loader_of(0)
         with suppress(TypeError):  # a DataLoader of a stream
             self._length = len(first) if isinstance(first, Sized) else 0
         self._marked = 1, 1  # a step, and the position after it
-        own = (getattr(each, "generator", None) for each in parts_of(first))
-        self._generators = [torch.default_generator, *(each for each in own if isinstance(each, torch.Generator))]
-        if is_private:  # a restored generator would repeat the noise, which then cancels between two updates
-            self._generators = []
-        self._shuffled: dict[int, list[torch.Tensor]] = {}  # their states when the present epoch began
+        # A restored generator would repeat a private site's noise, which then cancels between two updates.
+        self._generators = [] if is_private else generators_of(parts_of(first))
+        self._shuffled: dict[int, list[Any]] = {}  # their states when the present epoch began
+        # The same, and their states when the step under way asked for its first batch. An interrupted step is repeated.
+        self._before_step: tuple[dict[int, list[Any]], list[Any]] | None = None
+        self._is_resumed = False
 
     def mark(self, step: int) -> None:
-        self._marked = step, self.position - self._shift
+        self._marked, self._before_step = (step, self.position - self._shift), None
 
     def seek(self, step: int, *, shift: int = 0) -> None:
         """By the batches that a step has taken so far, which need not be a whole number."""
@@ -60,7 +62,9 @@ class Batches(Generic[T]):
         return stride * (1 + secrets.randbelow(max(1, min(MOST_SHIFTED, steps - 1))))
 
     def save(self, path: Path) -> None:
-        save_file([self._marked, self._shuffled, self._states(), self._length], path, "The position in the data")
+        shuffled, states = self._before_step or (self._shuffled, states_of(self._generators))
+        shuffled = {epoch: storable(each) for epoch, each in shuffled.items()}
+        save_file([self._marked, shuffled, storable(states), self._length], path, "The position in the data")
 
     def resume(self, path: Path) -> None:
         """A seeded script would otherwise shuffle as in its first epoch."""
@@ -68,7 +72,8 @@ class Batches(Generic[T]):
             if path.exists():
                 self._marked, self._shuffled, states, length = migrate_batches(torch.load(path, weights_only=True))
                 self._length = self._length or length  # a stream does not tell its own
-                self._set_generators(states)
+                set_states(self._generators, states)
+                self._is_resumed = True
         except Exception as error:  # torch.load has no error type of its own
             warn(f"Some batches may be repeated, because {path} cannot be read: {type(error).__name__}")
 
@@ -78,6 +83,11 @@ class Batches(Generic[T]):
         while True:
             epoch, began = self.position // self._length if self._length else 0, self.position
             self.passes += 1
+            self._note_step()
+            is_resumed, self._is_resumed = self._is_resumed, False
+            if is_resumed and repeats and began == epoch * self._length and epoch - 1 in self._shuffled:
+                # A sampler may draw once more when it finds its epoch at an end, which the next order depends on.
+                epoch -= can_skip(self.first) and getattr(self.first, "num_workers", 0) == 0
             if (count := (yield from self._read_epoch(epoch))) is None:
                 may_be_empty = not self._seeks
                 continue
@@ -98,32 +108,37 @@ class Batches(Generic[T]):
         """Returns the epoch's number of batches, or None if a `seek` has left it."""
         start = epoch * self._length
         # An epoch that is read again gets the same order, but the loop's own random numbers must not repeat.
-        present = self._states() if epoch in self._shuffled and self.position > start else []
-        self._set_generators(self._shuffled.get(epoch, []))
-        self._shuffled = {epoch: self._states()} if self._seeks else {}
+        present = states_of(self._generators) if epoch in self._shuffled and self.position > start else []
+
+        def go_on() -> None:
+            set_states(self._generators, present)
+            present.clear()
+
+        set_states(self._generators, self._shuffled.get(epoch, []))
+        self._shuffled = {epoch: states_of(self._generators)} if self._seeks else {}
         loader = self._loader_of(epoch)
         count = self.position - start if self._seeks and can_skip(loader) else 0
-        for batch in open_epoch(loader, epoch, count):
+        for batch in open_epoch(loader, epoch, count, go_on):
             count += 1
             if self._unwanted or (self._seeks and start + count <= self.position):
                 self._unwanted = max(0, self._unwanted - 1)
+                if start + count == self.position:
+                    go_on()
                 continue
-            self._set_generators(present)
+            go_on()
             self.position += 1
-            present, reached, seeks = [], self.position, self._sought
+            reached, seeks = self.position, self._sought
             yield batch
+            self._note_step()
             is_ahead = reached <= self.position < start + (self._length or math.inf)
             if seeks != self._sought and not (self._seeks and is_ahead and not can_skip(loader)):
                 return None
+        go_on()
         return count
+
+    def _note_step(self) -> None:
+        self._before_step = self._before_step or (self._shuffled, states_of(self._generators))
 
     def _loader_of(self, epoch: int) -> Iterable[T]:
         loader = self.loader
         return loader if isinstance(loader, Iterable) or not callable(loader) else loader(epoch)
-
-    def _states(self) -> list[torch.Tensor]:
-        return [each.get_state() for each in self._generators]
-
-    def _set_generators(self, states: list[torch.Tensor]) -> None:
-        for generator, state in zip(self._generators, states, strict=False):
-            generator.set_state(state)

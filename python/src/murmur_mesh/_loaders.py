@@ -1,7 +1,7 @@
 """Begins an epoch of a loader, if possible at a later batch without loading the earlier ones."""
 
 import copy
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from importlib import import_module
 from itertools import chain, islice
 from typing import Any, TypeVar
@@ -29,9 +29,9 @@ def can_skip(loader: Any) -> bool:
     return is_plain and not isinstance(inner.dataset, IterableDataset)
 
 
-def open_epoch(loader: Iterable[T], epoch: int, skipped: int) -> Iterator[T]:
-    """`skipped` must be 0 unless `can_skip`."""
-    rest = _without_first(loader, skipped) if skipped else loader
+def open_epoch(loader: Iterable[T], epoch: int, skipped: int, on_skipped: Callable[[], None]) -> Iterator[T]:
+    """`skipped` must be 0 unless `can_skip`. `on_skipped` is called before the next batch is loaded, if possible."""
+    rest = _without_first(loader, skipped, on_skipped) if skipped else loader
     for each in {id(each): each for each in (*parts_of(loader), rest)}.values():
         if callable(set_epoch := getattr(each, "set_epoch", None)):
             set_epoch(epoch)
@@ -48,18 +48,24 @@ def open_epoch(loader: Iterable[T], epoch: int, skipped: int) -> Iterator[T]:
         inner.generator = own
 
 
-def _without_first(loader: Any, skipped: int) -> Any:
+def _without_first(loader: Any, skipped: int, on_skipped: Callable[[], None]) -> Any:
     if is_a(loader, "DataLoaderShard"):
         return import_module("accelerate").skip_first_batches(loader, skipped)
     # A copy keeps all arguments, also those of a subclass. DataLoader refuses to have its samplers assigned.
     rest, name = copy.copy(loader), "sampler" if loader.batch_sampler is None else "batch_sampler"
-    vars(rest).update({name: _Rest(getattr(loader, name), skipped), "_iterator": None})
+    vars(rest).update({name: _Rest(getattr(loader, name), skipped, on_skipped), "_iterator": None})
     return rest
 
 
 class _Rest:
-    def __init__(self, indices: Iterable[object], skipped: int) -> None:
-        self._indices, self._skipped = indices, skipped
+    def __init__(self, indices: Iterable[object], skipped: int, on_skipped: Callable[[], None]) -> None:
+        self._indices, self._skipped, self._on_skipped = indices, skipped, on_skipped
 
     def __iter__(self) -> Iterator[object]:
-        return islice(self._indices, self._skipped, None)
+        return self._after_skipping(iter(self._indices))
+
+    def _after_skipping(self, indices: Iterator[object]) -> Iterator[object]:
+        for _ in islice(indices, self._skipped):
+            pass
+        self._on_skipped()
+        yield from indices
