@@ -37,7 +37,7 @@ export const FORMAT_VERSIONS = {
   site: 1,
   source: 1,
   specification: 9,
-  tensors: 2,
+  tensors: 3,
   terms: 1,
   'text-kind': 1,
   ticket: 1,

@@ -135,8 +135,8 @@ export const FIELDS: Record<string, Classified> = {
   'peer/shards/copies/feedback-protocol': { protocol: 'type' },
   'peer/external/tensor-list': {
     setup:
-      'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features tokens chatTemplate',
-    buffers: 'constants fixed.sample fixed.data',
+      'tensors tensors.name tensors.shape tensors.part tensors.role fixed fixed.shape labels features tokens chatTemplate unsaved.shape baseSettings',
+    buffers: 'constants fixed.sample fixed.data settings unsaved unsaved.sample',
   },
   'run/checkpoint/shard-claims': { protocol: 'version steps name orders host held isCopy', model: 'hash' },
   'peer/shards/hosting/shard-collection': { protocol: 'wanted part' },

@@ -8,7 +8,7 @@ const CONTENTS: Record<CategoryName, string> = {
   model:
     'Parameters or gradients, optimizer state and copies of shards, with their hashes, samples and distances. Under `sparse`, sketches, singular vectors and the indices of the largest changes, which show the embedding rows that a site has used. All can [leak training data](../guides/privacy.md).',
   buffers:
-    "Running statistics, a loop's other buffers and constants, and samples and projections of its frozen weights. `local=` keeps a tensor at home.",
+    "Running statistics, a loop's other buffers and constants, its model's settings, and samples and projections of its frozen weights and unsaved tensors. `local=` keeps each at home.",
   amount:
     'Numbers of examples and tokens, and the steps, weight and delta that follow from them. A private site rounds its examples to two digits, and counts expected tokens instead of drawn ones.',
   timing: 'Speed, waits, backend, memory, link and traffic. A larger batch takes longer.',

@@ -26,9 +26,10 @@ const real = z
   .nullish()
   .transform(value => value ?? Number.NaN)
 
-const trainerSchema = tensorListSchema.extend({
+const trainerSchema = tensorListSchema.omit({ baseSettings: true }).extend({
   backend: z.string().max(64).optional(),
   base: z.string().optional(),
+  baseConfig: z.record(z.string(), z.unknown()).nullish(),
   totalParameters: count.optional(),
   plan: z
     .object({

@@ -52,6 +52,9 @@ export class RemoteTrainer implements ExternalTrainer {
   readonly features: ExternalTrainer['features']
   readonly tokens: ExternalTrainer['tokens']
   readonly chatTemplate: ExternalTrainer['chatTemplate']
+  readonly settings: ExternalTrainer['settings']
+  readonly unsaved: ExternalTrainer['unsaved']
+  readonly baseConfig: ExternalTrainer['baseConfig']
   readonly backend: ExternalTrainer['backend']
   readonly base: ExternalTrainer['base']
   readonly totalParameters: ExternalTrainer['totalParameters']
@@ -107,6 +110,9 @@ export class RemoteTrainer implements ExternalTrainer {
     this.features = announced.features
     this.tokens = announced.tokens
     this.chatTemplate = announced.chatTemplate
+    this.settings = announced.settings
+    this.unsaved = announced.unsaved
+    this.baseConfig = announced.baseConfig
     this.backend = announced.backend
     this.base = announced.base
     this.totalParameters = announced.totalParameters

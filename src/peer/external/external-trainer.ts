@@ -35,6 +35,18 @@ export interface ExternalModel {
   readonly constants?: Readonly<Record<string, readonly number[]>> | undefined
   /** The tensors that training does not change, such as masks and permutations, by name. @default none */
   readonly fixed?: Readonly<Record<string, FixedTensor>> | undefined
+  /**
+   * Numbers and choices that decide the model's output, such as `config.rope_theta`. Those that two peers both name
+   * must be equal.
+   * @default none
+   */
+  readonly settings?: Readonly<Record<string, string | number | boolean | null>> | undefined
+  /**
+   * Tensors that decide the output and never travel, such as non-persistent buffers, each with a few numbers that stand
+   * for its values. Those that two peers both have in one shape must agree within 1%.
+   * @default none
+   */
+  readonly unsaved?: Readonly<Record<string, Omit<FixedTensor, 'data'>>> | undefined
   /** What the model's outputs mean, in order. @default unchecked */
   readonly labels?: readonly string[] | undefined
   /** What the model's inputs mean, in order. @default unchecked */
@@ -107,6 +119,8 @@ export interface ExternalTrainer extends ExternalModel {
   readonly backend?: string | undefined
   /** The name of the pretrained model under a LoRA adapter. */
   readonly base?: string | undefined
+  /** That model's config.json, which must fit the base of a built-in run. It stays at this site. @default unchecked */
+  readonly baseConfig?: Readonly<Record<string, unknown>> | null | undefined
   /**
    * The number of parameters of the whole model, frozen ones included. A new run chooses its averaging by it.
    * @default those in `tensors`

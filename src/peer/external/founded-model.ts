@@ -3,12 +3,14 @@ import { readRunSpecification, runPaths } from '../../run/checkpoint/run-directo
 import { earlierDescriptions } from '../../run/migrations/tensor-list.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import type { ExternalModel } from './external-trainer.ts'
+import { requireSameFunction } from './match-function.ts'
 import { decodeTensorList, listPath, pinnedTensorList, type TensorList } from './tensor-list.ts'
 
 /**
  * Returns a founder's model as it was described when the run in its directory began, so that the run's id stays the
- * same. A script may draw its fixed tensors anew at each start, or edit its chat template. A model that differs in
- * any other way is returned as it is.
+ * same. A script may draw its fixed tensors anew at each start, edit its chat template, or get a newer library. A model that differs in
+ * its tensors is returned as it is.
+ * @throws MurmurError `MODEL_MISMATCH` if it has the run's tensors, but computes something else with them
  */
 export async function asFounded<Model extends TensorList>(own: Model, directory: string): Promise<Model> {
   const paths = runPaths(directory)
@@ -22,8 +24,11 @@ export async function asFounded<Model extends TensorList>(own: Model, directory:
     const first = stored?.fixed?.[name]
     return [name, first?.data !== undefined && first.shape.join() === tensor.shape.join() ? first : tensor] as const
   })
-  const founded = { ...own, fixed: Object.fromEntries(fixed), chatTemplate: stored?.chatTemplate }
-  return [founded, ...earlierDescriptions(founded, stored)].find(model => pinnedTensorList(model, sha256)) ?? own
+  const { chatTemplate, settings, unsaved } = stored ?? { ...own, chatTemplate: undefined }
+  const founded = { ...own, fixed: Object.fromEntries(fixed), chatTemplate, settings, unsaved }
+  const found = [founded, ...earlierDescriptions(founded, stored)].find(model => pinnedTensorList(model, sha256))
+  if (found) requireSameFunction(found, own)
+  return found ?? own
 }
 
 /** Names a loop's model by the hash that the directory's runs pin for it, so that they count as runs of this model. */

@@ -16,12 +16,13 @@ export interface Span {
 const TOLERANCE = 0.01
 
 /** Returns a PEFT model under the tensor names that murmur gives to a LoRA adapter. */
-export function withAdapterNames({ tensors, constants = {} }: ExternalModel): ExternalModel {
+export function withAdapterNames({ tensors, constants = {}, settings = {} }: ExternalModel): ExternalModel {
   const rename = (name: string): string =>
     name.replace(/^(base_model\.model\.)?(transformer\.)?/, '').replace(/(\.lora_[AB])\.[^.]+(\.weight)$/, '$1$2')
   return {
     tensors: tensors.map(tensor => ({ ...tensor, name: rename(tensor.name) })),
     constants: Object.fromEntries(Object.entries(constants).map(([name, values]) => [rename(name), values])),
+    settings: Object.fromEntries(Object.entries(settings).map(([name, value]) => [rename(name), value])),
   }
 }
 
@@ -152,7 +153,10 @@ const SHOWN = 12
 const quoted = (name: string | undefined): string =>
   name === undefined ? 'missing' : `"${name.slice(0, 80).replaceAll(/\p{C}/gu, '?')}"`
 
-function isClose(found: readonly number[], expected: readonly number[]): boolean {
+/** Returns a value that may come from a peer as text for a message. */
+export const shown = (value: unknown): string => JSON.stringify(value).slice(0, 120).replaceAll(/\p{C}/gu, '?')
+
+export function isClose(found: readonly number[], expected: readonly number[]): boolean {
   return Math.hypot(...expected.map((value, i) => value - (found[i] ?? 0))) <= TOLERANCE * Math.hypot(...expected)
 }
 
@@ -161,7 +165,7 @@ function requireShape(name: string, found: readonly number[], expected: readonly
     throw mismatch(name, `has shape [${found.join(', ')}] here and [${expected.join(', ')}] in the run`)
 }
 
-function mismatch(tensor: string, problem: string): MurmurError {
+export function mismatch(tensor: string, problem: string): MurmurError {
   const message = `This model differs from the run's: ${tensor} ${problem}`
   return new MurmurError({ code: 'MODEL_MISMATCH', message, details: { tensor } })
 }

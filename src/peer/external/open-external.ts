@@ -11,15 +11,17 @@ import { type Telemetry, warn } from '../../core/telemetry.ts'
 import type { PeerId, Transport } from '../../network/transport.ts'
 import type { RunDirectory } from '../../run/checkpoint/run-directory.ts'
 import { freeDisk, scratchVector } from '../../run/checkpoint/scratch-file.ts'
-import { cachedModelPath } from '../../run/model-files/cached-model-path.ts'
+import { cachedModelPath, describeBase } from '../../run/model-files/cached-model-path.ts'
 import { runFeatures } from '../../run/specification/run-features.ts'
 import type { RunSpecification } from '../../run/specification/schema.ts'
 import { rulesOf } from '../member/rules.ts'
 import { fetchFile, serveFile } from '../transfer/file-protocol.ts'
+import { baseSettings, requireSameBase } from './base-settings.ts'
 import { baseTokens } from './base-tokens.ts'
 import { ExternalHost } from './external-host.ts'
 import type { ExternalTrainer } from './external-trainer.ts'
 import { matchBase } from './match-base.ts'
+import { requireSameFunction } from './match-function.ts'
 import {
   matchBaseTokens,
   matchFixed,
@@ -100,10 +102,12 @@ export async function openExternal(
   if (!isAdapter && templatesDiffer(list, own)) warn(telemetry, 'template-differs', OTHER_TEMPLATE)
   const spans = matchTensors(layout, own)
   requireSameConstants(list, own)
+  requireSameFunction(list, own)
   const copies = matchFixed(list, own)
   if (Object.keys(copies).length > 0) trainer.onFixed?.(copies)
   const otherBase = specification.base && trainer.base && matchBase(specification.base.file, trainer.base)
   if (otherBase) warn(telemetry, 'base-differs', otherBase)
+  requireSameBase(list.baseSettings, trainer.baseConfig)
   await serveFile({ transport, clock: systemClock }, 'tensors', content)
   const { root } = place.directory.paths
   const need = new MemoryNeed(telemetry, {
@@ -142,7 +146,8 @@ export async function serveAdapterList(
   const describe = async (): Promise<Uint8Array> => {
     // Without the tokens the list is still usable: a joiner's tokenizer then goes unchecked.
     const tokens = base && (await cachedModelPath(base).then(baseTokens).catch(discard("reading the base's tokens")))
-    return encodeTensorList({ ...adapterModelOf(layout, model), ...(tokens && { tokens }) })
+    const settings = base && baseSettings(await describeBase(base), Boolean(tokens))
+    return encodeTensorList({ ...adapterModelOf(layout, model), ...(tokens && { tokens }), ...settings })
   }
   // Most runs have no such joiner, so the tokens are read only for the first.
   let list: Promise<Uint8Array> | undefined

@@ -40,17 +40,23 @@ export const tensorListSchema = z.object({
   features: meanings,
   tokens: meanings,
   chatTemplate: z.string().max(64).optional(),
+  settings: z.record(name, z.union([z.string().max(256), z.number(), z.boolean(), z.null()])).optional(),
+  unsaved: z.record(name, z.object({ shape, sample })).optional(),
+  /** The settings of a built-in run's base, as the built-in engine spells them. */
+  baseSettings: z.record(name, z.unknown()).optional(),
 })
 
 /** A run's tensors in the order of its parameter vector. Joiners fetch it, because it is too long for the specification. */
 export type TensorList = z.output<typeof tensorListSchema>
+
+type ListedModel = ExternalModel & Pick<TensorList, 'baseSettings'>
 
 /**
  * Encodes a model's list of tensors as JSON. Its hash names the model in the specification of a run that a user's own
  * loop starts.
  * @throws MurmurError `MODEL_INVALID`
  */
-export function encodeTensorList(model: ExternalModel): Uint8Array {
+export function encodeTensorList(model: ListedModel): Uint8Array {
   return Buffer.from(JSON.stringify({ version: FORMAT_VERSIONS.tensors, ...listOf(model) }))
 }
 
@@ -63,8 +69,8 @@ export function pinnedTensorList(model: ExternalModel, sha256: string): Uint8Arr
   return contents.find(content => sha256Of(content) === sha256)
 }
 
-function listOf(model: ExternalModel): TensorList {
-  const { constants, fixed, labels, features, tokens, chatTemplate } = model
+function listOf(model: ListedModel): TensorList {
+  const { constants, fixed, labels, features, tokens, chatTemplate, settings, unsaved, baseSettings } = model
   const { data, error } = tensorListSchema.safeParse({
     tensors: averagedTensors(model),
     constants,
@@ -73,6 +79,9 @@ function listOf(model: ExternalModel): TensorList {
     features,
     tokens,
     chatTemplate,
+    settings,
+    unsaved,
+    baseSettings,
   })
   if (data) return data
   throw new MurmurError({ code: 'MODEL_INVALID', message: `Cannot average these tensors: ${z.prettifyError(error)}` })

@@ -13,8 +13,9 @@ interface FrozenComponents {
 }
 
 /**
- * Warns when sites' own training loops differ in the tensors that are not averaged: frozen weights and constants. A
- * model's hash covers only what is averaged, so sites compare fingerprints of the rest.
+ * Warns when sites' own training loops differ in the tensors that are not averaged: frozen weights, constants and
+ * unsaved tensors. A joiner is refused for what is known to differ at that time. A model's hash covers only what is
+ * averaged, so sites compare fingerprints of the rest, which training may have made or changed.
  */
 export class FrozenTensors {
   readonly #c: FrozenComponents

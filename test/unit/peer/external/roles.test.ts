@@ -92,6 +92,28 @@ test('a founder from before roles keeps the list of its run', async t => {
   t.is(String(pinnedTensorList(await asFounded(now, directory), model.sha256)), released)
 })
 
+test('a founder whose list has version 2 keeps its run, in which a mask is averaged', async t => {
+  const released =
+    '{"version":2,"tensors":[{"name":"mask","shape":[2],"role":"statistic"},{"name":"w","shape":[2],"role":"trained"}],"constants":{},"fixed":{}}'
+  const directory = await mkdtemp(join(tmpdir(), 'murmur-founded-'))
+  t.teardown(() => rm(directory, { recursive: true }))
+  const model = { kind: 'external', sha256: sha256Of(released), parameters: 4 } as const
+  const specification = { ...externalSpecification(list), model }
+  await writeFile(join(directory, 'run.yaml'), canonicalSpecification(specification))
+  await writeFile(listPath(directory, specification), released)
+  const now: TensorList = {
+    tensors: [
+      { name: 'mask', shape: [2], role: 'constant' },
+      { name: 'w', shape: [2], role: 'trained' },
+    ],
+    constants: {},
+    fixed: { mask: { shape: [2], sample: [1, 0] } },
+    settings: { theta: 1 },
+    unsaved: {},
+  }
+  t.is(String(pinnedTensorList(await asFounded(now, directory), model.sha256)), released)
+})
+
 test('a founder keeps its run with a first tokenizer, fewer constants or another template, but not with other tokens', async t => {
   const directory = await mkdtemp(join(tmpdir(), 'murmur-founded-'))
   t.teardown(() => rm(directory, { recursive: true }))
@@ -107,6 +129,9 @@ test('a founder keeps its run with a first tokenizer, fewer constants or another
   t.false(await resumes(released, { ...now, constants: { base: [3] } }))
   t.true(await resumes(now, { ...now, chatTemplate: 'second' }))
   t.false(await resumes(now, { ...now, tokens: ['b', 'a'] }))
+  const described = { ...now, settings: { theta: 1, dropped: true } }
+  t.true(await resumes(described, { ...now, settings: { theta: 1, added: 2 } }))
+  await t.throwsAsync(resumes(described, { ...now, settings: { theta: 2 } }), { message: /theta is 2 here and 1 in/ })
 })
 
 test('tokens and templates are compared where both sides declare a tokenizer', t => {

@@ -32,7 +32,7 @@ function idleLoop(names: readonly string[], afterStep = (): void => {}): Externa
 }
 
 test("a new list states today's version, even without roles", t => {
-  t.is(String(encodeTensorList(idleLoop(['a', 'b']))), UNVERSIONED.replace('{', '{"version":2,'))
+  t.is(String(encodeTensorList(idleLoop(['a', 'b']))), UNVERSIONED.replace('{', '{"version":3,'))
 })
 
 test.serial('a run whose list has no version resumes under its id, and passes that list on', async t => {
