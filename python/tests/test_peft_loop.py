@@ -43,7 +43,8 @@ def built_in_run(folder, family="llama"):
     layer = FAMILIES[family][2]
     (folder / "checkpoints").mkdir()
     tensors = {f"{layer}.lora_A.weight": torch.ones(2, 8), f"{layer}.lora_B.weight": torch.full((8, 2), 2.0)}
-    save_file(tensors, folder / "checkpoints" / "checkpoint-0000000001.safetensors")
+    metadata = {"specification": json.dumps({"model": {"kind": "adapter", "rank": 2, "alpha": 16}})}
+    save_file(tensors, folder / "checkpoints" / "checkpoint-0000000001.safetensors", metadata)
 
 
 @pytest.mark.parametrize("family", FAMILIES)
@@ -55,6 +56,7 @@ def test_load_translates_the_names_of_a_built_in_run(tmp_path, family):
     murmur_mesh.load(model, tmp_path)
     values = [value.unique().tolist() for name in ("default", "expert") for value in adapter_of(model, name).values()]
     assert values == [[1], [2], [3], [3]]
+    assert model.base_model.model.get_submodule(FAMILIES[family][1]).scaling == {"default": 8, "expert": 4}
 
 
 def test_load_does_not_guess_which_adapter_is_shared(tmp_path):

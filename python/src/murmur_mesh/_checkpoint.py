@@ -13,11 +13,12 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor, nn
 
+from ._adapter_scale import adopt_scales
 from ._declared import Stateful, load_declared
 from ._errors import MurmurError, warn
-from ._model import WRAPPERS, Entry, unwrap
+from ._model import WRAPPERS, Entry, name_of, unwrap
 from ._sharding import is_sharded
-from ._site_state import FILE, assign
+from ._site_state import FILE, assign, set_buffer
 
 
 def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, Stateful] | None = None) -> None:
@@ -25,6 +26,7 @@ def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, 
 
     That is the model that the loop ended with; `<directory>/checkpoints` names the latest one. The local
     tensors and the objects of `state` become what they were when that model was kept, as in `best/`.
+    A LoRA adapter gets the scale that it was trained with.
     Frozen weights are not stored, so build the model as for training.
     """
     file = Path(path).expanduser().absolute()
@@ -53,6 +55,13 @@ def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, 
     if any(map(is_sharded, own.values())):
         raise MurmurError("Load the checkpoint before sharding the model")
     common = _with_own_names(common, {name: value for name, value in own.items() if name not in personal})
+    # Buffers may get their values and their shape in training, and are then not among the averaged tensors.
+    buffers = {name_of(path, key): (each, key) for path, each in inner.named_modules() for key in each._buffers}
+    resized = {
+        name: personal.pop(name)
+        for name in sorted((personal.keys() & buffers.keys()) - common.keys())
+        if name not in own or own[name].shape != personal[name].shape
+    }
     saved = personal | common
     for name, value in saved.items():
         if name not in own or own[name].shape != value.shape:
@@ -70,6 +79,9 @@ def load(model: nn.Module, path: str | os.PathLike[str], *, state: Mapping[str, 
     load_declared(state or {}, folder)
     for name, value in saved.items():
         assign(own[name], value)
+    for name, value in resized.items():
+        set_buffer(*buffers[name], value)
+    adopt_scales(inner, _scales(file, [name for name in own if name in saved], common))
 
 
 def agreed_best(directory: Path) -> Path | None:
@@ -89,6 +101,27 @@ def averaged_values(file: Path, entries: list[Entry]) -> dict[str, Tensor]:
 
 def step_of(file: Path) -> int:
     return int(file.stem.rpartition("-")[2])
+
+
+def _scales(file: Path, loaded: list[str], common: Mapping[str, Tensor]) -> dict[str, float]:
+    """The scale that each LoRA layer was trained with, by its matrix A. `loaded` is in the model's order."""
+    layers: dict[str, list[str]] = {}
+    for name in loaded:
+        if ".lora_A." in name:
+            layers.setdefault(name.partition(".lora_A.")[0], []).append(name)
+    with suppress(OSError, ValueError, KeyError, TypeError):  # a loop's checkpoint may have been copied out of its run
+        if (model := _stored(file, "specification")["model"])["kind"] == "adapter":
+            return dict.fromkeys(common, model["alpha"] / model["rank"])
+        listed = file.parent.parent / f"tensors-{_metadata(file)['runId']}.json"
+        constants = json.loads(listed.read_bytes())["constants"]
+        # The founder has listed one scale for each adapter that it trains, which may include a local one.
+        scales: dict[str, float] = {}
+        for layer, names in layers.items():
+            stored, shared = constants[f"{layer}.scaling"], [name for name in names if name in common]
+            if meant := next((each for each in (shared, names) if len(each) == len(stored)), None):
+                scales |= {name: scale for name, scale in zip(meant, stored, strict=True) if name in common}
+        return scales
+    return {}
 
 
 def _successor(directory: Path) -> Path | None:

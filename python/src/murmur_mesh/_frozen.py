@@ -4,7 +4,6 @@ import hashlib
 import json
 import math
 import re
-import zlib
 from collections.abc import Iterable
 from typing import Any
 
@@ -13,16 +12,15 @@ import torch
 from torch import Tensor, nn
 
 from ._errors import MurmurError, warn
-from ._model import Entry, named_tensors, unused_parameters
-from ._roles import Roles
-from ._sharding import is_sharded, local, rows_by_rank
+from ._model import Entry, is_opaque, named_tensors, unused_parameters
+from ._projections import PROJECTIONS, projections
+from ._roles import Roles, has_choices, is_binary
+from ._sharding import is_sharded, local
 from ._site import Site
-from ._transfer import BATCH_VALUES, download, strided
+from ._transfer import download, strided
+from ._unsaved import Unsaved
 
 SAMPLE = 64
-PROJECTIONS = 2
-# A mask holds the lowest number of its format, which differs between sites.
-LARGEST = 1e4
 # In units of a format's precision. Merging an adapter and taking it out again leaves such rounding in the base.
 ROUNDINGS = 4
 MOST_PATTERNS = 6
@@ -34,7 +32,13 @@ class Frozen:
     def __init__(self, model: nn.Module, entries: list[Entry], roles: Roles, site: Site) -> None:
         self._model, self._entries, self._roles, self._site = model, entries, roles, site
         self._averaged = {entry: entry.get().shape for entry in entries if entry.role in ("trained", "statistic")}
-        self._names = sorted(self._rest())
+        # Sites that have quantized a base differently hold other tensors, and their fingerprints are not compared.
+        self._names = sorted(self._rest()) if is_opaque(model) else []
+        self.unsaved = Unsaved(model, entries, roles) if site.is_leader else None
+        # Whether such a buffer is a mask or a running statistic shows only when training first changes it.
+        statistics = [each for each in entries if each.role == "statistic" and roles.of([each.name]) is None]
+        others = (each for each in statistics if not hasattr(each.owner, "track_running_stats"))
+        self._undecided = [each for each in others if site.is_leader and is_binary(local(each.get()))]
         self._samples = _samples(self._weights())
         self._held: list[str] = []
 
@@ -49,7 +53,19 @@ class Frozen:
                 f"To unfreeze them later, pass {self._roles_for(self._held)} at every site"
             )
 
+    def notice_masks(self) -> None:
+        """Call this after each batch, before the swarm changes the model."""
+        self._undecided = [entry for entry in self._undecided if is_binary(local(entry.get()))]
+        for entry in [each for each in self._undecided if has_choices(local(each.get()))]:
+            self._undecided.remove(entry)
+            warn(
+                f"{entry.name} has become a mask of 0 and 1, but is averaged like a running statistic. "
+                f"To keep it binary, pass roles={{{entry.name!r}: 'constant'}} at every site"
+            )
+
     def check(self) -> None:
+        if self.unsaved:
+            self.unsaved.after_batch()
         if problem := self.problem():
             raise MurmurError(problem)
 
@@ -60,14 +76,25 @@ class Frozen:
     def fingerprint(self, *, is_final: bool) -> dict[str, Any]:
         """Random projections of all values, for the peer. Constants may count steps, so they wait for the end."""
         tensors = dict(sorted((self._rest() if is_final else self._weights()).items()))
-        own = [_projections(name, value, self._site) for name, value in tensors.items()]
-        sums = np.reshape(self._site.sum(0, *np.ravel(own).tolist())[1:], (-1, 1 + PROJECTIONS))
+        own = [projections(name, value, self._site.rank) for name, value in tensors.items()]
+        summed = self._site.sum(0, *np.ravel(own).tolist())[1:]
+        unsaved = dict(sorted(self.unsaved.final().items())) if is_final and self.unsaved else {}
+        summed += [each for name, value in unsaved.items() for each in projections(name, value)]
+        sums, tensors = np.reshape(summed, (-1, 1 + PROJECTIONS)), tensors | unsaved
         return {
             "of": _digest([is_final, self._names]),
             "types": _digest([str(value.dtype) for value in tensors.values() if value.is_floating_point()]),
             "values": (sums[:, 1:] / np.sqrt(sums[:, :1] + 1e-30)).sum(0).tolist(),
             "rounding": 2 * math.hypot(*map(_precision, tensors.values())),
         }
+
+    def name_unsaved(self) -> None:
+        """The peer knows only that the sites differ, and not in what."""
+        if names := list(self.unsaved.final())[:MOST_PATTERNS] if self.unsaved else []:
+            warn(
+                f"The sites do not hold one model. Beside its weights, they compare {', '.join(names)}: make what the "
+                "output depends on a persistent buffer, and name a cache or a site's own choice in local="
+            )
 
     def _rest(self) -> dict[str, Tensor]:
         known = {_address(entry.get()) for entry in self._entries if entry.role != "constant"}
@@ -94,7 +121,10 @@ class Frozen:
                     "call accelerator.prepare, fully_shard and whatever else makes new parameters before start or join"
                 )
             if entry.get().shape != shape:
-                return f'{entry.name} has changed its shape, so it cannot be averaged: pass local=["{entry.name}"]'
+                return (
+                    f"{entry.name} has changed its shape, so it cannot be averaged. If the first batch gives it its "
+                    f'shape, run one through the model before start or join; otherwise pass local=["{entry.name}"]'
+                )
         return None
 
     def _change(self) -> str | None:
@@ -153,24 +183,3 @@ def _digest(content: Iterable[object]) -> str:
 
 def _samples(tensors: dict[str, Tensor]) -> dict[str, Tensor]:
     return download({name: strided(local(value), SAMPLE).clone() for name, value in tensors.items()})
-
-
-def _projections(name: str, value: Tensor, site: Site) -> list[float]:
-    """This rank's share of the sum of squares, and of each projection."""
-    counts = rows_by_rank(value)
-    if site.rank >= len(counts):
-        return [0.0] * (1 + PROJECTIONS)
-    rows = local(value).reshape(counts[site.rank], value.shape[1:].numel())
-    random = np.random.RandomState(zlib.crc32(name.encode()))  # the only generator whose stream never changes
-    down, across = (
-        torch.from_numpy(random.standard_normal((PROJECTIONS, size))).float().to(rows.device)
-        for size in (sum(counts), rows.shape[1])
-    )
-    first, sums = sum(counts[: site.rank]), []
-    for batch in rows.split(max(1, BATCH_VALUES // rows.shape[1])):
-        part = batch.float().clamp(-LARGEST, LARGEST).nan_to_num() if batch.is_floating_point() else batch.float()
-        # No matrix product, which a GPU may compute in fewer bits.
-        projected = torch.stack([(part * each).sum(1) for each in across]) * down[:, first : first + len(part)]
-        sums.append(torch.cat([part.square().sum()[None], projected.sum(1)]))
-        first += len(part)
-    return torch.stack(sums).sum(0).tolist()

@@ -1,7 +1,7 @@
 """Finds what of a model travels."""
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -38,15 +38,23 @@ def unwrap(model: nn.Module) -> nn.Module:
     return model if inner is None else unwrap(inner)
 
 
-def model_entries(model: nn.Module, roles: Roles) -> list[Entry]:
-    """Parameters that are trainable or have been given a role, then persistent buffers. Tied tensors count once."""
+def name_of(path: str, key: str) -> str:
+    """The name of a module's attribute, which is the same with and without wrappers."""
+    return WRAPPERS.sub("", f"{path}.{key}" if path else key)
+
+
+def model_entries(model: nn.Module, roles: Roles, unsaved: Sequence[str] = ()) -> list[Entry]:
+    """Parameters that are trainable or have been given a role, then persistent buffers. Tied tensors count once.
+
+    `unsaved` are further names that can be local.
+    """
     require_supported(model)
     tied: dict[object, list[Entry]] = {}
     for entry in _tensors(model):
         if (value := entry.get()).numel() > 0:
             address = id(value) if is_sharded(value) else value.data_ptr() if _is_plain(value) else 0
             tied.setdefault((value.device, address or entry.name, value.numel()), []).append(entry)
-    roles.require_matches([entry.name for group in tied.values() for entry in group])
+    roles.require_matches([entry.name for group in tied.values() for entry in group], unsaved)
     entries = []
     for entry, *others in tied.values():
         role = roles.of([each.name for each in (entry, *others)])
@@ -70,7 +78,23 @@ def named_tensors(model: nn.Module) -> Iterator[tuple[str, Tensor]]:
             is_usual = (type(value) in (Tensor, nn.Parameter) or is_sharded(value)) and value.layout == torch.strided
             is_integer = not (value.is_floating_point() or value.is_complex() or value.is_quantized or value.is_meta)
             if is_usual and (is_integer or _is_plain(value)) and value.numel() > 0:
-                yield WRAPPERS.sub("", f"{path}.{key}" if path else key), value
+                yield name_of(path, key), value
+
+
+def is_opaque(model: nn.Module) -> bool:
+    """Whether some weights are quantized or offloaded, and so cannot be compared with another site's."""
+    if any(hasattr(module, "qweight") or hasattr(module, "_packed_params") for module in model.modules()):
+        return True
+    values = model.parameters()
+    return not all(is_sharded(value) or (type(value) is nn.Parameter and _is_plain(value)) for value in values)
+
+
+def lora_layers(model: nn.Module) -> Iterator[tuple[str, Any]]:
+    """The linear and convolutional LoRA layers of PEFT."""
+    for path, module in model.named_modules():
+        matrices = dict(module.named_children()).get("lora_A")
+        if isinstance(matrices, nn.ModuleDict) and isinstance(getattr(module, "scaling", None), dict):
+            yield path, module
 
 
 def unused_parameters(model: nn.Module) -> set[Tensor]:
@@ -220,10 +244,7 @@ def _constants(model: nn.Module, site: Site) -> dict[str, list[float]]:
             constants[name] = [each for samples in shards for each in samples[name]][:SAMPLE]
         elif type(value) is nn.Parameter:  # quantised weights are subclasses, and may differ between sites
             constants[name] = sample_of(value)
-    for name, module in model.named_modules():
-        matrices = dict(module.named_children()).get("lora_A")
-        scaling = getattr(module, "scaling", None)
-        if isinstance(matrices, nn.ModuleDict) and isinstance(scaling, dict):  # a LoRA layer of PEFT
-            trained = [key for key, a in matrices.items() if any(p.requires_grad for p in a.parameters())]
-            constants[f"{name}.scaling"] = [float(scaling[key]) for key in trained]
+    for name, layer in lora_layers(model):
+        trained = [key for key, a in layer.lora_A.items() if any(p.requires_grad for p in a.parameters())]
+        constants[f"{name}.scaling"] = [float(layer.scaling[key]) for key in trained]
     return constants

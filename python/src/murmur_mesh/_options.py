@@ -41,7 +41,10 @@ class Options(TypedDict, total=False):
     state: Mapping[str, Stateful] | None
     """Objects with a `state_dict`, such as an EMA or a scheduler, to save and restore with the model at this site."""
     local: str | Sequence[str]
-    """Patterns such as "head.*": these tensors never leave the site, and are saved in `directory`."""
+    """Patterns such as "head.*": these tensors never leave the site, and are saved in `directory`.
+
+    A setting or a tensor in a plain attribute that is named here may differ between sites.
+    """
     roles: Mapping[str, Role]
     """Patterns of tensors that are "trained", "statistic", "constant" or "local", where the default is wrong."""
     labels: Iterable[object] | None

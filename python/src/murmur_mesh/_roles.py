@@ -7,6 +7,7 @@ from typing import Literal, get_args
 from torch import Tensor, nn
 
 from ._errors import MurmurError
+from ._sharding import is_sharded
 
 Role = Literal["trained", "statistic", "constant", "local"]
 
@@ -28,10 +29,10 @@ class Roles:
         """The role given to a tensor, which has several names if it is tied."""
         return next((role for pattern, role in self._patterns.items() if _matches(names, pattern)), None)
 
-    def require_matches(self, names: Sequence[str]) -> None:
+    def require_matches(self, names: Sequence[str], unsaved: Sequence[str]) -> None:
         """A misspelt pattern would send what was meant to stay at the site."""
-        for pattern in self._patterns:
-            if not _matches(names, pattern):
+        for pattern, role in self._patterns.items():
+            if not (_matches(names, pattern) or (role == "local" and _matches(unsaved, pattern))):
                 raise MurmurError(f"{pattern!r} matches no tensor of the model, which has {', '.join(names[-6:])}")
 
 
@@ -40,7 +41,30 @@ def buffer_role(owner: nn.Module, key: str, value: Tensor) -> Role:
         return "local"
     if not value.is_floating_point() or value.element_size() < 2 or is_frozen_layer(owner) or is_mask(value):
         return "constant"
-    return "statistic"
+    return "constant" if _holds_choices(owner, key, value) else "statistic"
+
+
+def is_binary(value: Tensor) -> bool:
+    return bool(((value == 0) | (value == 1)).all())
+
+
+def has_choices(value: Tensor) -> bool:
+    """Whether it holds both 0 and 1, and nothing else. A running covariance begins so too, as the identity."""
+    if not is_binary(value) or value.all() or not value.any():
+        return False
+    is_square = value.dim() > 1 and value.shape[-1] == value.shape[-2]
+    return not (
+        is_square and (diagonal := value.diagonal(0, -2, -1)).all() and value.count_nonzero() == diagonal.numel()
+    )
+
+
+def _holds_choices(owner: nn.Module, key: str, value: Tensor) -> bool:
+    """A mean of two masks is no mask. One that keeps everything so far has that name, or the shape of a matrix."""
+    if hasattr(owner, "track_running_stats") or is_sharded(value) or not is_binary(value):
+        return False
+    matrices = (each for each in owner.parameters(recurse=False) if not nn.parameter.is_lazy(each) and each.dim() > 1)
+    covers_matrix = any(each.shape == value.shape for each in matrices)
+    return "mask" in key.lower() or (covers_matrix and bool(value.all())) or has_choices(value)
 
 
 def is_frozen_layer(module: nn.Module) -> bool:

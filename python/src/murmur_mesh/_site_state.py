@@ -3,16 +3,17 @@
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 
 from ._errors import VALUES_INVALID, MurmurError, warn
 from ._files import MAY_MAP, save_file
-from ._model import Entry, sample_of
-from ._roles import is_frozen_layer
+from ._model import Entry, name_of, sample_of
+from ._roles import Roles, is_binary, is_frozen_layer
 from ._sharding import is_sharded, local
 from ._site import Site
 from ._transfer import writing
@@ -25,11 +26,12 @@ COPIED_BYTES = 2**22
 
 
 class SiteState:
-    def __init__(self, entries: list[Entry], site: Site) -> None:
+    def __init__(self, entries: list[Entry], late: list[Entry], site: Site) -> None:
+        """`late` are the model's `late_buffers`."""
         self._site = site
-        self._entries = {entry.name: entry for entry in entries}
+        self._entries = {entry.name: entry for entry in entries + late}
         self._constants = [entry for entry in entries if entry.role == "constant"]
-        kept = [entry for entry in entries if entry.role == "local" or _is_copied(entry)]
+        kept = [entry for entry in entries if entry.role == "local" or _is_copied(entry) or _is_mask(entry)] + late
         self._kept = [entry for entry in kept if not is_sharded(entry.get())]
         self._shards = [entry for entry in kept if is_sharded(entry.get())]
         # Running statistics are meant to be replaced on joining. Other buffers may be a site's own choice.
@@ -81,7 +83,11 @@ class SiteState:
         if problem := next(filter(None, site.gather(problem)), None):
             raise problem
         for name, value in (site.share_state(whole, torch.device("cpu")) | shards).items():
-            assign(local(self._entries[name].get()), value)
+            entry = self._entries[name]
+            if entry.owner is None or is_sharded(entry.get()):
+                assign(local(entry.get()), value)
+            else:
+                set_buffer(entry.owner, name.rpartition(".")[2], value)
 
     def replace_diverged(self, directory: Path) -> None:
         """The common model cannot mend local tensors, so after NaN they come from the last checkpoint."""
@@ -91,7 +97,7 @@ class SiteState:
             raise MurmurError(f"{name} holds NaN, and no checkpoint has this local tensor", VALUES_INVALID)
 
     def _diverged(self) -> str | None:
-        names = (entry.name for entry in self._kept + self._shards if local(entry.get()).isnan().any())
+        names = (entry.name for entry in _made(self._kept + self._shards) if local(entry.get()).isnan().any())
         return next(filter(None, self._site.gather(next(names, None))), None)
 
     def begin(self, *, is_new: bool) -> None:
@@ -111,7 +117,10 @@ class SiteState:
         is_saved &= _save(directory / FILE, self._kept)
         if names := self._changed():
             self._samples = {}
-            warn(f"Training changes {_listed(names)}, a constant: roles={{{names[0]!r}: 'statistic'}} averages it")
+            if _is_mask(self._entries[names[0]]):
+                warn(f"Training changes {_listed(names)}, a mask: sites share a model only if they end with equal ones")
+            else:
+                warn(f"Training changes {_listed(names)}, a constant: roles={{{names[0]!r}: 'statistic'}} averages it")
         return is_saved
 
     def _changed(self) -> list[str]:
@@ -123,8 +132,40 @@ class SiteState:
         ]
 
 
+def late_buffers(model: nn.Module, roles: Roles) -> list[Entry]:
+    """Buffers that a site keeps although they are no entries: those without values so far, and unsaved local ones."""
+    found = []
+    for path, module in model.named_modules():
+        for key, value in module._buffers.items():
+            name = name_of(path, key)
+            if key in module._non_persistent_buffers_set:
+                is_kept = roles.of([name]) == "local"
+            elif value is None:  # In PyTorch's own layers, that says that an option is off.
+                is_kept = not type(module).__module__.startswith("torch.")
+            else:
+                is_kept = not nn.parameter.is_lazy(value) and value.numel() == 0
+            if is_kept:
+                found.append(Entry(name, partial(getattr, module, key, None), "local", module))
+    return found
+
+
+def set_buffer(owner: nn.Module, key: str, value: Tensor) -> None:
+    """Also takes the value's shape, which a buffer may get or change in training."""
+    present = getattr(owner, key)
+    if present is None or present.shape != value.shape:
+        beside = next(iter([present] if present is not None else owner.parameters()), value)
+        setattr(owner, key, value.to(beside.device, copy=True))
+    else:
+        assign(present, value)
+
+
+def _made(entries: list[Entry]) -> list[Entry]:
+    """Without buffers that are None."""
+    return [entry for entry in entries if isinstance(entry.get(), Tensor) and not entry.get().is_meta]
+
+
 def _save(path: Path, entries: list[Entry]) -> bool:
-    tensors = {entry.name: local(entry.get()).to("cpu", copy=True) for entry in entries}
+    tensors = {entry.name: local(entry.get()).to("cpu", copy=True) for entry in _made(entries)}
     # As with the peer's checkpoints, a diverged model does not replace the last good one.
     if tensors and not any(value.isnan().any() for value in tensors.values()):
         return save_file(tensors, path, "The site's local tensors")
@@ -136,10 +177,22 @@ def _read(path: Path, entries: list[Entry]) -> dict[str, Tensor]:
         return {}
     try:
         saved = torch.load(path, map_location="cpu", weights_only=True, mmap=MAY_MAP)
-        return {e.name: saved[e.name].reshape(local(e.get()).shape) for e in entries if e.name in saved}
+        return {entry.name: _fitted(saved[entry.name], entry) for entry in entries if entry.name in saved}
     except Exception:  # torch.load has no error type of its own
         message = f"{path} is damaged or of another model: move it away to start the local tensors afresh"
         raise MurmurError(message) from None
+
+
+def _fitted(saved: Tensor, entry: Entry) -> Tensor:
+    """Only a buffer may have another shape than the script has just built."""
+    may_differ = entry.owner is not None and not is_sharded(entry.get())
+    return saved if may_differ else saved.reshape(local(entry.get()).shape)
+
+
+def _is_mask(entry: Entry) -> bool:
+    """Training may change a mask of any size, as pruning does, and no checkpoint of the peer holds it."""
+    is_buffer = entry.role == "constant" and entry.owner is not None and not is_frozen_layer(entry.owner)
+    return is_buffer and entry.get().is_floating_point() and is_binary(entry.get())
 
 
 def _is_copied(entry: Entry) -> bool:

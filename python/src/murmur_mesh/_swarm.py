@@ -188,6 +188,7 @@ class Swarm:
         if self._optimizer and self._optimizer.problem and not self._optimizer.average:
             raise self._optimizer.problem
         self._steps.add_batch(float(loss.detach() if isinstance(loss, torch.Tensor) else loss), int(tokens))
+        self._training.frozen.notice_masks()
         if self._steps.calls <= FIRST_CHECKS or self._steps.calls % CHECK_EVERY == 0:
             self._training.reshard()
             self._training.frozen.check()
@@ -253,6 +254,8 @@ class Swarm:
             self._connection.wait(Session.has_left)
             if self.result and self.result.final_mean:
                 keep_all_ranks(self._training.model)
+            if self.result and self.result.not_shared_with:
+                self._training.frozen.name_unsaved()
             if self.result:
                 self._script.finish()
                 self._connection.stop_with_best()

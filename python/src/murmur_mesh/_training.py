@@ -15,6 +15,7 @@ from ._declared import DeclaredState
 from ._errors import warn
 from ._evaluation import Evaluation, checked
 from ._frozen import Frozen
+from ._generators import forked
 from ._gradients import Gradients
 from ._model import announcement, meanings, model_entries, unwrap, vector_entries
 from ._moments import Moments
@@ -26,10 +27,12 @@ from ._privacy import Privacy
 from ._reloads import Reloads
 from ._requests import Request, Requests
 from ._roles import Roles
+from ._settings import base_config
 from ._sharding import sharded_modules
 from ._site import Site
-from ._site_state import SiteState
+from ._site_state import SiteState, late_buffers
 from ._tokenizer import describe_tokenizer
+from ._unsaved import unsaved_names
 from ._vitals import Vitals
 
 
@@ -43,14 +46,14 @@ class Training:
         self._sharded = sharded_modules(self.model)
         self.reshard()
         roles = Roles(options.pop("local", ()), options.pop("roles", None))
-        self.entries = entries = model_entries(self.model, roles)
+        self.entries = entries = model_entries(self.model, roles, unsaved_names(self.model))
         self.has_labels = options.get("labels") is not None
         self._meanings = meanings(self.model, entries, options.pop("labels", None), options.pop("features", None))
         self._tokenizer = describe_tokenizer(options.pop("tokenizer", None), self.model, entries)
         self.site = site = Site(entries[0].get().device)
         self.directory = site.decide(choose_directory)
         self.parameters = Parameters(vector_entries(entries), self.directory)
-        self.state = SiteState(entries, site)
+        self.state = SiteState(entries, late_buffers(self.model, roles), site)
         self.declared = DeclaredState(options.pop("state", None) or {}, site)
         self.pending = PendingFiles(site)
         self.unsaved: set[Path] = set()
@@ -84,6 +87,8 @@ class Training:
         trainer = announcement(self.model, self.entries, self.site) | self._meanings | self._tokenizer
         trainer |= {"evaluates": self._evaluate is not None, "gradients": self.optimizer is not None}
         trainer |= {"rounded": self.parameters.rounded(), "fixed": self.state.describe() if self.site.is_leader else {}}
+        if self.frozen.unsaved:
+            trainer |= self.frozen.unsaved.describe() | {"baseConfig": base_config(self.model)}
         trainer["keepsState"] = self.state.keeps_any or bool(self.declared.objects)
         return trainer | {
             "moments": True,
@@ -123,7 +128,7 @@ class Training:
         self.reloads.note("swarm")  # it may swap an average in
         try:
             # Iterating over a DataLoader draws a seed, which would change the order of the training data.
-            with torch.no_grad(), torch.random.fork_rng(devices=[]):
+            with torch.no_grad(), forked():
                 self.model.eval()
                 return checked(self._evaluate())
         finally:
