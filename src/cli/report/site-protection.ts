@@ -25,8 +25,9 @@ export interface Recipient {
   isMember: boolean
   /** The number of exchanges that the peer completed with this site. */
   exchanges: number
-  /** The bytes of parameters that the peer fetched from this site. `address` is where it fetched them from. */
+  /** The bytes that the peer fetched from this site, in all and by content. `address` is where it fetched them from. */
   fetchedBytes: number
+  fetched: Record<string, number>
   address: string | null
   /** The number of the peer's requests that this site's model answered. */
   answers: number
@@ -162,8 +163,13 @@ class AuditedRun {
       case 'transfers':
         for (const { partner, address, content, bytes } of record.listed)
           if (content === ACTIVATIONS) this.#recipient(partner).sawActivations = true
-          else Object.assign(this.#recipient(partner), { address }).fetchedBytes += bytes
+          else this.#addFetched(Object.assign(this.#recipient(partner), { address }), content, bytes)
     }
+  }
+
+  #addFetched(recipient: Omit<Recipient, 'name'>, content: string, bytes: number): void {
+    recipient.fetchedBytes += bytes
+    recipient.fetched[content] = (recipient.fetched[content] ?? 0) + bytes
   }
 
   #recipient(peer: string): Omit<Recipient, 'name'> {
@@ -174,6 +180,7 @@ class AuditedRun {
       isMember: false,
       exchanges: 0,
       fetchedBytes: 0,
+      fetched: {},
       address: null,
       answers: 0,
       sawActivations: false,

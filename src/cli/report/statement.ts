@@ -7,6 +7,14 @@ import type { Recipient, SiteProtection } from './site-protection.ts'
 
 const MOST_SHOWN = 32
 
+/** The words for what a transfer carried, where they differ from its name in the audit log. */
+const CONTENTS = new Map([
+  ['samples', 'samples of the parameters'],
+  ['expert', 'experts'],
+  ['optimizer', "the optimizer's state"],
+  ['base', 'the base model or teacher'],
+])
+
 type Fact = [name: string, value: string]
 
 /** One site's data protection statement, which is a section of the report. */
@@ -104,16 +112,18 @@ function recipientFacts(site: SiteProtection, isInternal: boolean): Fact[] {
 }
 
 function recipientText(
-  { peer, name, isMember, exchanges, fetchedBytes, address, answers, sawActivations }: Recipient,
+  { peer, name, isMember, exchanges, fetched, address, answers, sawActivations }: Recipient,
   isInternal: boolean,
 ): string {
   const counted = (count: number, noun: string) => count > 0 && `${count} ${noun}${count === 1 ? '' : 's'}`
   if (peer === ALL_PEERS) return `Any member that subscribed through gossipsub: ${counted(exchanges, 'publication')}.`
+  const amounts = Object.entries(fetched).map(
+    ([content, bytes]) => `${formatBytes(bytes)} of ${CONTENTS.get(content) ?? content}`,
+  )
   const received = [
     isMember && 'member',
     counted(exchanges, 'exchange'),
-    fetchedBytes > 0 &&
-      `fetched ${formatBytes(fetchedBytes)} of parameters${isInternal && address ? ` to ${address}` : ''}`,
+    amounts.length > 0 && `fetched ${amounts.join(' and ')}${isInternal && address ? ` to ${address}` : ''}`,
     counted(answers, 'generated answer'),
     sawActivations && 'received activations and gradients, which can reveal the text',
   ]

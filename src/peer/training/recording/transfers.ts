@@ -13,8 +13,9 @@ export function withTransferEvents(transport: Transport, telemetry: Telemetry): 
   return watchStreams(transport, (id, role, partner) => {
     const { name: protocol, audit } = findProtocol(id) ?? {}
     if (typeof audit !== 'object' || audit.sender !== role) return undefined
-    // An initiator begins with an offer, which may be declined. Its values follow as bulk bytes.
-    let isOnlyOffered = role === 'initiator'
+    // Parameters are first offered, and a peer that has the same ones already, as at the start of a run, declines them.
+    // Their values follow as bulk bytes.
+    let isOnlyOffered = audit.content === 'parameters'
     return {
       onOpen(channel) {
         const { sendBulk } = channel
