@@ -167,7 +167,7 @@ inBrowser('a run that is over opens at its end, and plays from its beginning', a
   t.is(await page.locator('#speed').inputValue(), '4', 'in 30 to 60 seconds')
   await page.locator('#elapsed', { hasText: '3:00 of 3:00' }).waitFor()
   await page.locator('#play[aria-label="Play"]').waitFor()
-  await page.waitForURL(url => url.hash === `#at=${START + 180_000}`)
+  t.is(new URL(page.url()).hash, '', 'the address stands for the end, also of a run that is resumed')
   await page.selectOption('#speed', '1') // at 4 its first minute might pass unseen
   await page.click('#play')
   await page.locator('#elapsed', { hasText: /^0:\d\d of 3:00$/ }).waitFor()
@@ -211,7 +211,7 @@ inBrowser('by keyboard alone: from peer to peer, select, close, sort, travel in 
 
   await page.locator('#tab-peers').focus()
   await page.keyboard.press('End')
-  t.is(await page.locator('#run').isVisible(), true)
+  await page.locator('#run').waitFor()
 })
 
 inBrowser('a link restores moment, selection, colours and search', async t => {
@@ -287,8 +287,8 @@ inBrowser('a moment shown from the newest records alone is requested again once 
   await page.reload()
   await page.locator('#connection', { hasText: '30% of the records read' }).waitFor()
   await page.locator('#sky[data-peers="4"]').waitFor()
-  const [again] = await Promise.all([page.waitForRequest(/api\/exchanges/), delete server.fails.indexed])
-  t.regex(again.url(), /from=/)
+  const [again] = await Promise.all([page.waitForRequest(/api\/state/), delete server.fails.indexed])
+  t.regex(again.url(), /at=/)
   await page.locator('#connection', { hasText: /^Replay, paused$/ }).waitFor()
 })
 

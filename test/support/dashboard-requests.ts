@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request } from 'node:http'
 import type { ExecutionContext } from 'ava'
-import { systemClock } from '../../src/core/clock.ts'
+import { type Clock, systemClock } from '../../src/core/clock.ts'
 import type { StreamEvents } from '../../src/dashboard/api/stream.ts'
 import type { MetricsPage } from '../../src/dashboard/metrics/metrics-page.ts'
 import { RunsDirectory } from '../../src/dashboard/runs/runs-directory.ts'
@@ -23,11 +23,11 @@ export interface RequestInit {
 export async function dashboardUnderTest(
   t: ExecutionContext,
   shown: Source | RunsDirectory,
-  init: Partial<DashboardInit> & { metrics?: MetricsPage } = {},
+  init: Partial<DashboardInit> & { metrics?: MetricsPage; clock?: Clock } = {},
 ) {
-  const { metrics, ...rest } = init
+  const { metrics, clock = systemClock, ...rest } = init
   const components = shown instanceof RunsDirectory ? { runs: shown } : { source: shown, metrics }
-  const dashboard = new Dashboard({ clock: systemClock, ...components }, { port: 0, version: 'test', ...rest })
+  const dashboard = new Dashboard({ clock, ...components }, { port: 0, version: 'test', ...rest })
   t.teardown(() => dashboard.stop())
   const { url, port } = await dashboard.start()
   const open = (path: string, { method = 'GET', headers = {} }: RequestInit = {}): ClientRequest => {

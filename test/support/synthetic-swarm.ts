@@ -100,7 +100,17 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
     const bytes = Math.round(80_000 * ok)
     const last = { lastAt: at - 5000 * noise(k, 10), roundTripMs: 8 + 30 * noise(k, 11), staleness: k % 5 }
     const averaging = { ok, failed: 0, initiatedByA: ok, ...last, consensusDistance: 0.004 + 0.01 * noise(k, 12) }
-    return { a, b, bytes, ...averaging, calls: 0, callMs: null, path: null, answers: 0 }
+    return {
+      a,
+      b,
+      bytes,
+      ...averaging,
+      calls: 0,
+      latest: { bytes: 81_234, outcome: 'ok' },
+      callMs: null,
+      path: null,
+      answers: 0,
+    }
   }
 
   function totals(peers: readonly PeerState[]): Totals {
@@ -171,6 +181,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
       to: init.peers === 0 ? null : to,
       lastActive: init.peers === 0 ? null : to,
       indexed: 1,
+      revision: to,
       chat: init.chat ?? null,
       joinable: false,
       lostAfterMs: 5000,
@@ -265,6 +276,7 @@ export function syntheticSwarm(init: SyntheticSwarmInit): SyntheticSwarm {
           trainingShare: flat(0.94, 6),
           peers: many(() => init.peers),
         },
+        bytesSent: null,
         lossRange: { least: loss.map(value => value! - 0.1), greatest: loss.map(value => value! + 0.12) },
         peers: Array.from({ length: Math.min(64, init.peers) }, (_, i) => ({
           id: id(i),

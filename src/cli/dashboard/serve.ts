@@ -38,5 +38,5 @@ export async function serveDashboard(
   )
   resources.defer(() => dashboard.stop())
   const served = await dashboard.start()
-  return { ...served, remoteUrl: await remoteUrl(host, served.url), show: source => dashboard.show(source) }
+  return { ...served, remoteUrl: await remoteUrl(host, served.url), show: next => dashboard.show(next) }
 }

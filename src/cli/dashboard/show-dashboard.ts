@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { RunsDirectory } from '../../dashboard/runs/runs-directory.ts'
 import { findEventFiles } from '../../dashboard/sources/find-event-files.ts'
 import type { Source } from '../../dashboard/sources/source.ts'
 import type { Health } from '../../http/probes.ts'
@@ -39,8 +40,14 @@ export async function showDashboard(
   output.result({ type: 'dashboard', url, port, remoteUrl }, () => url)
   if (remoteUrl) output.line(`From other machines: ${remoteUrl}`)
   output.line('Press Ctrl-C to stop')
-  // The next round takes over the directory, with records of its own.
+  const runs = new RunsDirectory(context, where)
   const look = async (shown: Source, path: string): Promise<void> => {
+    if ((await runs.runs()).length > 1) {
+      source = undefined
+      await show({ runs })
+      return await opened.disposeAsync()
+    }
+    // The next round takes over the directory, with records of its own.
     const rounds = await readRounds(path)
     shown.rounds = rounds?.table
     const run = rounds && (await findEventFiles(path)).find(({ folder }) => folder === '')?.run
@@ -48,7 +55,7 @@ export async function showDashboard(
     await using next = new AsyncDisposableStack()
     source = (await openSource(context, path, next)).source
     source.rounds = rounds.table
-    await show(source)
+    await show({ source })
     await opened.disposeAsync()
     opened = next.move()
   }

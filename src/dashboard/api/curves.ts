@@ -14,7 +14,9 @@ export interface Curves {
   steps: readonly number[]
   tokens: readonly number[]
   swarm: Readonly<Record<CurveName, Series>>
-  /** The task's own metrics by name, as means over each bucket's evaluations; absent if there are none. */
+  /** The bytes that all peers have sent; null if the records lack some pairs. */
+  bytesSent: number | null
+  /** The task's own metrics by name, the most telling first, as means over each bucket's evaluations; absent if there are none. */
   metrics?: readonly { name: string; values: Series }[]
   /** Least and greatest loss of any peer in each bucket: the band that a thousand peers make. */
   lossRange: { least: Series; greatest: Series }
@@ -46,7 +48,7 @@ export type CurveName =
   | 'staleness'
   /** Mean over the bucket's exchanges, milliseconds. */
   | 'roundTripMs'
-  /** The bytes sent per token. Null for the last buckets, as `tokensPerSecond` is. */
+  /** All bytes sent up to the bucket's end, per token trained on by then. */
   | 'bytesPerToken'
   /** The share of the time that went into steps, in [0, 1]. */
   | 'trainingShare'

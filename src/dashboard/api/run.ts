@@ -37,6 +37,10 @@ export interface RunInfo {
    * curves, exchanges and moments of the past are still incomplete.
    */
   indexed: number
+  /** A number that changes whenever another record has been read. */
+  revision: number
+  /** The command that shows this run again. Only a dashboard that ends with the command that trains has one. */
+  reopen?: string
   /** Milliseconds without a message after which a peer of unknown pace counts as lost. */
   lostAfterMs: number
   thresholds: AlertThresholds

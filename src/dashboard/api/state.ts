@@ -1,6 +1,6 @@
 import type { DataUnit } from '../../core/data-unit.ts'
 import type { ExchangeCounts } from '../../core/exchange-counts.ts'
-import type { Cost, DeliveryEvent, StateEvent } from '../../core/telemetry.ts'
+import type { Cost, DeliveryEvent, ExchangeOutcome, StateEvent } from '../../core/telemetry.ts'
 import type { Alert } from './alert.ts'
 import type { Health } from './health.ts'
 import type { Overview } from './overview.ts'
@@ -147,6 +147,8 @@ export interface EdgeState {
   /** The bytes in both directions, micro-batches included. */
   bytes: number
   lastAt: number
+  /** The bytes and the outcome of their latest exchange; absent before the first. */
+  latest?: { bytes: number; outcome: ExchangeOutcome }
   /** Whether their latest traffic crossed a relay; null if unknown. */
   path: 'direct' | 'relayed' | null
   /** Micro-batches that one of them took from the other, and the milliseconds that the latest ones took; null before the first. */
@@ -170,7 +172,7 @@ export interface Totals {
   live: number
   lost: number
   left: number
-  /** Most local steps that a peer finished. */
+  /** Most local steps that a peer finished. In a resumed run, peers that have not come back do not count. */
   step: number
   /** Length of the run, if the specification is known: local steps of each peer, or tokens of all together. */
   totalSteps: number | null
@@ -205,6 +207,8 @@ export interface Totals {
   consensusDistance: number | null
   /** Whether `consensusDistance` is no estimate, but what the peers measured when they took their final mean. */
   isBeforeFinalMean?: boolean
+  /** Present if some peers are known from heartbeats, which report only a sample of their exchanges and bytes. */
+  isSample?: true
   /** All exchanges, each counted once. */
   exchanges: ExchangeCounts
   /** The share that succeeded of the last 32 exchanges that each peer initiated. */
@@ -234,7 +238,7 @@ export interface StalenessDistribution {
 }
 
 export interface WaitState {
-  reason: 'away' | 'behind' | 'quorum' | 'secure-group'
+  reason: 'away' | 'behind' | 'quorum' | 'secure-group' | 'link'
   /** Whom the peer waits for and why, as words that follow "Waiting for". */
   text: string
   /** Names of the awaited sites, as far as they are known. */

@@ -1,4 +1,5 @@
 import type { Alert } from './alert.ts'
+import type { Curves } from './curves.ts'
 import type { Exchange } from './exchange.ts'
 import type { FeedEntry } from './feed.ts'
 import type { Health } from './health.ts'
@@ -27,6 +28,8 @@ export interface StreamEvents {
   run: RunInfo
   /** A replay has reached the end. The server closes the stream; the browser must close it too, or it reconnects. */
   end: { time: number }
+  /** The run has ended and the server ends with it, so this is the last that a reader can learn. */
+  closing: { run: RunInfo; curves: Curves }
 }
 
 export interface Delta {

@@ -7,6 +7,11 @@ const MOST = 1024
 /** The alerts that the reader has acknowledged, by their ids, remembered in this browser. */
 export class Acknowledged {
   #ids: ReadonlySet<string> = new Set(parse(recall(KEY)))
+  readonly #changed: () => void
+
+  constructor(changed: () => void) {
+    this.#changed = changed
+  }
 
   has(id: string): boolean {
     return this.#ids.has(id)
@@ -23,6 +28,7 @@ export class Acknowledged {
   #store(ids: readonly string[]): void {
     this.#ids = new Set(ids.slice(-MOST))
     remember(KEY, JSON.stringify([...this.#ids]))
+    this.#changed()
   }
 }
 

@@ -1,23 +1,20 @@
-import { byId, setText } from '../../browser/element.ts'
+import { byId, setMessage, setText } from '../../browser/element.ts'
 import { percent } from '../../browser/format.ts'
-import type { Connection, Phase } from './player.ts'
+import { type PageState, type Phase, phaseOf } from './page-state.ts'
+import { problemOf } from './questions.ts'
 import type { SwarmModel } from './swarm-model.ts'
 
-/**
- * Shows whether the server answers, what went wrong, and what the page waits for while there are no peers.
- * @param problem why the requested moment cannot be shown, if it cannot
- */
-export function showConnection(
-  connection: Connection,
-  phase: Phase,
-  model: SwarmModel,
-  problem: string | undefined,
-): void {
+type Connection = PageState['connection']
+
+/** Shows whether the server answers, what went wrong, and what the page waits for while there are no peers. */
+export function showConnection(state: PageState): void {
+  const { connection, model } = state
   document.body.dataset.connection = connection
-  const chip = byId('connection', HTMLElement)
-  chip.dataset.phase = phase
-  setText(chip, words(connection, phase, model))
-  const wrong = problem ?? failedSource(model)
+  setText(byId('connection', HTMLElement), words(connection, phaseOf(state), model))
+  const next = byId('next', HTMLElement)
+  setMessage(next, wayOn(connection, model))
+  next.hidden = next.textContent === ''
+  const wrong = problemOf(state) ?? failedSource(model)
   const place = byId('problem', HTMLElement)
   place.hidden = wrong === undefined
   setText(place, wrong ?? '')
@@ -26,11 +23,20 @@ export function showConnection(
   if (!empty.hidden) setText(byId('empty-text', HTMLElement), waitingFor(connection, model))
 }
 
+/** Says how to see the run again once the command that trained it has ended, and its dashboard with it. */
+function wayOn(connection: Connection, { run }: SwarmModel): string {
+  const again = run?.reopen && `\`${run.reopen}\` opens this run again`
+  if (connection === 'lost' && again) return `If the command has ended, ${again}.`
+  if (connection !== 'closed') return ''
+  return `The command has ended, and its terminal says what to do next.${again ? ` ${again}, with a replay.` : ''}`
+}
+
 function words(connection: Connection, phase: Phase, model: SwarmModel): string {
   if (connection === 'lost') return 'Disconnected. Trying again…'
+  if (connection === 'closed') return 'The end'
   if (connection === 'connecting') return 'Connecting…'
   const reading = model.run && model.run.indexed < 1 ? `, ${percent(model.run.indexed)} of the records read` : ''
-  if (phase === 'following') return (model.run?.mode === 'replay' ? 'The end' : 'Live') + reading
+  if (phase === 'following') return `Live${reading}`
   const replay = model.run?.mode === 'live' ? 'Looking back' : 'Replay'
   const atEnd = model.run?.mode === 'replay' && (model.time ?? 0) >= (model.run.to ?? Infinity)
   return `${replay}${phase === 'playing' ? '' : atEnd ? ', the end' : ', paused'}${reading}`
@@ -44,6 +50,7 @@ function waitingFor(connection: Connection, model: SwarmModel): string {
   const failed = failedSource(model)
   if (failed !== undefined) return failed
   if (model.run.indexed < 1) return `Reading the records: ${percent(model.run.indexed)}`
+  if (model.time === undefined) return 'Connecting…'
   if (model.run.mode === 'replay') return 'These records contain no peer.'
   return 'No peers yet. Each appears here with its first message.'
 }

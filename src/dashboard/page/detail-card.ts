@@ -1,15 +1,16 @@
 import { element, icon, SVG, setAttributes, withCode } from '../../browser/element.ts'
 import { bytes, duration, quantity, whole } from '../../browser/format.ts'
-import { api } from './api-client.ts'
+import type { PeerDetail } from '../api/peer-detail.ts'
 import { connectionFacts, peerFacts } from './facts.ts'
 import { factList } from './graph/hover-card.ts'
 import { connectionKey } from './graph/picture.ts'
 import type { Selection } from './link-state.ts'
-import { momentOf, type SwarmModel } from './swarm-model.ts'
+import { momentOf, peerNames, type SwarmModel } from './swarm-model.ts'
 
 /** The card over the graph that describes the selection. It shows what hovering does, but needs no pointer. */
 export interface DetailCard {
-  show(model: SwarmModel, selection: Selection | undefined): void
+  /** @param detail the selected peer's curve and warnings at the model's moment, once they are known */
+  show(model: SwarmModel, selection: Selection | undefined, detail: PeerDetail | undefined): void
 }
 
 const MAX_PARTNERS = 40
@@ -28,37 +29,14 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
     const [a, b] = button?.dataset.partner?.split('|') ?? []
     if (a && b) select({ kind: 'connection', a, b })
   })
-  let asked = ''
-  let asking = new AbortController()
-
-  /** The selected peer's curve, requested once for each selection. */
-  function askCurve(id: string | undefined, at: number | undefined): void {
-    if ((id ?? '') === asked) return
-    asked = id ?? ''
-    asking.abort()
-    asking = new AbortController()
-    curve.replaceChildren()
-    if (id === undefined) return
-    const { signal } = asking
-    api.peer(id, at, signal).then(
-      ({ lossCurve, warnings }) => {
-        if (signal.aborted) return
-        curve.replaceChildren(...sparkline(lossCurve.means), ...warningRows(warnings))
-      },
-      () => {
-        // The figures above are there without it.
-        if (!signal.aborted) asked = ''
-      },
-    )
-  }
 
   return {
-    show(model, selection) {
+    show(model, selection, detail) {
       card.hidden = selection === undefined
       const focused = (document.activeElement as HTMLElement | null)?.dataset.partner
       if (selection?.kind === 'peer') peer(model, selection.id)
       else if (selection) connection(model, selection.a, selection.b)
-      askCurve(selection?.kind === 'peer' && model.peers.has(selection.id) ? selection.id : undefined, model.time)
+      curve.replaceChildren(...(detail ? [...sparkline(detail.lossCurve.means), ...warningRows(detail.warnings)] : []))
       if (focused) others.querySelector<HTMLElement>(`button[data-partner="${CSS.escape(focused)}"]`)?.focus()
     },
   }
@@ -79,14 +57,13 @@ export function detailCard(card: HTMLElement, select: (selection: Selection | un
   }
 
   function connection(model: SwarmModel, a: string, b: string): void {
-    const nameOf = (id: string) => model.peers.get(id)?.name ?? id
-    const key = connectionKey(a, b)
-    const edge = model.edges.get(key)
+    const nameOf = peerNames(model)
+    const edge = model.edges.get(connectionKey(a, b))
     setTitle(`${nameOf(a)} ↔ ${nameOf(b)}`)
     others.replaceChildren()
     about.replaceChildren(
       edge
-        ? factList(connectionFacts(edge, model.latest.get(key), model.time ?? 0))
+        ? factList(connectionFacts(edge, model.time ?? 0))
         : element('p', {}, 'These two have not exchanged by this moment.'),
     )
   }
@@ -102,7 +79,7 @@ function partners(model: SwarmModel, id: string): HTMLElement[] {
   const edges = [...model.edges.values()].filter(edge => edge.a === id || edge.b === id)
   if (edges.length === 0) return []
   const rows = edges
-    .toSorted((x, y) => y.lastAt - x.lastAt)
+    .toSorted((x, y) => y.lastAt - x.lastAt || (x.a + x.b < y.a + y.b ? -1 : 1))
     .slice(0, MAX_PARTNERS)
     .map(edge => {
       const partner = edge.a === id ? edge.b : edge.a

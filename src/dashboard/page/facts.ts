@@ -11,7 +11,6 @@ import {
   quantity,
   whole,
 } from '../../browser/format.ts'
-import type { Exchange } from '../api/exchange.ts'
 import type { EdgeState, PeerState } from '../api/state.ts'
 import { cpuPerToken, energyPerToken } from './cost-words.ts'
 import { outcomeWords } from './curves/outcome-words.ts'
@@ -64,8 +63,9 @@ function shardsText(shards: readonly string[]): string {
   return [...(others.length > 0 || experts.length === 0 ? [whole(others.length)] : []), ...experts].join(', ')
 }
 
-/** The facts of a connection: its latest exchange where the page received it, and all of them together. */
-export function connectionFacts(edge: EdgeState, latest: Exchange | undefined, now: number): Facts {
+/** The facts of a connection: its latest exchange, and all of them together. */
+export function connectionFacts(edge: EdgeState, now: number): Facts {
+  const { latest } = edge
   const lines: [string, string][] = [
     ...(edge.path ? [['Path', edge.path] as [string, string]] : []),
     ['Round trip', duration(edge.roundTripMs)],

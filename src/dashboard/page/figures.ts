@@ -32,6 +32,7 @@ export function swarmFigures(totals: Totals): Record<FigureName, Figure | undefi
   const isOver = live === 0 && left > 0
   const missing = [lost > 0 && `${lost} lost`, left > 0 && !isOver && `${left} left`].filter(Boolean).join(', ')
   const amount = count(totals.tokens)
+  const sample = totals.isSample ? 'a sample: ' : ''
   return {
     loss: figure('loss', totals.loss, loss, 'training'),
     validationLoss: change('validation loss', totals.firstValidationLoss, totals.validationLoss, loss),
@@ -63,7 +64,7 @@ export function swarmFigures(totals: Totals): Record<FigureName, Figure | undefi
       'exchanges',
       exchanges.tried > 0 ? exchanges.ok / exchanges.tried : null,
       percent,
-      `${count(exchanges.ok)} of ${count(exchanges.tried)}`,
+      `${sample}${count(exchanges.ok)} of ${count(exchanges.tried)}`,
     ),
     staleness: figure(
       'staleness',
@@ -71,7 +72,12 @@ export function swarmFigures(totals: Totals): Record<FigureName, Figure | undefi
       quantity,
       `p95 ${staleness.p95}, max ${staleness.max}`,
     ),
-    bytesPerToken: figure(`bytes per ${unit}`, totals.bytesPerToken, quantity, `${bytes(totals.bytesSent)} sent`),
+    bytesPerToken: figure(
+      `bytes per ${unit}`,
+      totals.bytesPerToken,
+      quantity,
+      sample ? sample + bytes(totals.bytesSent) : `${bytes(totals.bytesSent)} sent`,
+    ),
     trainingShare: figure('time training', totals.trainingShare, percent, waitingNote(totals)),
   }
 }

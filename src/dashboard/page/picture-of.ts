@@ -67,7 +67,9 @@ export function pictureOf(model: SwarmModel, attention: Attention, colourBy: Col
  * Notes that the graph may lack edges: a peer records only its own exchanges, so an edge between two peers without
  * records is unknown. An overview says so itself.
  */
-function ownEdgesNote({ run, peers }: SwarmModel): string[] | undefined {
+function ownEdgesNote({ run, peers, totals }: SwarmModel): string[] | undefined {
+  if (totals?.isSample)
+    return ['Heartbeats report only a sample of the exchanges and bytes. The run directories have all.']
   const recorded = [...peers.values()].filter(({ known }) => known === 'events')
   const isFromFiles = run?.sources.every(({ kind }) => kind === 'events')
   if (!isFromFiles || recorded.length === 0 || peers.size - recorded.length < 2) return undefined

@@ -4,7 +4,7 @@ import type { Pointed } from './graph/graph-view.ts'
 import { hoverCard } from './graph/hover-card.ts'
 import { connectionKey } from './graph/picture.ts'
 import { isOfBootstrapNode } from './graph/target.ts'
-import { momentOf, type SwarmModel } from './swarm-model.ts'
+import { momentOf, peerNames, type SwarmModel } from './swarm-model.ts'
 
 /** How many facts are shown on hover; the card of the selected peer has all. */
 const BRIEF = 9
@@ -45,10 +45,9 @@ export function pointedCard(
       if (announce) setText(words, [peer.name, ...facts.map(fact => fact.join(' '))].join(', '))
       return
     }
-    const key = connectionKey(target.a, target.b)
-    const edge = model.edges.get(key)
+    const edge = model.edges.get(connectionKey(target.a, target.b))
     if (!edge) return
-    const nameOf = (id: string) => model.peers.get(id)?.name ?? id
-    hover.show(`${nameOf(target.a)} ↔ ${nameOf(target.b)}`, connectionFacts(edge, model.latest.get(key), now), place)
+    const nameOf = peerNames(model)
+    hover.show(`${nameOf(target.a)} ↔ ${nameOf(target.b)}`, connectionFacts(edge, now), place)
   }
 }

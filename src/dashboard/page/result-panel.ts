@@ -1,8 +1,24 @@
-import { element, withCode } from '../../browser/element.ts'
+import { byId, element, withCode } from '../../browser/element.ts'
 import type { TextTable } from '../api/run.ts'
+import type { PageState } from './page-state.ts'
 
-/** A table of results, above everything else. It folds away, to make room for the replay. */
-export function resultPanel(
+/** Creates the tables of a run's rounds and of its result. */
+export function resultPanels(): (state: PageState) => void {
+  const title = "Result: before → after training, on each site's own validation data"
+  const showResult = resultPanel(byId('result', HTMLElement), title)
+  const showScores = resultPanel(byId('result-distribution', HTMLElement), 'Result: distribution over the sites')
+  const showRounds = resultPanel(byId('rounds', HTMLElement), 'Rounds and members')
+  return ({ model: { run, time = 0 } }) => {
+    // A replay shows the result once it has reached the last step, as the live page did.
+    const ended = time >= (run?.lastActive ?? 0) ? run : undefined
+    showResult(ended?.result, !ended?.resultDistribution)
+    showScores(ended?.resultDistribution)
+    showRounds(run?.rounds)
+  }
+}
+
+/** A table that folds away, to make room for the curves. */
+function resultPanel(
   section: HTMLElement,
   title: string,
 ): (result: TextTable | undefined, startsOpen?: boolean) => void {

@@ -1,11 +1,12 @@
 import type { StreamEvents } from '../api/stream.ts'
 import { type StreamInit, streamAddress } from './stream-address.ts'
 
-export type StreamHandlers = { readonly [Name in keyof StreamEvents]: (message: StreamEvents[Name]) => void } & {
-  /**
-   * Is called with `open` while messages come, and with `lost` when they stop. The stream then reconnects by itself.
-   */
-  readonly connection: (state: 'open' | 'lost') => void
+export type StreamHandlers = {
+  /** @param isReplay whether the message belongs to a replay, and not to the live end */
+  readonly [Name in keyof StreamEvents]: (message: StreamEvents[Name], isReplay: boolean) => void
+} & {
+  /** Is called when the messages stop. The stream then reconnects by itself, and begins with a snapshot. */
+  readonly lost: () => void
 }
 
 /** How long to wait before another try: longer each time, milliseconds. */
@@ -32,33 +33,36 @@ export function openStream(init: StreamInit, handlers: StreamHandlers): { close(
   const open = () => {
     const opened = new EventSource(streamAddress({ at: reached, speed: init.speed }, last))
     source = opened
-    const on = <Name extends keyof StreamEvents>(name: Name, handle: (message: StreamEvents[Name]) => void) =>
+    const on = <Name extends keyof StreamEvents>(
+      name: Name,
+      handle: (message: StreamEvents[Name], isReplay: boolean) => void,
+    ) =>
       opened.addEventListener(name, event => {
         if (closed || opened !== source) return
         const { data, lastEventId } = event as MessageEvent<string>
         last = lastEventId
-        handle(JSON.parse(data))
+        handle(JSON.parse(data), last.startsWith('replay.'))
       })
-    on('snapshot', message => {
+    on('snapshot', (message, isReplay) => {
       failures = 0
       reached = message.state.time
-      handlers.connection('open')
-      handlers.snapshot(message)
+      handlers.snapshot(message, isReplay)
     })
-    on('delta', message => {
+    on('delta', (message, isReplay) => {
       reached = message.time
-      handlers.delta(message)
+      handlers.delta(message, isReplay)
     })
     on('run', handlers.run)
-    on('end', message => {
+    on('closing', handlers.closing)
+    on('end', (message, isReplay) => {
       close()
-      handlers.end(message)
+      handlers.end(message, isReplay)
     })
     opened.addEventListener('error', () => {
       if (closed || opened !== source) return
       // The browser's own retry would ask for a replay's first moment again, and gives up on an error status.
       opened.close()
-      handlers.connection('lost')
+      handlers.lost()
       timer = window.setTimeout(open, RETRY_MS[Math.min(failures++, RETRY_MS.length - 1)])
     })
   }

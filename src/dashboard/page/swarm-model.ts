@@ -1,5 +1,4 @@
 import type { Alert } from '../api/alert.ts'
-import type { Exchange } from '../api/exchange.ts'
 import type { FeedEntry } from '../api/feed.ts'
 import type { Overview } from '../api/overview.ts'
 import type { RunInfo } from '../api/run.ts'
@@ -23,10 +22,10 @@ export interface SwarmModel {
   readonly totals: Totals | undefined
   readonly overview?: Overview | undefined
   readonly alerts: readonly Alert[]
-  /** A bounded number of the feed's entries, the newest first. */
+  /** Names the stream that has brought the model to its moment. Undefined if the moment was requested by itself. */
+  readonly stream?: string | undefined
+  /** The newest events that this stream has brought. */
   readonly feed: readonly FeedEntry[]
-  /** The latest exchange of each connection that the page received, bounded. */
-  readonly latest: ReadonlyMap<string, Exchange>
 }
 
 export const emptyModel: SwarmModel = {
@@ -37,11 +36,15 @@ export const emptyModel: SwarmModel = {
   totals: undefined,
   alerts: [],
   feed: [],
-  latest: new Map(),
 }
 
-const MAX_FEED = 300
-const MAX_LATEST = 4096
+/** The most events that the page lists. */
+export const FEED_LENGTH = 200
+
+export const peerNames =
+  ({ peers }: SwarmModel) =>
+  (id: string): string =>
+    peers.get(id)?.name ?? id
 
 /** What the run's speed and traffic are counted in, in the singular. */
 export const unitOf = ({ totals }: Pick<SwarmModel, 'totals'>): string => totals?.unit ?? 'token'
@@ -59,7 +62,7 @@ export function momentOf({ time, totals }: SwarmModel): {
   }
 }
 
-/** Replaces the model's whole state. The feed's entries stay if they lie before the new moment. */
+/** Replaces the model's whole state. */
 export function applyState(model: SwarmModel, state: SwarmState): SwarmModel {
   return {
     ...model,
@@ -69,8 +72,14 @@ export function applyState(model: SwarmModel, state: SwarmState): SwarmModel {
     totals: state.totals,
     overview: state.overview,
     alerts: state.alerts,
-    feed: model.feed.filter(entry => entry.time <= state.time),
+    feed: [],
+    stream: undefined,
   }
+}
+
+/** Replaces the model's whole state by the first message of a stream. */
+export function applySnapshot(model: SwarmModel, run: RunInfo, state: SwarmState): SwarmModel {
+  return { ...applyState(model, state), run, stream: `${state.time} ${run.revision}` }
 }
 
 export function applyRun(model: SwarmModel, run: RunInfo): SwarmModel {
@@ -87,7 +96,7 @@ export function applyDelta(model: SwarmModel, delta: Delta): SwarmModel {
     for (const id of delta.forgotten) edges.delete(id)
     for (const [key, { a, b }] of edges) if (!peers.has(a) || !peers.has(b)) edges.delete(key)
   }
-  const moved = {
+  return {
     ...model,
     time: delta.time,
     peers,
@@ -95,37 +104,17 @@ export function applyDelta(model: SwarmModel, delta: Delta): SwarmModel {
     totals: delta.totals,
     overview: delta.overview,
     alerts: delta.alerts,
+    feed: withEntries(model.feed, delta.entries),
   }
-  return addEntries(addExchanges(moved, delta.exchanges), delta.entries)
 }
 
-export function addExchanges(model: SwarmModel, exchanges: readonly Exchange[]): SwarmModel {
-  if (exchanges.length === 0) return model
-  const latest = new Map(model.latest)
-  for (const exchange of exchanges) {
-    if (exchange.kind !== 'average') continue
-    const key = connectionKey(exchange.from, exchange.to)
-    latest.delete(key)
-    latest.set(key, exchange)
-  }
-  for (const key of latest.keys()) {
-    if (latest.size <= MAX_LATEST) break
-    latest.delete(key)
-  }
-  return { ...model, latest }
+/** Adds entries to a feed, whose newest come first. They may come in any order, and repeats are ignored. */
+export function withEntries(feed: readonly FeedEntry[], entries: readonly FeedEntry[]): readonly FeedEntry[] {
+  const all = new Map([...entries, ...feed].map(entry => [entry.id, entry]))
+  return [...all.values()].sort(newestFirst).slice(0, FEED_LENGTH)
 }
 
-/** Adds entries to the feed. They may come in any order, and repeats are ignored. */
-export function addEntries(model: SwarmModel, entries: readonly FeedEntry[]): SwarmModel {
-  if (entries.length === 0) return model
-  const known = new Set(model.feed.map(entry => entry.id))
-  const fresh = entries.filter(entry => !known.has(entry.id))
-  if (fresh.length === 0) return model
-  const feed = [...fresh, ...model.feed].sort((a, b) => b.time - a.time).slice(0, MAX_FEED)
-  return { ...model, feed }
-}
-
-/** Drops what belongs to the current moment, and another moment must not inherit. */
-export function forgetPassing(model: SwarmModel): SwarmModel {
-  return { ...model, feed: [], latest: new Map() }
+/** Orders events by time, and those of one millisecond by their ids, so that the order of their arrival does not show. */
+function newestFirst(one: FeedEntry, other: FeedEntry): number {
+  return other.time - one.time || other.id.localeCompare(one.id, 'en', { numeric: true })
 }

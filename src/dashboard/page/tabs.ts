@@ -1,18 +1,16 @@
 import { setAttributes } from '../../browser/element.ts'
 
-/** Tabs that the arrow keys walk. */
-export function tabs(list: HTMLElement): { open(id: string): void } {
+/**
+ * Creates tabs that the arrow keys walk.
+ * @param chosen is called with the id of the pane that the reader wants
+ * @returns a function that opens the pane with an id
+ */
+export function tabs(list: HTMLElement, chosen: (id: string) => void): (id: string) => void {
   const all = [...list.querySelectorAll<HTMLButtonElement>('[role="tab"]')]
-  const open = (tab: HTMLButtonElement) => {
-    for (const each of all) {
-      const chosen = each === tab
-      setAttributes(each, { 'aria-selected': String(chosen), tabindex: chosen ? undefined : -1 })
-      document.getElementById(each.getAttribute('aria-controls')!)!.hidden = !chosen
-    }
-  }
+  const paneOf = (tab: HTMLButtonElement) => tab.getAttribute('aria-controls')!
   list.addEventListener('click', event => {
     const tab = (event.target as Element).closest<HTMLButtonElement>('[role="tab"]')
-    if (tab) open(tab)
+    if (tab) chosen(paneOf(tab))
   })
   list.addEventListener('keydown', event => {
     const shown = all.filter(tab => !tab.hidden)
@@ -21,8 +19,14 @@ export function tabs(list: HTMLElement): { open(id: string): void } {
     if (at < 0 || to === undefined) return
     event.preventDefault()
     const tab = shown[(to + shown.length) % shown.length]!
-    open(tab)
+    chosen(paneOf(tab))
     tab.focus()
   })
-  return { open: id => open(all.find(tab => tab.getAttribute('aria-controls') === id)!) }
+  return id => {
+    for (const tab of all) {
+      const isOpen = paneOf(tab) === id
+      setAttributes(tab, { 'aria-selected': String(isOpen), tabindex: isOpen ? undefined : -1 })
+      document.getElementById(paneOf(tab))!.hidden = !isOpen
+    }
+  }
 }

@@ -1,125 +1,119 @@
 import { byId, element, iconAddress, SVG, setAttributes, setText } from '../../browser/element.ts'
 import { clock, duration, stopwatch } from '../../browser/format.ts'
 import type { Curves } from '../api/curves.ts'
-import type { RunInfo } from '../api/run.ts'
-import type { Phase, Player } from './player.ts'
+import { type PageState, phaseOf, type Store, speedOf, wantedMoment } from './page-state.ts'
+import { known } from './questions.ts'
 import { speeds } from './replay-speed.ts'
-
-/** The bar with which one travels in time. */
-export interface TimeBar {
-  show(run: RunInfo | undefined, time: number | undefined): void
-  phase(phase: Phase): void
-  activity(curves: Curves): void
-}
 
 const STEPS = 2000
 /** Arrow keys go this share of the whole. */
 const KEY_STEP = 1 / 100
 
-export function timeBar(player: Player): TimeBar {
+/** Creates the bar with which one travels in time. It shows the wanted moment, so it never lags behind the pointer. */
+export function timeBar(store: Store): (state: PageState) => void {
   const play = byId('play', HTMLButtonElement)
-  const playIcon = byId('play-icon', SVGElement)
   const scrubber = byId('scrubber', HTMLInputElement)
-  const output = byId('clock', HTMLOutputElement)
   const elapsed = byId('elapsed', HTMLElement)
   const speed = byId('speed', HTMLSelectElement)
   const live = byId('live', HTMLButtonElement)
-  const shape = byId('activity', SVGElement)
-  let from = 0
-  let to = 0
-  let dragging = false
-  let playAfterwards = false
-
-  play.addEventListener('click', () => (player.phase === 'paused' ? player.play() : player.pause()))
-  speed.addEventListener('change', () => player.setSpeed(Number(speed.value)))
-  live.addEventListener('click', () => player.follow())
+  const hill = byId('activity', SVGElement).appendChild(document.createElementNS(SVG, 'polygon'))
   scrubber.max = String(STEPS)
   scrubber.value = scrubber.max
 
-  const wanted = () => from + (Number(scrubber.value) / STEPS) * (to - from)
-  scrubber.addEventListener('pointerdown', () => {
-    dragging = true
-    playAfterwards = player.phase === 'playing'
-  })
+  play.addEventListener('click', () => (phaseOf(store.state) === 'paused' ? startPlaying(store) : pause(store)))
+  speed.addEventListener('change', () => store.go({ speed: Number(speed.value) }))
+  live.addEventListener('click', () => store.go({ at: undefined }, { playing: false }))
+  listenToScrubber(scrubber, store)
+
+  return state => {
+    const phase = phaseOf(state)
+    const { run, time } = state.model
+    const hasMoments = run !== undefined && run.from !== null && time !== undefined
+    scrubber.disabled = play.disabled = speed.disabled = !hasMoments || state.connection === 'closed'
+    byId('play-icon', SVGElement).setAttribute('href', iconAddress(phase === 'paused' ? 'play' : 'pause'))
+    setAttributes(play, { 'aria-label': phase === 'paused' ? 'Play' : 'Pause' })
+    live.hidden = run?.mode !== 'live'
+    setAttributes(live, { 'aria-pressed': String(phase === 'following' && state.connection === 'open') })
+    // The end comes as fast as it comes.
+    elapsed.hidden = speed.hidden = phase === 'following'
+    setAttributes(hill, { points: hillOf(known(state, 'curves')) })
+    if (!hasMoments) return
+    const { from, to, at } = spanOf(state)
+    scrubber.value = String(to > from ? ((at - from) / (to - from)) * STEPS : STEPS)
+    scrubber.style.setProperty('--played', String(Number(scrubber.value) / STEPS))
+    setAttributes(scrubber, { 'aria-valuetext': `${clock(at)}, ${duration(at - from)} after the beginning` })
+    setText(byId('clock', HTMLOutputElement), clock(at))
+    setText(elapsed, `${stopwatch(at - from)} of ${stopwatch(to - from)}`)
+    const offered = [...new Set([...speeds(from, to), speedOf(state)])]
+    if (Array.from(speed.options, ({ value }) => value).join() !== offered.join())
+      speed.replaceChildren(...offered.map(each => element('option', { value: each }, speedWords(each))))
+    speed.value = String(speedOf(state))
+  }
+}
+
+/** Returns the run's first and last moment, and the wanted one between them. */
+function spanOf(state: PageState): { from: number; to: number; at: number } {
+  const { run, time = 0 } = state.model
+  const from = run?.from ?? 0
+  const to = Math.max(run?.to ?? from, time)
+  return { from, to, at: Math.min(wantedMoment(state) ?? to, to) }
+}
+
+function seek(store: Store, at: number): void {
+  const { from, to } = spanOf(store.state)
+  store.go({ at: Math.ceil(Math.min(to, Math.max(from, at))) }, { playing: false })
+}
+
+function pause(store: Store): void {
+  seek(store, spanOf(store.state).at)
+}
+
+/** Plays on from the wanted moment. At the end, a live run is followed, and one that is over plays from its beginning. */
+function startPlaying(store: Store): void {
+  const { from, to, at } = spanOf(store.state)
+  if (at < to - 1) store.update({ playing: true })
+  else if (store.state.model.run?.mode === 'live') store.go({ at: undefined })
+  else store.go({ at: Math.ceil(from) }, { playing: true })
+}
+
+function listenToScrubber(scrubber: HTMLInputElement, store: Store): void {
   scrubber.addEventListener('input', () => {
-    describe(wanted())
-    player.seek(wanted())
+    const { from, to } = spanOf(store.state)
+    seek(store, from + (Number(scrubber.value) / STEPS) * (to - from))
   })
-  scrubber.addEventListener('change', () => {
-    dragging = false
-    if (playAfterwards) player.play()
-    playAfterwards = false
-  })
-  scrubber.addEventListener('pointercancel', () => {
-    dragging = false
+  // A replay stands still while the thumb is held.
+  scrubber.addEventListener('pointerdown', () => {
+    if (!store.state.playing) return
+    pause(store)
+    const held = new AbortController()
+    const release = () => {
+      held.abort()
+      startPlaying(store)
+    }
+    for (const name of ['pointerup', 'pointercancel']) window.addEventListener(name, release, { signal: held.signal })
   })
   scrubber.addEventListener('keydown', event => {
     const steps = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1, PageDown: -10, PageUp: 10 }[event.key]
     if (steps === undefined) return
     event.preventDefault()
-    const at = Math.min(to, Math.max(from, (player.model.time ?? to) + steps * KEY_STEP * (to - from)))
-    place(at)
-    player.seek(at)
+    const { from, to, at } = spanOf(store.state)
+    seek(store, at + steps * KEY_STEP * (to - from))
   })
-
-  function place(time: number): void {
-    scrubber.value = String(to > from ? ((time - from) / (to - from)) * STEPS : STEPS)
-    describe(time)
-  }
-
-  function showSpeeds(): void {
-    const offered = speeds(from, to)
-    if (speed.options.length !== offered.length) {
-      speed.replaceChildren(...offered.map(each => element('option', { value: each }, speedWords(each))))
-    }
-    speed.value = String(player.speed)
-  }
-
-  function describe(time: number): void {
-    scrubber.style.setProperty('--played', String(Number(scrubber.value) / STEPS))
-    setText(output, clock(time))
-    setText(elapsed, `${stopwatch(time - from)} of ${stopwatch(to - from)}`)
-    setAttributes(scrubber, { 'aria-valuetext': `${clock(time)}, ${duration(time - from)} after the beginning` })
-  }
-
-  return {
-    show(run, time) {
-      const known = run !== undefined && run.from !== null && time !== undefined
-      scrubber.disabled = play.disabled = !known
-      live.hidden = run?.mode !== 'live'
-      if (!known) return
-      from = run.from!
-      to = Math.max(run.to ?? time, player.phase === 'following' ? time : 0, from)
-      if (!dragging) place(time)
-      showSpeeds()
-    },
-    phase(phase) {
-      const paused = phase === 'paused'
-      playIcon.setAttribute('href', iconAddress(paused ? 'play' : 'pause'))
-      setAttributes(play, { 'aria-label': paused ? 'Play' : 'Pause' })
-      setAttributes(live, { 'aria-pressed': String(phase === 'following') })
-      // The end comes as fast as it comes.
-      elapsed.hidden = speed.hidden = phase === 'following'
-    },
-    activity(curves) {
-      shape.replaceChildren(polygon(curves))
-    },
-  }
 }
 
 function speedWords(speed: number): string {
   return speed < 1 ? `1/${1 / speed}×` : `${speed}×`
 }
 
-/** How many peers there were, as a shape behind the scrubber. */
-function polygon({ times, swarm }: Curves): SVGElement {
+/** Returns the corners of the shape behind the scrubber, which shows how many peers there were. */
+function hillOf(curves: Curves | undefined): string {
+  if (!curves) return ''
+  const { times, swarm } = curves
   const most = Math.max(1, ...swarm.peers.map(peers => peers ?? 0))
   const [from = 0, to = 0] = [times[0], times.at(-1)]
   const tops = times.map((time, i) => {
     const x = (512 * (time - from)) / Math.max(1, to - from)
     return `${x.toFixed(1)},${(100 - (90 * (swarm.peers[i] ?? 0)) / most).toFixed(1)}`
   })
-  const made = document.createElementNS(SVG, 'polygon')
-  made.setAttribute('points', ['0,100', ...tops, '512,100'].join(' '))
-  return made
+  return ['0,100', ...tops, '512,100'].join(' ')
 }

@@ -51,7 +51,7 @@ function isWithin(folder: string, parent: string): boolean {
   return parent === '' || folder === parent || folder.startsWith(`${parent}/`)
 }
 
-function commonFolder(group: readonly PeerRecords[]): string {
+export function commonFolder(group: readonly PeerRecords[]): string {
   const folders = group.map(({ file }) => file.folder).sort()
   const [first, last] = [folders[0]!, folders.at(-1)!.split('/')]
   const parts = first.split('/')

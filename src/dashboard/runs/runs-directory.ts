@@ -5,12 +5,16 @@ import type { RunList, RunState, RunSummary } from '../api/runs.ts'
 import { fileSize } from '../sources/event-file.ts'
 import { type EventFile, findEventFiles } from '../sources/find-event-files.ts'
 import { readShownSpecification, type ShownSpecification } from '../sources/shown-specification.ts'
-import { filesOf, folderOf, groupRecords, type PeerRecords } from './group-records.ts'
+import { commonFolder, filesOf, folderOf, groupRecords, type PeerRecords } from './group-records.ts'
 import { type PeerDigest, readPeerDigest } from './peer-digest.ts'
 
 /** One run of the directory. */
 export interface RecordedRun {
   readonly summary: RunSummary
+  /** The absolute path of the folder that holds all its records. */
+  readonly directory: string
+  /** The folders of its peers, below the directory of all runs. */
+  readonly folders: readonly string[]
   readonly files: readonly EventFile[]
   readonly specification: ShownSpecification | undefined
 }
@@ -49,8 +53,10 @@ export class RunsDirectory {
     return await this.#looking
   }
 
+  /** Finds a run by its id, or by a peer's folder, which was its id for as long as only that peer had records. */
   async run(id: string): Promise<RecordedRun | undefined> {
-    return (await this.runs()).find(({ summary }) => summary.id === id)
+    const runs = await this.runs()
+    return runs.find(({ summary }) => summary.id === id) ?? runs.find(({ folders }) => folders.includes(id))
   }
 
   async list(): Promise<RunList> {
@@ -85,7 +91,13 @@ export class RunsDirectory {
     const { file } = group[0]!
     const specification = await this.#specificationOf(file)
     const id = folder === '' ? basename(resolve(this.#path)) : folder
-    return { summary: this.#summarize(id, group, specification), files: filesOf(group), specification }
+    return {
+      summary: this.#summarize(id, group, specification),
+      directory: resolve(this.#path, commonFolder(group)),
+      folders: group.map(({ file }) => file.folder),
+      files: filesOf(group),
+      specification,
+    }
   }
 
   #summarize(id: string, group: readonly PeerRecords[], specification: ShownSpecification | undefined): RunSummary {

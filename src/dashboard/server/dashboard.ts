@@ -41,13 +41,8 @@ export class Dashboard {
    */
   async start(): Promise<{ url: string; port: number }> {
     const { page = PAGE, port = DASHBOARD_PORT } = this.#init
-    const files = await pageFiles(page, SHARED_MODULES)
-    this.#files = files
-    const components = this.#components
-    this.#service =
-      'runs' in components
-        ? new RunsService({ ...components, files }, this.#init)
-        : new RunService({ ...components, files }, this.#init)
+    this.#files = await pageFiles(page, SHARED_MODULES)
+    this.#service = this.#serviceOf(this.#components)
     this.#server = new HttpServer(
       { fetch: (...request) => this.#service!.routes.fetch(...request) },
       { ...this.#init, port },
@@ -60,11 +55,18 @@ export class Dashboard {
     }
   }
 
-  /** Serves another source at the same address. Call it only after `start`. Open pages connect again by themselves. */
-  async show(source: RunServiceComponents['source']): Promise<void> {
+  /** Serves something else at the same address. Call it only after `start`. Open pages follow by themselves. */
+  async show(shown: Pick<RunServiceComponents, 'source'> | Pick<RunsServiceComponents, 'runs'>): Promise<void> {
     const before = this.#service
-    this.#service = new RunService({ ...this.#components, source, files: this.#files! }, this.#init)
+    this.#service = this.#serviceOf({ ...this.#components, ...shown })
     await before?.stop()
+  }
+
+  #serviceOf(components: DashboardComponents): RunService | RunsService {
+    const files = this.#files!
+    return 'runs' in components
+      ? new RunsService({ ...components, files }, this.#init)
+      : new RunService({ ...components, files }, this.#init)
   }
 
   /** Ends all streams and releases the port. Idempotent. */

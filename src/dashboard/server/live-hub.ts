@@ -63,8 +63,16 @@ export class LiveHub {
       await this.#clock.sleep(many ? SLOW_TICK_MS : TICK_MS, signal).catch(() => {})
     }
     // A command may stop right after its result, which open pages should still get.
-    if (this.#streams.size > 0) this.#tick()
+    if (this.#streams.size > 0) this.#sendLast()
     for (const stream of this.#streams) stream.end()
+  }
+
+  #sendLast(): void {
+    const { source } = this.#view
+    if (source.reopen && !source.live) {
+      const id = this.#id(this.#sendDelta())
+      this.#broadcast(eventText('closing', { run: this.#view.info(), curves: source.timeline.curves() }, id))
+    } else this.#tick()
   }
 
   #leave(stream: EventStream): void {
@@ -105,13 +113,19 @@ export class LiveHub {
 
   /** Sends the delta, and only then the run's information, whose id says that all changes up to then were sent. */
   #sendChanges(): void {
-    const { swarm, at } = this.#view.latest()
-    const delta = this.#changes.take(swarm, at, this.#view.context())
-    if (hasChanges(delta)) this.#broadcast(eventText('delta', delta, this.#id(at)))
+    const at = this.#sendDelta()
     const info = this.#view.info()
     const text = infoText(info)
     if (text !== this.#sentInfo) this.#broadcast(eventText('run', info, this.#id(at)))
     this.#sentInfo = text
+  }
+
+  /** Sends what has changed, if anything. @returns the moment up to which the clients know all */
+  #sendDelta(): number {
+    const { swarm, at } = this.#view.latest()
+    const delta = this.#changes.take(swarm, at, this.#view.context())
+    if (hasChanges(delta)) this.#broadcast(eventText('delta', delta, this.#id(at)))
+    return at
   }
 
   #broadcast(text: string): void {
@@ -138,7 +152,7 @@ export class LiveHub {
   }
 }
 
-/** Serialises the run's information for comparison, without the end of its range, which moves with every delta. */
+/** Serialises the run's information for comparison, without what moves with every delta. */
 function infoText(info: RunInfo): string {
-  return JSON.stringify({ ...info, to: null, lastActive: null, indexed: Math.floor(info.indexed * 50) })
+  return JSON.stringify({ ...info, to: null, lastActive: null, revision: null, indexed: Math.floor(info.indexed * 50) })
 }

@@ -75,20 +75,26 @@ export class RunsService {
     }
     const run = await this.#components.runs.run(id)
     if (!run) return unknownRun(c, id)
-    const opening = this.#dashboards.get(id, () => this.#open(run))
+    // The run that was known by this id may have got another one, or the next round may have taken over its folder.
+    if (run.summary.id !== id) this.#dashboards.delete(id)
+    const key = run.summary.id
+    const opening = this.#dashboards.get(key, () => this.#open(run))
     try {
-      return await (await opening).service.routes.fetch(c.req.raw, c.env)
+      const { source, service } = await opening
+      if (source.run === (run.summary.run ?? undefined)) return await service.routes.fetch(c.req.raw, c.env)
+      this.#dashboards.delete(key)
+      return await (await this.#dashboards.get(key, () => this.#open(run))).service.routes.fetch(c.req.raw, c.env)
     } catch (error) {
-      this.#dashboards.delete(id)
+      this.#dashboards.delete(key)
       throw error
     }
   }
 
-  async #open({ summary, files }: RecordedRun): Promise<OpenRun> {
+  async #open({ summary, files, directory }: RecordedRun): Promise<OpenRun> {
     const { clock, runs, files: page } = this.#components
     const { id } = summary
     const find = async () => (await runs.run(id))?.files ?? files
-    const source = new RunDirectorySource({ clock }, { path: id, find })
+    const source = new RunDirectorySource({ clock }, { path: directory, find })
     await source.start(new AbortController().signal)
     const init = { version: this.#version, title: id, skip: 2 }
     return { source, service: new RunService({ clock, source, files: page }, init) }

@@ -15,6 +15,9 @@ export interface LiveSourceInit {
   name: string
   run?: string
   specification?: ShownSpecification
+  /** The directory in which the run is recorded, and a function that gives the command to show it from there. */
+  directory?: string
+  reopen?(directory: string): string
   /** Observations kept to look back at, in at most 1 KiB each on average. Must be >= 4096. @default 65,536 */
   capacity?: number
 }
@@ -32,6 +35,7 @@ export class LiveSource implements Source, RecordSink {
   readonly abandoned = false
   #ended = false
   #received = false
+  #directory: string | undefined
   run: string | undefined
   specification: ShownSpecification | undefined
   /** The address of the chat page. Set it once a peer of this command answers. */
@@ -50,6 +54,7 @@ export class LiveSource implements Source, RecordSink {
       keyframeEvery: capacity / KEYFRAMES_IN_CAPACITY,
       alertsAt: (swarm, at) => standingAlerts(swarm, at, viewContext(this)),
     })
+    this.#directory = init.directory
     this.run = init.run
     this.specification = init.specification
   }
@@ -62,6 +67,10 @@ export class LiveSource implements Source, RecordSink {
     return this.#init.name
   }
 
+  get reopen(): string | undefined {
+    return this.#directory && this.#init.reopen?.(this.#directory)
+  }
+
   nameOf(peer: string): string {
     return this.timeline.names.nameOf(peer)
   }
@@ -72,7 +81,16 @@ export class LiveSource implements Source, RecordSink {
   }
 
   /** Adds the run, once it is known. */
-  describe({ run, specification }: { run: string; specification: ShownSpecification }): void {
+  describe({
+    run,
+    specification,
+    directory,
+  }: {
+    run: string
+    specification: ShownSpecification
+    directory?: string
+  }): void {
+    this.#directory = directory
     this.run = run
     this.specification = specification
   }

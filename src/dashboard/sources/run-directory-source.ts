@@ -14,7 +14,7 @@ import { Timeline } from '../timeline/timeline.ts'
 import { standingAlerts, viewContext } from '../view/swarm-state.ts'
 import { FILE_BEGIN, type FilePosition, fileSize, readPiece, tailPosition } from './event-file.ts'
 import { FileLog, type FilesPosition } from './file-log.ts'
-import { type EventFile, findRecordsOfOneRun } from './find-event-files.ts'
+import { type EventFile, findEventFiles, findRecordsOfOneRun } from './find-event-files.ts'
 import { readShownSpecification, type ShownSpecification } from './shown-specification.ts'
 import type { Provisional, Source } from './source.ts'
 
@@ -68,7 +68,8 @@ export class RunDirectorySource implements Source {
     this.#clock = clock
     this.#path = path
     this.hasBootstrapNode = isLocalSwarm(path)
-    this.#find = find ?? (() => findRecordsOfOneRun(path))
+    // A run that appears in the directory later is no fault, and `#search` passes over it.
+    this.#find = find ?? (() => (this.#files.size === 0 ? findRecordsOfOneRun(path) : findEventFiles(path)))
     this.timeline = new Timeline(this.#log, {
       keyframeEvery: KEYFRAME_BYTES,
       alertsAt: (swarm, at) => standingAlerts(swarm, at, viewContext(this)),
@@ -177,7 +178,9 @@ export class RunDirectorySource implements Source {
   }
 
   async #search(): Promise<void> {
+    const { run } = this
     for (const file of await this.#find()) {
+      if (run !== undefined && file.run !== undefined && file.run !== run) continue
       this.#files.set(file.path, file)
       this.#log.addFile(file.path)
     }

@@ -27,6 +27,8 @@ export interface Source {
   readonly chat?: string
   /** The training rounds, as in `RunInfo`. Whoever knows the run's directory sets them. */
   rounds?: TextTable | undefined
+  /** See `RunInfo`. */
+  readonly reopen?: string | undefined
   /** See `JoinLink`. */
   readonly joinUrl?: string
   /** The title to show if the run has no name. */

@@ -15,6 +15,8 @@ export interface Bucket {
   validation: Mean
   metrics: Map<string, Mean>
   tokens: number
+  /** The tokens reported in it, without those whose traffic lies before the first heartbeat that was heard. */
+  observedTokens: number
   squaredDistance: Mean
   tried: number
   ok: number
@@ -44,6 +46,7 @@ export function emptyBucket(): Bucket {
     validation: mean(),
     metrics: new Map(),
     tokens: 0,
+    observedTokens: 0,
     squaredDistance: mean(),
     tried: 0,
     ok: 0,
@@ -88,6 +91,7 @@ export function joinBuckets(one: Bucket, other: Bucket): Bucket {
       ]),
     ),
     tokens: one.tokens + other.tokens,
+    observedTokens: one.observedTokens + other.observedTokens,
     squaredDistance: sumOf(one.squaredDistance, other.squaredDistance),
     tried: one.tried + other.tried,
     ok: one.ok + other.ok,

@@ -24,6 +24,7 @@ import {
 import { consensusEstimate } from './consensus-estimate.ts'
 import { finite } from './edge-record.ts'
 import { ExchangeReporters } from './exchange-reporters.ts'
+import { tellingFirst } from './metric-order.ts'
 import type { Observation } from './observation.ts'
 import { reportedCalls } from './reported-calls.ts'
 import { reportedExchanges } from './reported-exchanges.ts'
@@ -93,6 +94,7 @@ export class CurveBuckets {
         if (!this.#serving.has(by)) bucket.step = Math.max(bucket.step, observation.step)
         addLoss(bucket, index, observation.loss)
         this.#addRoundDistance(bucket, by)
+        bucket.observedTokens += observation.tokens - (this.#tokens.get(by)?.tokens ?? 0)
         this.#addTokens(by, observation.tokens, time, merged * observation.wallMs)
         return
       }
@@ -100,7 +102,7 @@ export class CurveBuckets {
         if (this.#reporters.records(by)) return // its own records are more exact
         for (const exchange of reportedExchanges(observation)) this.#addExchange(bucket, exchange)
         for (const calls of reportedCalls(observation)) this.#addBytes(bucket, calls)
-        this.#addStatus(bucket, by, observation.status, time)
+        this.#addStatus(bucket, by, observation.status, time, true)
         return
       }
       case 'trainer':
@@ -147,6 +149,14 @@ export class CurveBuckets {
     const knowsBytes = areMany(peers)
       ? ids.every(peer => this.#reporters.records(peer))
       : ids.filter(peer => this.#isUnheard(peer)).length < 2
+    // Exchanges may be many buckets apart, so a ratio within each bucket would say nothing about the run.
+    const soFar = { bytes: 0, tokens: 0 }
+    const bytesPerToken = numbers.map(number => {
+      const { bytes = 0, observedTokens = 0 } = this.#buckets.get(number) ?? {}
+      soFar.bytes += bytes
+      soFar.tokens += observedTokens
+      return knowsBytes ? finite(ratio(soFar.bytes, soFar.tokens)) : null
+    })
     const swarm: Record<CurveName, Series> = {
       loss: series(({ loss }) => meanOf(loss)),
       validationLoss: series(({ validation }) => meanOf(validation)),
@@ -157,7 +167,7 @@ export class CurveBuckets {
       exchangeSuccess: series(({ ok, tried }) => ratio(ok, tried)),
       staleness: series(({ staleness }) => meanOf(staleness)),
       roundTripMs: series(({ ms }) => meanOf(ms)),
-      bytesPerToken: series(({ bytes, tokens }, number) => (number < upTo && knowsBytes ? ratio(bytes, tokens) : null)),
+      bytesPerToken,
       trainingShare: series(({ stepMs, wallMs }) => ratio(stepMs, wallMs)),
       peers: this.#present(numbers),
     }
@@ -168,8 +178,9 @@ export class CurveBuckets {
       steps: rising(series(({ step }) => step)),
       tokens: rising(series(({ tokensSoFar }) => tokensSoFar)),
       swarm,
+      bytesSent: knowsBytes ? soFar.bytes : null,
       ...(this.#metrics.size > 0 && {
-        metrics: Array.from(this.#metrics, name => ({
+        metrics: [...this.#metrics].sort(tellingFirst).map(name => ({
           name,
           values: series(({ metrics }) => meanOf(metrics.get(name))),
         })),
@@ -225,14 +236,20 @@ export class CurveBuckets {
   #addStatus(
     bucket: Bucket,
     peer: string,
-    status: Pick<StatusEvent, 'loss' | 'tokens' | 'step' | 'shards' | 'tokensPerSecond'> & { intervalMs?: number },
+    status: Pick<StatusEvent, 'loss' | 'tokens' | 'step' | 'shards' | 'tokensPerSecond' | 'state'> & {
+      intervalMs?: number
+    },
     time: number,
+    isHeartbeat = false,
   ): void {
     const index = this.#markPresent(bucket, peer)
     if (!servesOthers({ shards: status.shards ?? [] })) bucket.step = Math.max(bucket.step, status.step)
     if (status.loss !== null) addLoss(bucket, index, status.loss)
     const { intervalMs = 0, tokens, tokensPerSecond } = status
     const before = this.#tokens.get(peer)
+    // A peer that starts again reports no tokens until it has its checkpoint, whose tokens are not new.
+    if (status.state === 'joining' && tokens === 0) return
+    bucket.observedTokens += tokens - (before?.tokens ?? (isHeartbeat ? tokens : 0))
     const took = time - (before?.time ?? time)
     const { size } = this.#indices
     if (areMany(size))

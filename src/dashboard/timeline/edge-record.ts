@@ -7,6 +7,7 @@ interface Report {
   readonly counts: ExchangeCounts
   readonly bytes: number
   readonly lastAt: number
+  readonly latest: NonNullable<EdgeState['latest']>
   /** The latest successful exchange. */
   readonly last: { time: number; ms: number; staleness: number; distance: number } | undefined
 }
@@ -133,6 +134,7 @@ function addToReport(report: Report | undefined, event: Recorded<ExchangeEvent>)
     counts: addOutcome(report?.counts ?? noExchanges, outcome, event.merged),
     bytes: (report?.bytes ?? 0) + event.bytesSent + event.bytesReceived,
     lastAt: time,
+    latest: { bytes: Math.round((event.bytesSent + event.bytesReceived) / (event.merged ?? 1)), outcome },
     // A peer that sent nothing back made no round trip.
     last: outcome === 'ok' ? { time, ms: event.bytesSent > 0 ? ms : Number.NaN, staleness, distance } : report?.last,
   }
@@ -184,6 +186,7 @@ export function edgeState(edge: EdgeRecord): EdgeState {
     initiatedByA: fromA?.counts.tried ?? 0,
     bytes: [...both, ...calls].reduce((sum, { bytes }) => sum + bytes, 0),
     lastAt: Math.max(lastExchangeAt(edge), ...[...calls, ...answers].map(({ lastAt }) => lastAt)),
+    ...(both.length > 0 && { latest: both.toSorted((one, other) => other.lastAt - one.lastAt)[0]!.latest }),
     path: edge.route?.path ?? null,
     calls: calls.reduce((sum, { ok }) => sum + ok, 0),
     callMs: finite(lastCalls?.ms),

@@ -1,27 +1,37 @@
 import type { ExchangeEvent, Recorded } from '../../core/telemetry.ts'
 import type { FeedEntry } from '../api/feed.ts'
-import type { Observation } from './observation.ts'
+import type { Heartbeat, Observation } from './observation.ts'
+import { isRestart, type PeerRecord } from './peer-record.ts'
 
 /** Ordinary refusals, such as by a peer that is busy or leaving. */
 const ORDINARY: ReadonlySet<ExchangeEvent['outcome']> = new Set(['ok', 'busy', 'cancelled', 'no-partner'])
 
 /**
  * Returns the feed's line for an observation, or undefined for one that only changes totals.
- * @param count how many observations its author has made so far, which makes the id unique
+ * @param before its author's record before this observation
  */
 export function feedEntry(
   observation: Observation,
-  count: number,
+  before: PeerRecord | undefined,
   nameOf: (peer: string) => string,
 ): FeedEntry | undefined {
-  if (observation.type === 'heartbeat') return undefined
-  const line = lineOf(observation, nameOf)
+  const line = observation.type === 'heartbeat' ? changeOf(observation, before) : lineOf(observation, nameOf)
   if (!line) return undefined
   const { by, time } = observation
+  const count = (before?.observations ?? 0) + 1
   return { id: `${by}:${count}`, time, peer: by, level: 'info', ...line, text: shortened(line.text) }
 }
 
 type Line = Pick<FeedEntry, 'kind' | 'text'> & { level?: FeedEntry['level'] }
+
+/** Says what a heartbeat tells of a peer whose own records are not read. */
+function changeOf(heartbeat: Heartbeat, before: PeerRecord | undefined): Line | undefined {
+  const { state, step } = heartbeat.status
+  if (before?.summary) return undefined
+  if (!before?.heartbeat?.direct) return { kind: 'membership', text: `first heard: ${state}` }
+  if (isRestart(before, heartbeat)) return { kind: 'membership', text: `started again: ${state}` }
+  return state === before.heartbeat.status.state ? undefined : { kind: 'state', text: `${state} at step ${step}` }
+}
 
 function lineOf(event: Recorded, nameOf: (peer: string) => string): Line | undefined {
   switch (event.type) {

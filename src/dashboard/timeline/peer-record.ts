@@ -19,7 +19,7 @@ import type { Status } from '../../network/membership/status.ts'
 import { addToCurve, type Curve, emptyCurve } from '../../run/records/curve.ts'
 import { addExchange, type ExchangeTotals, emptyTotals } from '../../run/records/exchange-totals.ts'
 import { type PeerSummary, summarize } from '../../run/records/summary.ts'
-import type { Observation } from './observation.ts'
+import type { Heartbeat, Observation } from './observation.ts'
 import { reportedCalls } from './reported-calls.ts'
 import { reportedExchanges } from './reported-exchanges.ts'
 
@@ -48,7 +48,7 @@ interface Published {
   readonly time: number
   /** The status, which lacks addresses if another peer recorded it. */
   readonly status: Omit<StatusEvent, 'type' | 'peer'> &
-    Partial<Pick<Status, 'addresses' | 'intervalMs' | 'sequence'>> & { wait?: Wait | undefined }
+    Partial<Pick<Status, 'addresses' | 'intervalMs' | 'sequence' | 'startedAt'>> & { wait?: Wait | undefined }
   /** Whether the status was received here. Then each of the peer's heartbeats is, and silence means something. */
   readonly direct: boolean
   /**
@@ -74,6 +74,8 @@ export interface PeerRecord {
   readonly firstTime: number
   /** The number of the peer's own observations so far. */
   readonly observations: number
+  /** When the peer last started again, if it was seen to. */
+  readonly restartedAt?: number
   /** The summary of the peer's own events. */
   readonly summary: PeerSummary | undefined
   readonly trainer: TrainerEvent | undefined
@@ -124,6 +126,25 @@ const RECENT_EXCHANGES = 32
 const MAX_SHARDS = 128
 const MAX_SIGHTINGS = 8
 
+/** What alerts about exchanges are raised from. A peer that starts again is not judged by its last session. */
+const noRecentExchanges = {
+  recentStaleness: [],
+  recentMs: [],
+  recentOutcomes: [],
+  recentTooStale: [],
+  exchangeSteps: [],
+  recentDistance: undefined,
+  distances: emptyCurve,
+} as const satisfies Partial<PeerRecord>
+
+/** Whether an observation is the first of a peer that was running before. */
+export function isRestart({ summary, heartbeat }: PeerRecord, observation: Observation): boolean {
+  if (observation.type === 'state')
+    return observation.state === 'starting' && summary !== undefined && summary.state !== 'starting'
+  if (observation.type !== 'heartbeat' || summary || !heartbeat?.direct) return false
+  return observation.status.startedAt !== heartbeat.status.startedAt
+}
+
 export function newPeer(id: string, time: number): PeerRecord {
   return {
     id,
@@ -140,22 +161,18 @@ export function newPeer(id: string, time: number): PeerRecord {
     partnerSeenAt: 0,
     shards: [],
     recentLoss: undefined,
-    recentStaleness: [],
-    recentMs: [],
-    recentOutcomes: [],
-    recentTooStale: [],
-    exchangeSteps: [],
-    recentDistance: undefined,
-    distances: emptyCurve,
+    ...noRecentExchanges,
   }
 }
 
 /** The record after one of the peer's own observations. Pure. */
 export function addObservation(record: PeerRecord, observation: Observation): PeerRecord {
   const firstTime = Math.min(record.firstTime, observation.time)
-  const common = { ...record, firstTime, observations: record.observations + 1 }
+  const restart = isRestart(record, observation) && { ...noRecentExchanges, restartedAt: observation.time }
+  const common = { ...record, ...restart, firstTime, observations: record.observations + 1 }
   if (observation.type === 'heartbeat') {
-    const { time, status } = observation
+    const { time } = observation
+    const status = withProgress(observation.status, record.heartbeat)
     const updated: PeerRecord = {
       ...addDelivery(common, time, status.delivery),
       heartbeat: { time, status, direct: true },
@@ -203,6 +220,12 @@ export function addObservation(record: PeerRecord, observation: Observation): Pe
     default:
       return updated
   }
+}
+
+/** A peer that starts again reports no progress until it has its checkpoint, so its last figures stand until then. */
+function withProgress(status: Heartbeat['status'], before: Published | undefined): Heartbeat['status'] {
+  if (!before || status.state !== 'joining' || status.step > 0) return status
+  return { ...status, step: before.status.step, tokens: before.status.tokens }
 }
 
 function addReportedCalls(totals: ReportedTotals, { bytesSent, bytesReceived }: CallsEvent): ReportedTotals {

@@ -55,6 +55,7 @@ export class Timeline<Position> {
   readonly head = emptySwarm()
   #from: number | undefined
   #to = 0
+  #revision = 0
   #lastActive: number | undefined
 
   constructor(log: ObservationLog<Position>, init: TimelineInit) {
@@ -69,6 +70,11 @@ export class Timeline<Position> {
     return { from: this.#log.whole ? this.#from : (this.#keyframes.first()?.time ?? this.#to), to: this.#to }
   }
 
+  /** The number of observations added so far. */
+  get revision(): number {
+    return this.#revision
+  }
+
   /** When a peer last finished a step. */
   get lastActive(): number | undefined {
     return this.#lastActive
@@ -76,6 +82,7 @@ export class Timeline<Position> {
 
   /** Adds the observations that the log holds up to a position. @param weight theirs, in the unit of `keyframeEvery` */
   add(observations: readonly Observation[], position: Position, weight: number): void {
+    this.#revision += observations.length
     for (const observation of observations) {
       this.names.learn(observation)
       this.#reporters.note(observation)
@@ -156,11 +163,10 @@ export class Timeline<Position> {
 
   #apply(swarm: Swarm, observation: Observation, follower: Follower): void {
     lookAtAlerts(swarm, observation.time, this.#init.alertsAt)
+    const before = swarm.peers.get(observation.by)
     observe(swarm, observation, follower)
     for (const exchange of exchangesSeen(observation, this.#reporters)) follower.exchange(exchange)
-    const entry = feedEntry(observation, swarm.peers.get(observation.by)?.observations ?? 0, peer =>
-      this.names.nameOf(peer),
-    )
+    const entry = feedEntry(observation, before, peer => this.names.nameOf(peer))
     if (entry) follower.entry(entry)
   }
 

@@ -198,6 +198,8 @@ function stagnating(live: readonly PeerRecord[], threshold: number): Condition |
 }
 
 function drifting(live: readonly PeerRecord[], threshold: number): Condition | undefined {
+  // A peer that is alone has nobody to drift away from.
+  if (live.length < 2) return undefined
   const growths = live.flatMap(({ distances }) => {
     const [before, last] = lastQuarters(distances)
     return before && last && before.mean > 0 ? [last.mean / before.mean] : []

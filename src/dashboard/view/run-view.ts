@@ -58,6 +58,8 @@ export class RunView {
       to: from === null ? null : this.latest().at,
       lastActive: provisional?.lastActive ?? timeline.lastActive ?? null,
       indexed: source.indexed,
+      revision: timeline.revision,
+      ...(source.reopen && { reopen: source.reopen }),
       lostAfterMs: timeoutMs,
       thresholds,
       ...resultOf(this.latest().swarm, source),

@@ -1,4 +1,4 @@
-import { sum } from 'd3-array'
+import { max, min, sum } from 'd3-array'
 import { sumExchanges } from '../../core/exchange-counts.ts'
 import { areMany } from '../../core/spread.ts'
 import { costOf, noCost, sumCosts } from '../../run/records/cost-totals.ts'
@@ -10,6 +10,7 @@ import { summarizeSwarm } from '../../run/records/swarm-summary.ts'
 import type { PeerState, Totals } from '../api/state.ts'
 import { consensusEstimate } from '../timeline/consensus-estimate.ts'
 import { finite, unreported } from '../timeline/edge-record.ts'
+import { tellingFirst } from '../timeline/metric-order.ts'
 import type { Swarm } from '../timeline/swarm-record.ts'
 import { stalenessOf, type ViewContext } from './peer-state.ts'
 import { slowestPeer } from './slowest-peer.ts'
@@ -50,7 +51,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     live: live.length,
     lost: states.filter(({ presence }) => presence === 'lost').length,
     left: states.filter(({ presence }) => presence === 'left').length,
-    step: states.reduce((most, { step }) => Math.max(most, step), 0),
+    step: furthestStep(swarm, states, live),
     totalSteps: context.totalSteps ?? null,
     totalTokens: context.totalTokens ?? null,
     done: shareDone(live.length > 0 ? live : states, Math.max(tokens, ...summaries.map(countedTokens)), context),
@@ -65,7 +66,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     ...slowestPeer(swarm, counted),
     loss: mean(counted.map(({ loss }) => loss)),
     validationLoss: mean(counted.map(({ validationLoss }) => validationLoss)),
-    ...validationTotals(recorded),
+    ...validationTotals(recorded, summaries),
     trainingShare: finite(spent('stepMs') / spent('wallMs')),
     ...(counted.some(state => state.waitingShares) && {
       waitingShares: { sites: waited('sites'), network: waited('network') },
@@ -75,6 +76,7 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
       counted.length,
     ),
     ...finalDistance(recorded),
+    ...(records.some(({ summary, reported }) => reported && !summary) && { isSample: true }),
     // Pairs are forgotten for lack of room: they count only for initiators that report no exchanges themselves.
     exchanges: sumExchanges([
       ...states.map(({ exchanges }) => exchanges),
@@ -87,6 +89,12 @@ export function swarmTotals(swarm: Swarm, states: readonly PeerState[], context:
     cost: costOf(states.map(({ id }) => swarm.peers.get(id)?.summary?.cost ?? noCost).reduce(sumCosts, noCost)),
     warnings: sum(states, state => state.warnings),
   }
+}
+
+/** Returns the most steps of a peer. Once a run is resumed, peers that went before that and stay away do not count. */
+function furthestStep(swarm: Swarm, states: readonly PeerState[], live: readonly PeerState[]): number {
+  const resumedAt = min(live, ({ id }) => swarm.peers.get(id)?.restartedAt ?? 0) ?? 0
+  return max(states, ({ step, missingSince }) => ((missingSince ?? Infinity) >= resumedAt ? step : 0)) ?? 0
 }
 
 /** Returns the tokens of all peers as one of them counts them, since some may have left before the records begin. */
@@ -157,21 +165,29 @@ function finalDistance(recorded: readonly PeerSummary[]): Partial<Totals> {
   return squared === null ? {} : { consensusDistance: Math.sqrt(squared), isBeforeFinalMean: true }
 }
 
-/** These metrics come before all others, the last one first. */
-const LEADING_METRICS = ['accuracy', 'exactMatch']
-
-function validationTotals(recorded: readonly PeerSummary[]): Pick<Totals, 'firstValidationLoss' | 'metrics'> {
+/**
+ * Returns the validation figures that the run began with, and those of now.
+ * @param recorded the peers whose latest evaluations count
+ * @param everyone all peers, since the one that measured the starting model may have gone
+ */
+function validationTotals(
+  recorded: readonly PeerSummary[],
+  everyone: readonly PeerSummary[],
+): Pick<Totals, 'firstValidationLoss' | 'metrics'> {
   const all = recorded.flatMap(({ validation }) => validation ?? [])
   // A late joiner first evaluates a model that others have trained, which is not the starting model.
-  const least = all.reduce((step, { first }) => Math.min(step, first.step), Infinity)
+  const firsts = everyone
+    .toSorted((a, b) => (a.peer < b.peer ? -1 : 1))
+    .flatMap(({ validation }) => validation?.first ?? [])
+  const least = min(firsts, ({ step }) => step)
   const evaluations = {
-    first: all.flatMap(({ first }) => (first.step === least ? first : [])),
+    first: firsts.filter(({ step }) => step === least),
     last: all.map(({ last }) => last),
   }
   const firstValidationLoss = mean(evaluations.first.map(({ loss }) => finite(loss)))
   const metrics = [...new Set(all.flatMap(({ last }) => Object.keys(last.metrics ?? {})))]
     .slice(0, MOST_METRICS)
-    .sort((a, b) => LEADING_METRICS.indexOf(b) - LEADING_METRICS.indexOf(a))
+    .sort(tellingFirst)
     .flatMap(name => {
       const at = (when: 'first' | 'last'): number | null =>
         mean(evaluations[when].map(each => finite(each.metrics?.[name])))

@@ -16,9 +16,8 @@ import { swarmPlots } from './swarm-plots.ts'
 
 /** All curves beside the graph. */
 export interface CurvesPanel {
-  show(curves: Curves, selected: string | undefined): void
   /** Shows the figures of the model's moment, and marks that moment in the curves unless it is the end. */
-  moveTo(model: SwarmModel, atEnd: boolean, selected: string | undefined): void
+  show(model: SwarmModel, curves: Curves | undefined, view: { atEnd: boolean; selected: string | undefined }): void
   restyle(): void
 }
 
@@ -31,16 +30,23 @@ const MAX_POINTS = 128
 /** The most of the task's own metrics that get a chart. */
 const MAX_METRICS = 4
 
+/** All that the charts' lines and names depend on. They are drawn again only when some of it changes. */
+interface Charted {
+  readonly curves: Curves
+  readonly selected: string | undefined
+  readonly unit: string
+  readonly algorithm: unknown
+  readonly isSample: boolean | undefined
+}
+
 export function curvesPanel(root: HTMLElement): CurvesPanel {
   const losses = plot({ title: 'Loss', headed: ['mean', 'validation', 'selected'], format: loss, axisFormat: quantity })
-  let unit = 'token'
-  let algorithm: unknown
-  let metricNames: readonly string[] = []
+  let shown: Charted | undefined
   const metrics = Array.from({ length: MAX_METRICS }, (_, i) => {
-    const format = (value: number | null): string => metricFormat(metricNames[i] ?? '')(value)
+    const format = (value: number | null): string => metricFormat(metricsOf(shown?.curves)[i]?.name ?? '')(value)
     return plot({ title: '', headed: ['validation'], format, zeroBased: true })
   })
-  const others = swarmPlots(unit).map(init => ({ curve: init.curve, plot: plot({ ...init, headed: ['all'] }) }))
+  const others = swarmPlots('token').map(init => ({ curve: init.curve, plot: plot({ ...init, headed: ['all'] }) }))
   const staleness = stalenessHistogram()
   const outcomes = barChart('Outcomes', 'outcomes')
   const busy = barChart('Busy share', 'pipeline')
@@ -67,41 +73,30 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
   root.append(controls.root, charts)
   const plots: Plot[] = [losses, ...metrics, ...others.map(other => other.plot)]
   for (const each of plots) each.root.hidden = each !== losses
-  let shown: { curves: Curves; selected: string | undefined } | undefined
 
   function draw(): void {
     if (!shown) return
-    const { curves, selected } = shown
+    const { curves, selected, unit, algorithm, isSample } = shown
+    controls.setUnit(unit)
+    for (const [i, { title }] of swarmPlots(unit, isSample).entries()) others[i]!.plot.rename(title)
     const { over, log, smoothing } = controls.view
     const points = pointsOf(curves, positionsOf(curves, over), MAX_POINTS)
     const incidents = (curves.incidents ?? []).map(({ kind, time }) => ({ kind, x: positionOf(time)! }))
     const common = { xs: points.xs, axis: horizontalAxis(over, false, unit), log, smoothing, incidents }
     losses.show({ ...common, lines: lossLines(curves, selected, points.of) })
     for (const [i, metric] of metrics.entries()) {
-      const series = curves.metrics?.find(({ name }) => name === metricNames[i])
+      const series = metricsOf(curves)[i]
       metric.root.hidden = !series
+      if (!series) continue
+      metric.rename(capitalized(metricTitle(series.name, unit === 'token')))
       // A metric may be zero or negative, which a logarithmic scale cannot show.
-      if (series) metric.show({ ...common, log: false, lines: [validationLine(points.of(series.values))] })
+      metric.show({ ...common, log: false, lines: [validationLine(points.of(series.values))] })
     }
     for (const { curve, plot } of others) {
       const values = points.of(curves.swarm[curve])
       plot.root.hidden = !applies(curve, values, algorithm)
       plot.show({ ...common, lines: [{ label: 'all', values, colour: 'curve', width: 1.75, noisy: true }] })
     }
-  }
-
-  /** Updates the charts' names: the run's algorithm, unit and metrics may become known after its first curves. */
-  function nameCharts(model: SwarmModel): void {
-    const names = model.totals?.metrics?.map(({ name }) => name) ?? metricNames
-    const averaging = settingOf(model.run, 'averaging', 'algorithm')
-    if (algorithm === averaging && unit === unitOf(model) && names.join() === metricNames.join()) return
-    unit = unitOf(model)
-    algorithm = averaging
-    metricNames = names
-    controls.setUnit(unit)
-    for (const [i, { title }] of swarmPlots(unit).entries()) others[i]!.plot.rename(title)
-    for (const [i, name] of names.entries()) metrics[i]?.rename(capitalized(metricTitle(name, unit === 'token')))
-    draw()
   }
 
   /** Returns where a moment lies on the horizontal axis. */
@@ -112,22 +107,27 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
   }
 
   return {
-    show(curves, selected) {
-      shown = { curves, selected }
-      draw()
-    },
-    moveTo(model, atEnd, selected) {
+    show(model, curves, { atEnd, selected }) {
       const { totals } = model
-      nameCharts(model)
+      const algorithm = settingOf(model.run, 'averaging', 'algorithm')
+      const next = curves && { curves, selected, unit: unitOf(model), algorithm, isSample: totals?.isSample }
+      if (next && Object.entries(next).some(([key, value]) => value !== shown?.[key as keyof Charted])) {
+        shown = next
+        draw()
+      }
       const position = positionOf(atEnd ? undefined : model.time)
       const chosen = selected === undefined ? undefined : model.peers.get(selected)?.loss
       losses.moveTo(position, { mean: totals?.loss, validation: totals?.validationLoss, selected: chosen })
       for (const other of others) other.plot.moveTo(position, { all: totals && figureOf(totals, other.curve) })
-      for (const [i, metric] of metrics.entries()) metric.moveTo(position, { validation: totals?.metrics?.[i]?.last })
+      for (const [i, { name }] of metricsOf(curves).entries())
+        metrics[i]?.moveTo(position, { validation: totals?.metrics?.find(each => each.name === name)?.last })
       // Synchronous algorithms have no setting for staleness, and none to show.
       const canBeStale = totals?.staleness.max || settingOf(model.run, 'averaging', 'staleness')
       staleness.show(canBeStale ? totals?.staleness : undefined, stalenessBound(model.run))
-      outcomes.show(outcomeBars(totals?.exchanges), `${whole(totals?.exchanges.tried)} tried`)
+      outcomes.show(
+        outcomeBars(totals?.exchanges),
+        `${whole(totals?.exchanges.tried)} ${totals?.isSample ? 'in the sample' : 'tried'}`,
+      )
       const pipeline = pipelineBars([...model.peers.values()], model.edges.values())
       busy.show(pipeline.busy, 'of wall time')
       links.show(pipeline.links, 'both ways')
@@ -136,6 +136,11 @@ export function curvesPanel(root: HTMLElement): CurvesPanel {
       for (const each of plots) each.restyle()
     },
   }
+}
+
+/** Returns the metrics that get a chart. Long answers never match exactly, however well the model learns. */
+function metricsOf(curves: Curves | undefined): NonNullable<Curves['metrics']> {
+  return curves?.metrics?.filter(({ name, values }) => name !== 'exactMatch' || values.some(Boolean)) ?? []
 }
 
 function applies(curve: CurveName, values: Line['values'], algorithm: unknown): boolean {

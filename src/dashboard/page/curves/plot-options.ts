@@ -13,7 +13,6 @@ const MAX_DOTS = 40
 
 /** What uPlot needs to draw the lines into an area, in the page's own letters and colours. */
 export function plotOptions(init: PlotInit, { lines, axis, log, zoomed }: PlotOptions, area: HTMLElement) {
-  const style = getComputedStyle(area)
   const rem = Number.parseFloat(getComputedStyle(document.documentElement).fontSize)
   const colour = colourReader(area)
   const look = {
@@ -24,7 +23,7 @@ export function plotOptions(init: PlotInit, { lines, axis, log, zoomed }: PlotOp
   }
   const axisFormat = init.axisFormat ?? init.format
   const options: uPlot.Options = {
-    width: Math.max(80, Number.parseFloat(style.width) || area.clientWidth),
+    width: Math.max(80, area.clientWidth),
     height: Math.max(60, area.clientHeight),
     ms: 1,
     legend: { show: false },
@@ -65,7 +64,7 @@ export function plotOptions(init: PlotInit, { lines, axis, log, zoomed }: PlotOp
         stroke: colour(colourOf(line)),
         width: line.width ?? 1,
         dash: line.dash ? [...line.dash] : undefined,
-        points: { show: line.dots === true && line.values.filter(value => value != null).length <= MAX_DOTS, size: 5 },
+        points: { show: (plot: uPlot, i: number) => line.dots === true && areFew(plot.data[i]!), size: 5 },
       })),
     ],
     bands: lines.flatMap((line, i) =>
@@ -99,6 +98,10 @@ function colourReader(area: HTMLElement): (colour: string) => () => string {
     probe.style.color = colour
     return getComputedStyle(probe).color
   }
+}
+
+function areFew(values: uPlot.AlignedData[number]): boolean {
+  return Array.from<unknown>(values).filter(value => value != null).length <= MAX_DOTS
 }
 
 function longest(texts: readonly string[] | null): number {

@@ -27,7 +27,7 @@ export function plot(init: PlotInit): Plot {
   const card = init.headed ? undefined : valuesCard(area, init.format)
   let drawn: uPlot | undefined
   let shape = ''
-  let headingText = ''
+  let headingText: string | undefined
   let drawing: Drawing | undefined
   let position: number | undefined
   let figures: Figures = {}
@@ -127,7 +127,7 @@ export function plot(init: PlotInit): Plot {
     rename(next) {
       if (title.data === next) return
       title.data = next
-      headingText = ''
+      headingText = undefined
     },
     restyle: () => drawn?.redraw(false),
   }

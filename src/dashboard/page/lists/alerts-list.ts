@@ -1,7 +1,6 @@
 import { element, setText, withCode } from '../../../browser/element.ts'
 import { dayTime, duration, plural } from '../../../browser/format.ts'
-import type { Alert, AlertKind, PastAlert } from '../../api/alert.ts'
-import { api } from '../api-client.ts'
+import type { Alert, AlertHistory, AlertKind, PastAlert } from '../../api/alert.ts'
 import type { Attention } from '../attention.ts'
 
 const titles: Readonly<Record<AlertKind, string>> = {
@@ -37,13 +36,15 @@ export interface AlertsEvents {
 export function alertsList(
   { pane, count, announcements }: AlertsElements,
   events: AlertsEvents,
-): (attention: Attention, now: number) => void {
+): (attention: Attention, history: AlertHistory | undefined, now: number) => void {
   const list = element('ul', { class: 'alerts' })
-  const nothing = element('p')
+  const nothing = element(
+    'p',
+    {},
+    'No alerts so far. What goes wrong appears here, and stays with its times once it is over.',
+  )
   pane.append(list, nothing)
-  const history = alertHistory()
   let standing = new Set<string>()
-  let shown = ''
   list.addEventListener('click', event => {
     const { action, id } = (event.target as HTMLElement).dataset
     if (id === undefined) return
@@ -59,22 +60,19 @@ export function alertsList(
     else if (fresh.length > 0) setText(announcements, fresh.map(({ message }) => `Alert: ${message}`).join('. '))
   }
 
-  return (attention, now) => {
+  return (attention, history, now) => {
     const { alerts, acknowledged } = attention
     announce(alerts)
     count.hidden = alerts.length === 0
     setText(count, String(alerts.length))
-    const ended = history([...alerts, ...acknowledged], now)
-    const next = JSON.stringify([alerts, acknowledged, ended])
-    if (next === shown) return
-    shown = next
-    list.replaceChildren(
+    const rows = [
       ...alerts.map(alert => row(alert, `since ${dayTime(alert.since, now)}`, 'acknowledge')),
       ...acknowledged.map(alert => row(alert, `since ${dayTime(alert.since, now)}, acknowledged`, 'undo')),
-      ...ended.map(alert => row(alert, lasted(alert, now))),
-    )
-    nothing.hidden = list.childElementCount > 0
-    setText(nothing, 'No alerts so far. What goes wrong appears here, and stays with its times once it is over.')
+      ...(history?.alerts ?? []).flatMap(alert => (alert.until === null ? [] : row(alert, lasted(alert, now)))),
+    ]
+    nothing.hidden = rows.length > 0 || !history
+    // Rows that stay the same are left alone, so that their buttons retain the focus.
+    if (rows.map(({ outerHTML }) => outerHTML).join('') !== list.innerHTML) list.replaceChildren(...rows)
   }
 }
 
@@ -95,28 +93,4 @@ function row(alert: Alert, when: string, action?: 'acknowledge' | 'undo'): HTMLE
 function lasted({ since, until }: PastAlert, now: number): string {
   const end = until ?? now
   return `${dayTime(since, now)} to ${dayTime(end, now)} (${duration(end - since)})`
-}
-
-/** The alerts that ended by a moment. They are requested again whenever one begins or ends, or another moment is sought. */
-function alertHistory(): (standing: readonly Alert[], now: number) => readonly PastAlert[] {
-  const never = new AbortController().signal
-  let ended: readonly PastAlert[] = []
-  let asked: string | undefined
-  let askedAt = 0
-  return (standing, now) => {
-    const ids = standing.map(({ id }) => id).join()
-    if (ids !== asked || now < askedAt) {
-      asked = ids
-      askedAt = now
-      api.alerts(now, never).then(
-        ({ alerts }) => {
-          if (asked === ids) ended = alerts.filter(({ until }) => until !== null)
-        },
-        () => {
-          asked = undefined // again with the next message: the connection status shows whether the server answers
-        },
-      )
-    }
-    return ended
-  }
 }

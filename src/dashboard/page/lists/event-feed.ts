@@ -5,13 +5,15 @@ import type { FeedEntry } from '../../api/feed.ts'
 /** What happened, newest first. Lines that stay are left alone. */
 export function eventFeed(
   pane: HTMLElement,
-): (entries: readonly FeedEntry[], nameOf: (peer: string) => string) => void {
+): (entries: readonly FeedEntry[] | undefined, nameOf: (peer: string) => string) => void {
   const list = element('ol', { class: 'feed', 'aria-label': 'Events, newest first' })
   const nothing = element('p', {}, 'Nothing has happened yet.')
   pane.append(list, nothing)
   const lines = new Map<string, HTMLLIElement>()
-  return (entries, nameOf) => {
-    const wanted = new Set(entries.map(entry => entry.id))
+  return (given, nameOf) => {
+    const entries = given ?? []
+    const keyOf = ({ id, peer, text }: FeedEntry) => `${id} ${nameOf(peer)} ${text}`
+    const wanted = new Set(entries.map(keyOf))
     for (const [id, line] of lines) {
       if (wanted.has(id)) continue
       line.remove()
@@ -19,16 +21,16 @@ export function eventFeed(
     }
     let before: Element | null = list.firstElementChild
     for (const entry of entries) {
-      const known = lines.get(entry.id)
+      const known = lines.get(keyOf(entry))
       if (known && known === before) {
         before = before.nextElementSibling
         continue
       }
       const line = known ?? newLine(entry, nameOf)
-      lines.set(entry.id, line)
+      lines.set(keyOf(entry), line)
       list.insertBefore(line, before)
     }
-    nothing.hidden = entries.length > 0
+    nothing.hidden = given?.length !== 0
   }
 }
 

@@ -15,7 +15,7 @@ export function runPanel(pane: HTMLElement): (run: RunInfo | undefined) => void 
   return run => {
     nothing.hidden = run !== undefined
     if (!run) return
-    const { from, to, lastActive, ...steady } = run
+    const { from, to, lastActive, revision, ...steady } = run
     const next = JSON.stringify(steady)
     if (next === shown) return
     shown = next

@@ -1,4 +1,5 @@
 import { element } from '../../../browser/element.ts'
+import { bytes, quantity } from '../../../browser/format.ts'
 import type { RunRecord, RunSummary } from '../../api/runs.ts'
 import { differingSettings } from './differing-settings.ts'
 import { runColumns } from './run-columns.ts'
@@ -18,7 +19,10 @@ export function comparisonTable(leaveOut: (run: string) => void): {
     legend,
     root,
     show(runs) {
-      const figures = runColumns.slice(1).map(({ label, text }): Row => [label, runs.map(run => text(run.summary))])
+      const figures = [
+        ...runColumns.slice(1).map(({ label, text }): Row => [label, runs.map(run => text(run.summary))]),
+        ...trafficRows(runs),
+      ]
       const settings = differingSettings(runs.map(({ specification }) => specification))
       const next = JSON.stringify([runs.map(({ summary }) => summary.id), figures, settings])
       if (next === written) return
@@ -53,6 +57,20 @@ export function comparisonTable(leaveOut: (run: string) => void): {
     button.addEventListener('click', () => leaveOut(id))
     return button
   }
+}
+
+/** Returns the runs' traffic, from the same curves that the chart draws. */
+function trafficRows(runs: readonly RunRecord[]): Row[] {
+  return [
+    ['Bytes sent', runs.map(({ curves }) => bytes(curves.bytesSent))],
+    [`Bytes per ${sharedUnit(runs)}`, runs.map(({ curves }) => quantity(curves.swarm.bytesPerToken.at(-1)))],
+  ]
+}
+
+/** What all compared runs count their data in. */
+export function sharedUnit(runs: readonly RunRecord[]): string {
+  const [first = 'token', other] = new Set(runs.map(({ summary }) => summary.unit))
+  return other ? 'item' : first
 }
 
 function nameOf({ id }: RunSummary, index: number): HTMLElement[] {

@@ -8,7 +8,7 @@ import { horizontalAxis } from '../curves/horizontal-axis.ts'
 import { plot } from '../curves/plot.ts'
 import { pointsOf, positionsOf, type Values } from '../curves/series.ts'
 import { swarmPlots } from '../curves/swarm-plots.ts'
-import { comparisonTable } from './comparison-table.ts'
+import { comparisonTable, sharedUnit } from './comparison-table.ts'
 
 export interface Comparison {
   show(runs: readonly RunRecord[]): void
@@ -42,8 +42,7 @@ export function comparison(root: HTMLElement, leaveOut: (run: string) => void): 
 
   function draw(): void {
     const { over, log, smoothing } = controls.view
-    const [first = 'token', other] = new Set(shown.map(({ summary }) => summary.unit))
-    const unit = other ? 'item' : first
+    const unit = sharedUnit(shown)
     controls.setUnit(unit)
     for (const [i, { title }] of plots(unit).entries()) drawn[i]!.plot.rename(title)
     const runs = shown.map(({ summary, curves }) => {

@@ -14,7 +14,6 @@ const EVERY_MS = 3000
 function runsPage(): void {
   let link = parseRunsLink(location.hash)
   let list: RunList | undefined
-  let over = false
   let asking = new AbortController()
   let timer: number | undefined
 
@@ -45,14 +44,13 @@ function runsPage(): void {
   async function look(signal: AbortSignal): Promise<void> {
     if (link.compared.length === 0) {
       list = await api.runs(signal)
-    } else if (!over) {
+    } else {
       const answers = await Promise.allSettled(link.compared.map(id => api.record(id, signal)))
       if (signal.aborted) return
       const records = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []))
       compared.show(records)
       const missing = answers.find(answer => answer.status === 'rejected')
       if (missing) throw missing.reason // the others are shown
-      over = records.every(({ summary }) => summary.state !== 'live')
     }
     if (!signal.aborted) show()
   }
@@ -78,7 +76,6 @@ function runsPage(): void {
 
   function go(): void {
     link = parseRunsLink(location.hash)
-    over = false
     if (link.compared.length > 0) runs.choose(link.compared)
     show()
     follow()

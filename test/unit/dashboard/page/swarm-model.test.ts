@@ -4,14 +4,7 @@ import type { FeedEntry } from '../../../../src/dashboard/api/feed.ts'
 import type { SourceInfo } from '../../../../src/dashboard/api/run.ts'
 import { attentionOf } from '../../../../src/dashboard/page/attention.ts'
 import { pictureOf, summaryOf } from '../../../../src/dashboard/page/picture-of.ts'
-import {
-  addEntries,
-  addExchanges,
-  applyDelta,
-  applyState,
-  emptyModel,
-  forgetPassing,
-} from '../../../../src/dashboard/page/swarm-model.ts'
+import { applyDelta, applyState, emptyModel, withEntries } from '../../../../src/dashboard/page/swarm-model.ts'
 import { edgeId } from '../../../../src/dashboard/timeline/edge-record.ts'
 import { syntheticSwarm } from '../../../support/synthetic-swarm.ts'
 
@@ -40,8 +33,7 @@ test('a moment is the same whether followed step by step or sought', t => {
   let followed = applyState(emptyModel, swarm.state(FROM))
   for (let at = FROM; at < FROM + 4000; at += 250) followed = applyDelta(followed, delta(at, at + 250))
   const sought = applyState(emptyModel, swarm.state(FROM + 4000))
-  t.deepEqual({ ...followed, latest: new Map() }, sought)
-  t.is(followed.latest.size > 0, true)
+  t.deepEqual(followed, sought)
 })
 
 test('peers that left and their connections are not drawn, lost peers are', t => {
@@ -123,31 +115,15 @@ test('a pair that the server dropped is dropped from the page', t => {
 })
 
 test('the feed holds each entry once, the newest first, up to its limit', t => {
-  const some = addEntries(emptyModel, [entry('a', 1), entry('c', 3)])
-  const more = addEntries(some, [entry('b', 2), entry('a', 1)])
+  const feed = withEntries([entry('a', 1), entry('p:9', 3)], [entry('b', 2), entry('p:10', 3), entry('a', 1)])
   t.deepEqual(
-    more.feed.map(({ id }) => id),
-    ['c', 'b', 'a'],
+    feed.map(({ id }) => id),
+    ['p:10', 'p:9', 'b', 'a'],
   )
-  t.is(addEntries(more, [entry('a', 1)]), more)
-  const full = addEntries(
-    more,
+  const full = withEntries(
+    feed,
     Array.from({ length: 1000 }, (_, i) => entry(`n${i}`, 10 + i)),
   )
-  t.is(full.feed.length, 300)
-  t.is(full.feed[0]!.id, 'n999')
-  t.deepEqual(
-    applyState(more, { ...swarm.state(FROM), time: 2 }).feed.map(({ id }) => id),
-    ['b', 'a'],
-    'nothing of the future',
-  )
-})
-
-test('the latest exchange of each pair is kept whichever peer initiated it, up to a limit', t => {
-  const [first] = swarm.exchanges(FROM, FROM + 1000)
-  const back = { ...first!, id: 'back', from: first!.to, to: first!.from }
-  t.deepEqual([...addExchanges(emptyModel, [first!, back]).latest.values()], [back])
-  const many = Array.from({ length: 5000 }, (_, i) => ({ ...first!, from: `a${i}`, to: `b${i}` }))
-  t.is(addExchanges(emptyModel, many).latest.size, 4096)
-  t.is(forgetPassing(addExchanges(emptyModel, many)).latest.size, 0)
+  t.is(full.length, 200)
+  t.is(full[0]!.id, 'n999')
 })

@@ -135,7 +135,7 @@ test('once 4096 peers were seen, a new one takes the place of the one heard from
   t.is(peers.length, 64)
 })
 
-test('bytes per token wait until all peers have reported their tokens', t => {
+test('the speed waits until all peers have reported their tokens, and bytes per token count all so far', t => {
   const curves = new CurveBuckets()
   for (const [by, step, at] of [
     ['a', 1, 0],
@@ -147,8 +147,8 @@ test('bytes per token wait until all peers have reported their tokens', t => {
   }
   curves.add(exchangeEvent({ by: 'b', bytesSent: 1e6, time: BEGIN + 1800 }))
   const { tokensPerSecond, bytesPerToken } = curves.curves().swarm
-  t.is(tokensPerSecond.at(-1), null)
-  t.is(bytesPerToken.at(-1), null, 'a is still training on its next tokens')
+  t.is(tokensPerSecond.at(-1), null, 'a is still training on its next tokens')
+  t.is(bytesPerToken.at(-1), (1e6 + 900) / 4000, 'with the answer of a partner that has no records')
 })
 
 test('a publication counts at its receivers, which know how stale it was', t => {
@@ -196,5 +196,5 @@ test('in a swarm known from heartbeats alone, an exchange has the bytes of both 
     curves.add(by === 'a' ? { ...told, status: { ...told.status, exchanges: [exchange] } } : told)
   }
   for (const by of ['a', 'b']) curves.add(heartbeat(by, 150, begin + 300))
-  t.deepEqual(curves.curves().swarm.bytesPerToken, [0.5, null])
+  t.deepEqual(curves.curves().swarm.bytesPerToken, [0.5, 0.5])
 })

@@ -34,6 +34,7 @@ const losses = (count: number, loss: (i: number) => number): Recorded[] => [
 ]
 const exchanges = (count: number, fields: (i: number) => Partial<ExchangeEvent>): Recorded[] => [
   training,
+  { type: 'membership', change: 'joined', peer: 'peer-b', live: 2, time: BEGIN, by: 'peer-a' },
   ...Array.from({ length: count }, (_, i) => exchangeEvent({ ...fields(i), id: `${i}`, time: BEGIN + i })),
 ]
 
